@@ -27,6 +27,10 @@ const asking = (isComplete: boolean, only?: PartitionId) => {
     ...{ losses: 0, wants: () => true, isComplete: () => isComplete },
     recordSnapshots: (partitions: readonly unknown[]) => found.push(...partitions),
   };
+  const store = {
+    forest: { tree: () => ({ root: 5n }) },
+    whenAllDurable: (task: () => void) => task(),
+  };
   const desk = new ExchangeDesk({
     ...{ self, completeness, config: DEFAULT_CONFIG, clock: { monotonicMs: () => 0 } },
     ...{ random: { integer: () => 0, fraction: () => 0 }, nextNumber: numbers() },
@@ -35,7 +39,7 @@ const asking = (isComplete: boolean, only?: PartitionId) => {
       ...{ coOwners: () => [peer], isHolder: () => true },
       ...{ healthOf: () => 'healthy', newcomersOf: () => [], isOwner: () => true },
     },
-    store: { forest: { tree: () => ({ root: 5n }) } },
+    store,
     ...{ movesArePaused: () => false, tell: () => undefined, tellExchange: () => undefined },
     send: (_: unknown, message: TreeQuestion) => sent.push(message),
   } as unknown as ExchangeDeskParts);
@@ -47,7 +51,7 @@ const asking = (isComplete: boolean, only?: PartitionId) => {
     const views = encodeHashes([seenAs]);
     desk.answered(peer, { type: 'roots', request: sent[0]!.request, roots, views });
   };
-  return { desk, completeness, found, hears };
+  return { desk, store, completeness, found, hears };
 };
 
 type Meanwhile = 'nothing' | 'a loss' | 'another view of the peer' | 'another question';
@@ -66,6 +70,19 @@ exchanges('roots that are equal are a snapshot, seen alike and with nothing lost
   assert.deepEqual(counted('a loss'), []);
   assert.deepEqual(counted('another view of the peer'), []);
   assert.deepEqual(counted('another question'), [], 'what it answers to the first is too old');
+});
+
+exchanges('a snapshot counts once all that was buffered is durable, and nothing was lost', () => {
+  for (const losses of [0, 1]) {
+    const { store, completeness, found, hears } = asking(false);
+    const waiting: (() => void)[] = [];
+    store.whenAllDurable = (task) => void waiting.push(task);
+    hears(5n, true);
+    assert.deepEqual(found, []);
+    completeness.losses += losses;
+    for (const task of waiting) task();
+    assert.deepEqual(found, losses === 0 ? [P] : []);
+  }
 });
 
 exchanges('differences are repaired once two looks, some time apart, found the same', () => {

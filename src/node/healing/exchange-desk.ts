@@ -294,12 +294,16 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     { snapshotAt, theirRoots, seenAs, peer }: Exchange,
     partitions: readonly PartitionId[],
   ): void {
-    const { completeness, ring } = this.#parts;
-    if (snapshotAt !== completeness.losses) return;
+    const { completeness, ring, store } = this.#parts;
+    if (snapshotAt === 'none') return;
     const isComplete = (partition: PartitionId) => theirRoots.get(partition)?.complete ?? false;
     // A walk takes long. If our view of a partition has changed meanwhile, its snapshot is void.
     const isSeenSo = (partition: PartitionId) => seenAs.get(partition) === ring.seenAs(partition);
-    completeness.recordSnapshots(partitions.filter(isSeenSo), peer, isComplete);
+    // A record that was found equal, and so was not fetched, may be only buffered here (C3).
+    store.whenAllDurable(() => {
+      if (snapshotAt !== completeness.losses) return;
+      completeness.recordSnapshots(partitions.filter(isSeenSo), peer, isComplete);
+    });
   }
 
   #ask(exchange: Exchange, message: Numberless): void {
