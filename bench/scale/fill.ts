@@ -108,7 +108,8 @@ const rowsOf = (
     const key = keyOfText(keyOf(index));
     const position = nodeDigest.md5(bytesOfKey(key));
     const name = recordKey(partition, position, key);
-    return { name, position, ...encodeStored(nodeDigest, key, { record: record(index) }) };
+    const { bytes: row, hash } = encodeStored(nodeDigest, key, { record: record(index) });
+    return { name, position, row, hash };
   }).sort((a, b) => compareBytes(a.name, b.name));
 
 const recordOf = (index: number, value: Uint8Array, nowMs: number): RecordOfKey => {

@@ -277,8 +277,8 @@ export class ByteReader {
   }
 
   float64(): number {
-    this.#takeEight();
-    return eightView.getFloat64(0);
+    this.skip(8);
+    return eightAt(this.#bytes, this.#offset - 8).getFloat64(0);
   }
 
   varint(): number {
@@ -301,16 +301,8 @@ export class ByteReader {
   }
 
   uint64(): bigint {
-    this.#takeEight();
-    return eightView.getBigUint64(0);
-  }
-
-  #takeEight(): void {
-    const bytes = this.#bytes;
-    const at = this.#offset;
-    if (at + 8 > this.#end) throw new RangeError(`8 bytes wanted at ${at}`);
-    for (let i = 0; i < 8; i++) eight[i] = bytes[at + i]!;
-    this.#offset = at + 8;
+    this.skip(8);
+    return uint64At(this.#bytes, this.#offset - 8);
   }
 
   hex(bytes: number): string {
@@ -362,6 +354,15 @@ export class ByteReader {
 /** The number that `ByteWriter.uint32` wrote at `at`. */
 export const uint32At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0;
+
+/** The number that `ByteWriter.uint64` wrote at `at`. */
+export const uint64At = (bytes: Uint8Array, at: number): bigint =>
+  eightAt(bytes, at).getBigUint64(0);
+
+const eightAt = (bytes: Uint8Array, at: number): DataView => {
+  for (let i = 0; i < 8; i++) eight[i] = bytes[at + i]!;
+  return eightView;
+};
 
 /** The number that `ByteWriter.varint` wrote at `at`. */
 export const varintAt = (bytes: Uint8Array, at: number): number => {

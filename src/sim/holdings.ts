@@ -64,7 +64,7 @@ export class Holdings {
     const at = recordKey(partitionOf(position, PARTITIONS), position, name);
     const row = recordThroughLog(disk.platter, digest, at);
     const found = row === undefined ? 'corrupt' : decodeStored(digest, row);
-    return found === 'corrupt' ? undefined : found.stored.record;
+    return found === 'corrupt' ? undefined : found.record;
   }
 
   #checkKey(key: string): void {

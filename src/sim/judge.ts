@@ -324,9 +324,9 @@ export class OnlineJudge {
   #judgeRow(row: Uint8Array): void {
     const found = decodeStored(this.#digest, row);
     if (found === 'corrupt') throw new InvariantBroken('no crash', '', 'a damaged row was written');
-    const { vector, siblings, seen } = found.stored.record;
+    const { vector, siblings, seen } = found.record;
     // A flush may write bytes encoded elsewhere: they must have the form that the trees hash.
-    const form = encodeRecord(found.stored.record, 'with-values');
+    const form = encodeRecord(found.record, 'with-values');
     const written = row.subarray(row.length - CHECKSUM_BYTES - form.length, -CHECKSUM_BYTES);
     demand(sameBytes(form, written), 'trees equal a rebuild', '', () => 'a row in another form');
     const puts = listed(seen);

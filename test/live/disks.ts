@@ -26,7 +26,7 @@ const recordsOf = async (dataDir: string): Promise<Map<string, RecordOfKey>> => 
   for (const { key, value } of storage.range('records', { limit: 1_000_000 })) {
     const row = decodeStored(nodeDigest, value);
     assert.ok(row !== 'corrupt');
-    records.set(Buffer.from(key).toString('hex'), row.stored.record);
+    records.set(Buffer.from(key).toString('hex'), row.record);
   }
   await new Promise<void>((resolve) => storage.close(resolve));
   return records;

@@ -6,7 +6,7 @@ import { keyOfText, nodeId } from '../../src/core/ids.ts';
 import type { Key } from '../../src/core/ids.ts';
 import { LEAVES, NO_HASH } from '../../src/core/merkle.ts';
 import { decodeRecord } from '../../src/core/record-bytes.ts';
-import type { Hint } from '../../src/node/store/memtable.ts';
+import type { Hint } from '../../src/node/store/stored.ts';
 import { META } from '../../src/node/store/meta-rows.ts';
 import { hashOfRecord } from '../../src/node/store/stored.ts';
 import { randomStream } from '../../src/sim/random.ts';
@@ -166,6 +166,13 @@ stores('tells the write buffer while no commit is under way, and has it find the
   assert.deepEqual(done, ['commit', 'a', 'commit', 'commit', 'a again', 'commit', 'commit']);
   store.wantCommit();
   assert.deepEqual(told.slice(2), ['buffer.filled']);
+});
+
+stores('replicas with equal records have equal trees, whichever has flushed', () => {
+  const [flushed, buffering] = [new StoreBench(), new StoreBench()];
+  for (const bench of [flushed, buffering]) for (const key of names) bench.put(key, recordOf(1));
+  flushed.commit();
+  assert.deepEqual(buffering.roots(), flushed.rebuiltRoots());
 });
 
 stores('hashes of a leaf include what is buffered and exclude what is being removed', () => {

@@ -6,7 +6,6 @@ import { encodeRecord } from '../../src/core/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config.ts';
 import { Replica } from '../../src/node/store/replica.ts';
 import type { ReplicaParts } from '../../src/node/store/replica.ts';
-import { LazyRecord } from '../../src/node/store/stored.ts';
 import type { ReplicaReply } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 import { SELF, StoreBench, recordOf } from './store-bench.ts';
@@ -24,15 +23,15 @@ const replicaOf = ({ store, ring }: StoreBench): Replica =>
     limits: DEFAULT_CONFIG.replica,
   } as unknown as ReplicaParts);
 
-/** What a replica that holds version 1 on disk has after version 2, said to be made of `over`. */
+/** What a replica that holds version 2 has after version 1, falsely said to be made of `over`. */
 const afterWrite = (over: (ofHeld: bigint) => bigint | undefined, committed = true) => {
   const bench = new StoreBench();
   const { store } = bench;
-  bench.put(key, recordOf(1));
+  bench.put(key, recordOf(2));
   if (committed) bench.commit();
   const replies: ReplicaReply[] = [];
   const said = over(store.hashOf(store.open(key)));
-  const record = encodeRecord(recordOf(2), 'with-values');
+  const record = encodeRecord(recordOf(1), 'with-values');
   const message = { type: 'write', request: 1, key, record, durable: false, round: 0 } as const;
   replicaOf(bench).receive(said === undefined ? message : { ...message, over: said }, (reply) =>
     replies.push(reply),
@@ -44,22 +43,19 @@ const afterWrite = (over: (ofHeld: bigint) => bigint | undefined, committed = tr
 };
 
 replicas('takes over what was made of the very record it holds, without looking into it', () => {
-  const { held, store } = afterWrite((ofHeld) => ofHeld);
-  assert.ok(held instanceof LazyRecord);
-  assert.deepEqual(held.record, recordOf(2));
-  store.commit();
-  assert.deepEqual(store.roots(), store.rebuiltRoots());
+  for (const committed of [true, false]) {
+    const { held, store } = afterWrite((ofHeld) => ofHeld, committed);
+    assert.deepEqual(held.record, recordOf(1));
+    store.commit();
+    assert.deepEqual(store.roots(), store.rebuiltRoots());
+  }
 });
 
 replicas('merges what was made of another record, or of nobody says what', () => {
   for (const over of [(ofHeld: bigint) => ofHeld ^ 1n, () => undefined, () => 0n]) {
     const { held } = afterWrite(over);
-    assert.ok(!(held instanceof LazyRecord));
+    assert.deepEqual(held.record, recordOf(2));
   }
-});
-
-replicas('merges while what it holds has no hash of its own yet', () => {
-  assert.ok(!(afterWrite((ofHeld) => ofHeld, false).held instanceof LazyRecord));
 });
 
 replicas('refuses a context that knows a later dot of its own than it has minted', () => {

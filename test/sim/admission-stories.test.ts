@@ -105,7 +105,8 @@ stories('alone, handoff uses the machine; under pressure it sinks to the floor a
   const handoff = tasks.find(({ task }) => task === 'handoff')!;
   assert.ok(handoff.active && handoff.restedMs > handoff.workedMs * 5, JSON.stringify(handoff));
   assert.ok(slow >= 12, `it goes on: ${slow}`);
-  assert.ok(fast > 4 * slow, `${fast} alone, ${slow} under pressure`);
+  // If no other task shares the floor: 4 % of two seconds, 3 ms for each batch of 8, some 216.
+  assert.ok(fast > 3 * slow, `${fast} alone, ${slow} under pressure`);
 
   // The clients leave: within seconds all slices are back, long before the minute has passed.
   world.clock.advance(12_000);

@@ -8,7 +8,7 @@ import type { Carried } from '../../core/admission.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { encodeRecord } from '../../core/record-bytes.ts';
 import type { Handoff } from '../../wire/peer-messages.ts';
-import type { Hint } from '../store/memtable.ts';
+import type { Hint } from '../store/stored.ts';
 import type { DeskParts } from './desk-parts.ts';
 
 export type HandoffDeskParts = DeskParts & {

@@ -11,7 +11,7 @@ import { RecentChanges } from '../../core/recent.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Config } from '../config.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
-import type { Place } from '../store/memtable.ts';
+import type { Place } from '../store/stored.ts';
 import type { RecordStore, Slot } from '../store/record-store.ts';
 import type { RingView } from '../membership/ring-view.ts';
 import { POSITION_AT, keyOfRingKey } from '../store/stored.ts';

@@ -43,7 +43,7 @@ export const answerTreeQuestion = (
         reply({ type: 'roots', request, ...(same ? {} : { roots: encodeRoots(roots) }) });
         return;
       }
-      // Without a digest the asker wants a snapshot, which must include what is only in memory yet.
+      // Without a digest the asker wants a snapshot, of which a crash here must take nothing back.
       store.whenAllDurable(() => {
         const roots = commonRoots(parts, from);
         const views = encodeHashes(roots.map(({ partition }) => parts.ring.seenAs(partition)));

@@ -3,7 +3,7 @@
  * are healthy. A change of the membership or of a register replaces the ring as a whole.
  */
 import type { StrictView } from '../../../actors/put.ts';
-import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { ByteWriter, uint64At } from '../../core/bytes.ts';
 import { bytesOfKey, partitionId } from '../../core/ids.ts';
 import type { Key, NodeId, PartitionId } from '../../core/ids.ts';
 import type { PreferenceEntry } from '../../core/preference.ts';
@@ -296,13 +296,13 @@ export class RingView {
       writer.varint(nodes.length);
       for (const node of [...nodes].sort()) writer.text(node);
     }
-    return new ByteReader(this.#digest.md5(writer.take())).uint64();
+    return uint64At(writer.shown(this.#digest.md5), 0);
   }
 
   #hashOf(history: History): bigint {
     const writer = new ByteWriter();
     writer.text(digestText(history, []));
-    return new ByteReader(this.#digest.md5(writer.take())).uint64();
+    return uint64At(writer.shown(this.#digest.md5), 0);
   }
 
   versionOf(partition: PartitionId): number {

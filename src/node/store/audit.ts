@@ -3,7 +3,7 @@
  * matches the rows. A lost row leaves its hash in the tree, so this finds losses that no checksum
  * shows.
  *
- *   leaf as the tree has it  =  XOR of its rows  +  what a commit under way adds and removes
+ *   leaf as the tree has it  =  XOR of its rows, buffered ones in place of those they replace
  */
 import { partitionId } from '../../core/ids.ts';
 import type { Key, PartitionId } from '../../core/ids.ts';
@@ -44,7 +44,7 @@ export type Findings = {
 /** Rows read at a time: values may be large. */
 const PAGE = 64;
 
-/** The hash that a leaf should have; unknown while a damaged row is being removed. */
+/** The hash that a leaf should have; unknown if one of its rows is damaged. */
 type Leaf = { held: bigint; isKnown: boolean };
 
 export class Audit {
@@ -124,12 +124,9 @@ export class Audit {
   /** What the tree counts for uncommitted changes, by leaf. */
   #changesIn(partition: PartitionId): Map<number, Leaf> {
     const leaves = new Map<number, Leaf>();
-    for (const { place, before, hash } of this.#parts.memtable.records().values()) {
-      if (place.partition !== partition) continue;
-      // The tree has the new hash of a sealed change, but still the old one of an open change.
-      const counted = hash ?? before;
-      if (counted === 'unknown') countOf(leaves, place.leaf).isKnown = false;
-      else countOf(leaves, place.leaf).held ^= counted;
+    for (const { place, row } of this.#parts.memtable.records().values()) {
+      if (place.partition !== partition || row === 'removed') continue;
+      countOf(leaves, place.leaf).held ^= row.hash;
     }
     return leaves;
   }

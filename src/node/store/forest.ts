@@ -1,6 +1,6 @@
 /**
- * The Merkle trees of this node's partitions (paper § 4.7). In memory they are ahead of the commit
- * under way; on disk they change in the same transactions as the records. A branch has twenty times
+ * The Merkle trees of this node's partitions (paper § 4.7). In memory they include what is
+ * buffered; on disk they change in the same transactions as the records. A branch has twenty times
  * the bytes of its changed leaves, and a random place. So a commit appends a note of the leaves it
  * changed, and now and then writes some noted branches: the one noted longest ago, and its
  * neighbours.

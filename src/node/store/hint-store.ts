@@ -6,8 +6,9 @@
 import type { Key, NodeId } from '../../core/ids.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
-import type { Hint, Memtable } from './memtable.ts';
+import type { Memtable } from './memtable.ts';
 import { decodeHint, eachEntry, hintKey, hintRange } from './stored.ts';
+import type { Hint } from './stored.ts';
 
 const FIRST = new Uint8Array([0]);
 

@@ -10,7 +10,6 @@ import type { Memtable } from './memtable.ts';
 import type { RingView } from '../membership/ring-view.ts';
 import {
   eachEntry,
-  hashOfRecord,
   hashOfRow,
   keyOfRecordKey,
   leafRange,
@@ -44,7 +43,7 @@ export const rowsOfLeaves = (
   leaves: readonly number[],
   rowsMax = Infinity,
 ): LeafRows => {
-  const { digest, memtable } = parts;
+  const { memtable } = parts;
   const found: Found = { hashes: new Map(), damaged: [], work: 0 };
   const { hashes, damaged } = found;
   let looked = 0;
@@ -53,10 +52,10 @@ export const rowsOfLeaves = (
     looked += readRun(parts, partition, leaves[looked]!, run, rowsMax, found);
   }
   const wanted = new Set(leaves.slice(0, looked));
-  for (const [key, { place, stored, hash }] of memtable.records()) {
+  for (const [key, { place, row }] of memtable.records()) {
     if (place.partition !== partition || !wanted.has(place.leaf)) continue;
-    if (stored === 'removed') hashes.delete(key);
-    else hashes.set(key, hash ?? hashOfRecord(digest, key, stored.record));
+    if (row === 'removed') hashes.delete(key);
+    else hashes.set(key, row.hash);
   }
   const lost = damaged.filter((key) => memtable.record(key) === undefined);
   return { hashes, damaged: lost, looked };

@@ -2,46 +2,10 @@
  * Changes that are not durable yet (paper § 6.1), in layers: an open one, and those whose commit is
  * under way. Reads look here first, newest layer first. A durable layer is dropped.
  */
-import type { ActorId, Key, NodeId, PartitionId } from '../../core/ids.ts';
-import { valueBytesIn } from '../../core/record-bytes.ts';
-import type { RecordForm } from '../../core/record-bytes.ts';
-import type { RecordOfKey } from '../../core/record.ts';
+import type { Key, NodeId } from '../../core/ids.ts';
+import type { Hint, Place, Row } from './stored.ts';
 
-/** A record as this replica stores it: with its own living actor, which never leaves the node (A4). */
-export type StoredRecord = {
-  readonly record: RecordOfKey;
-  readonly me?: { readonly actor: ActorId; readonly n: number } | undefined;
-};
-
-/** `target`, an owner of `key`, lacks its record. Each renewal of a hint changes its stamp. */
-export type Hint = {
-  readonly target: NodeId;
-  readonly key: Key;
-  readonly stamp: number;
-  /** When the first hint for this target and key was made, by the time most nodes agree on. */
-  readonly sinceMs: number;
-};
-
-/** Where a key's record lies. */
-export type Place = {
-  readonly partition: PartitionId;
-  readonly leaf: number;
-  /** The record's key in storage. */
-  readonly name: Uint8Array;
-};
-
-export type RecordChange = {
-  readonly place: Place;
-  readonly stored: StoredRecord | 'removed';
-  /** That record encoded with its values, if the caller had it. */
-  readonly form: RecordForm | undefined;
-  /** The record's hash before this layer; `unknown` if its row was corrupt. */
-  readonly before: bigint | 'unknown';
-  /** The record's hash, set once the layer is sealed. */
-  hash?: bigint;
-  /** The record's row, set at the same time; undefined for a removed record. */
-  row?: Uint8Array | undefined;
-};
+export type RecordChange = { readonly place: Place; readonly row: Row | 'removed' };
 export type HintChange = { readonly hint: Hint; readonly state: 'kept' | 'removed' };
 
 /** Changes that are committed as one transaction. */
@@ -52,7 +16,7 @@ export type Layer = {
   readonly hinted: Set<Key>;
   /** Rows of the meta table, by name. */
   readonly meta: Map<string, { readonly name: Uint8Array; readonly value: Uint8Array }>;
-  /** Approximate size of its records. */
+  /** Size of its records. */
   bytes: number;
   lastSequence: number;
 };
@@ -73,7 +37,7 @@ export class Memtable {
     return this.#layers().reduce((sum, layer) => sum + sizeOf(layer), 0);
   }
 
-  /** Approximate size of the records in all layers. */
+  /** Size of the records in all layers. */
   get bytes(): number {
     return this.#committing.reduce((sum, { bytes }) => sum + bytes, this.#open.bytes);
   }
@@ -110,17 +74,9 @@ export class Memtable {
     return [...newest.values()];
   }
 
-  /** `before`: the hash of the record that this one replaces. */
-  putRecord(
-    key: Key,
-    place: Place,
-    stored: StoredRecord | 'removed',
-    before: bigint | 'unknown',
-    form?: RecordForm,
-  ): void {
+  putRecord(key: Key, change: RecordChange): void {
     const earlier = this.#open.records.get(key);
     this.#next();
-    const change = { place, stored, form, before: earlier?.before ?? before };
     this.#open.bytes += bytesOf(change) - (earlier === undefined ? 0 : bytesOf(earlier));
     this.#open.records.set(key, change);
   }
@@ -191,10 +147,7 @@ const sizeOf = ({ records, hints, meta }: Layer): number => records.size + hints
 
 const isOf = ({ records, hinted }: Layer, key: Key): boolean => records.has(key) || hinted.has(key);
 
-const bytesOf = ({ stored, form }: Pick<RecordChange, 'stored' | 'form'>): number => {
-  if (form !== undefined) return form.bytes.length;
-  return stored === 'removed' ? 0 : valueBytesIn(stored.record);
-};
+const bytesOf = ({ row }: RecordChange): number => (row === 'removed' ? 0 : row.bytes.length);
 
 const newLayer = (lastSequence: number): Layer => ({
   records: new Map(),

@@ -5,7 +5,6 @@
  */
 import type { Key, PartitionId } from '../../core/ids.ts';
 import { compareBytes } from '../../core/key-page.ts';
-import { encodeForm } from '../../core/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
 import type { RowParts } from './leaf-rows.ts';
@@ -13,7 +12,6 @@ import {
   POSITION_AT,
   decodeStored,
   eachEntry,
-  hashOfRecord,
   hashOfRow,
   keyOfRecordKey,
   partitionRange,
@@ -45,12 +43,12 @@ export const pageOf = (
   const found = new Map<string, { name: Uint8Array; record: RecordOfKey | 'corrupt' }>();
   for (const { key: name, value } of rows) {
     const row = decodeStored(digest, value);
-    found.set(name.join(), { name, record: row === 'corrupt' ? row : row.stored.record });
+    found.set(name.join(), { name, record: row === 'corrupt' ? row : row.record });
   }
-  for (const { place, stored } of memtable.records().values()) {
+  for (const { place, row } of memtable.records().values()) {
     if (place.partition !== partition || compareBytes(place.name, from) < 0) continue;
-    if (stored === 'removed') found.delete(place.name.join());
-    else found.set(place.name.join(), { name: place.name, record: stored.record });
+    if (row === 'removed') found.delete(place.name.join());
+    else found.set(place.name.join(), { name: place.name, record: row.record });
   }
   const lastRow = isEnd ? undefined : rows.at(-1)!.key;
   const sorted = [...found.values()]
@@ -98,10 +96,10 @@ export const someOf = (
   let bytes = 0;
   const isEnough = (): boolean => found.length === most.records || bytes >= most.bytes;
   const buffered = memtable.records();
-  for (const [key, { place, stored, hash, form }] of buffered) {
-    if (place.partition !== partition || stored === 'removed' || !wanted(key)) continue;
-    found.push({ key, hash: hash ?? hashOfRecord(digest, key, stored.record) });
-    bytes += (form ?? encodeForm(stored.record, 'with-values')).bytes.length;
+  for (const [key, { place, row }] of buffered) {
+    if (place.partition !== partition || row === 'removed' || !wanted(key)) continue;
+    found.push({ key, hash: row.hash });
+    bytes += row.bytes.length;
     if (isEnough()) return found;
   }
   const rows = eachEntry(storage, 'records', partitionRange(partition), PAGE);

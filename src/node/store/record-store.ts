@@ -3,15 +3,13 @@
  * with the Merkle branches they change (paper §§ 4.7, 6.1). The store knows where things are and
  * when they are durable; the replica knows what they mean.
  *
- *   open ──▶ Slot ──put──▶ Memtable ──(write-buffer actor: commit)──▶ Storage, Forest
- *                             └──────────── whenDurable ◀─────────────────┘
+ *   open ──▶ Slot ──put──▶ Memtable, Forest ──(write-buffer actor: commit)──▶ Storage
+ *                             └──────────────── whenDurable ◀───────────────────┘
  */
 import type { BufferEvent, Waiting } from '../../../actors/write-buffer.ts';
 import { kept } from '../../core/bytes.ts';
 import type { Key, PartitionId } from '../../core/ids.ts';
 import { NO_HASH } from '../../core/merkle.ts';
-import { encodeRecord } from '../../core/record-bytes.ts';
-import type { RecordForm } from '../../core/record-bytes.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -22,7 +20,7 @@ import { rowsOfLeaves } from './leaf-rows.ts';
 import type { ReplicaLimits } from '../config.ts';
 import type { LeafRows, RowParts } from './leaf-rows.ts';
 import { Memtable } from './memtable.ts';
-import type { Layer, Place, RecordChange, StoredRecord } from './memtable.ts';
+import type { Layer } from './memtable.ts';
 import { pageOf, someOf } from './record-pages.ts';
 import type { KeyHash, Most, RecordPage, Sieve } from './record-pages.ts';
 import type { RingView } from '../membership/ring-view.ts';
@@ -30,20 +28,19 @@ import { RowCache } from './row-cache.ts';
 import type { RowCacheCounts } from '../operators/status.ts';
 import type { Witness } from './witness.ts';
 import {
+  Row,
   decodeStored,
   eachEntry,
   encodeHint,
   encodeStored,
-  hashOfRecord,
   hashOfRow,
   hintKey,
   partitionRange,
   placeOf,
   recordBytesIn,
-  recordBytesOf,
   recordKey,
-  storedIn,
 } from './stored.ts';
+import type { Place, StoredForm, StoredRecord } from './stored.ts';
 
 export type RecordStoreParts = {
   readonly storage: Storage;
@@ -63,11 +60,7 @@ export type RecordStoreParts = {
 export type Slot = {
   readonly key: Key;
   readonly place: Place;
-  readonly held: StoredRecord | 'nothing' | 'corrupt';
-  /** Its hash in the Merkle tree. */
-  readonly hash: bigint | 'unknown';
-  /** The hash of the record itself, if already known. */
-  readonly ownHash: bigint | undefined;
+  readonly held: Row | 'nothing' | 'corrupt';
 };
 
 type EncodedRecord = {
@@ -146,63 +139,61 @@ export class RecordStore {
   open(key: Key): Slot {
     const change = this.#memtable.record(key);
     if (change !== undefined) {
-      const held = change.stored === 'removed' ? 'nothing' : change.stored;
-      // Until a change is sealed it has no hash, and the tree still has the one before.
-      const { place, hash: ownHash, before } = change;
-      return { key, place, held, hash: ownHash ?? before, ownHash };
+      const { place, row } = change;
+      return { key, place, held: row === 'removed' ? 'nothing' : row };
     }
-    const { ring } = this.#parts;
-    const { partitions } = ring.inForce;
     const cached = this.#rows.find(key);
     if (cached !== undefined) {
-      const place = placeOf(this.#rows.nameIn(cached), partitions);
-      const { stored, hash } = storedIn(kept(this.#rows.rowIn(cached)));
-      return { key, place, held: stored, hash, ownHash: hash };
+      const place = placeOf(this.#rows.nameIn(cached), this.#parts.ring.inForce.partitions);
+      return { key, place, held: new Row(kept(this.#rows.rowIn(cached))) };
     }
-    const { partition, position } = ring.placeOf(key);
-    const place = placeOf(recordKey(partition, position, key), partitions);
-    const row = this.#parts.storage.get('records', place.name);
-    if (row === undefined) return { key, place, held: 'nothing', hash: NO_HASH, ownHash: NO_HASH };
-    const found = decodeStored(this.#parts.digest, row);
-    if (found !== 'corrupt') {
-      const { stored, hash } = found;
-      return { key, place, held: stored, hash, ownHash: hash };
-    }
+    const slot = this.#onDisk(key);
+    if (slot.held !== 'corrupt') return slot;
     this.#corruptFound += 1;
     const { trace } = this.#parts;
-    trace.log('error', 'record.corrupt', { key, partition: place.partition });
-    return { key, place, held: 'corrupt', hash: 'unknown', ownHash: undefined };
+    trace.log('error', 'record.corrupt', { key, partition: slot.place.partition });
+    return slot;
+  }
+
+  #onDisk(key: Key): Slot {
+    const { ring, storage, digest } = this.#parts;
+    const { partition, position } = ring.placeOf(key);
+    const place = placeOf(recordKey(partition, position, key), ring.inForce.partitions);
+    const row = storage.get('records', place.name);
+    return { key, place, held: row === undefined ? 'nothing' : decodeStored(digest, row) };
   }
 
   /** The record of `key` in binary form, to be passed on without decoding it. */
   encoded(key: Key): EncodedRecord {
     const change = this.#memtable.record(key);
     if (change !== undefined) {
-      const { stored, form, place } = change;
-      const { partition } = place;
-      if (stored === 'removed') return { partition, bytes: 'nothing' };
-      return { partition, bytes: form?.bytes ?? encodeRecord(stored.record, 'with-values') };
+      const { place, row } = change;
+      const bytes = row === 'removed' ? 'nothing' : recordBytesIn(row.bytes);
+      return { partition: place.partition, bytes };
     }
     const cached = this.#rows.find(key);
     if (cached !== undefined) {
       const partition = this.#rows.partitionIn(cached);
       return { partition, bytes: kept(recordBytesIn(this.#rows.rowIn(cached))) };
     }
-    const { partition, position } = this.#parts.ring.placeOf(key);
-    const name = recordKey(partition, position, key);
-    const row = this.#parts.storage.get('records', name);
-    if (row === undefined) return { partition, bytes: 'nothing' };
-    const bytes = recordBytesOf(this.#parts.digest, row);
-    if (bytes !== 'corrupt') this.#rows.keep(key, name, row);
-    return { partition, bytes };
+    const { place, held } = this.#onDisk(key);
+    const { partition, name } = place;
+    if (typeof held === 'string') return { partition, bytes: held };
+    this.#rows.keep(key, name, held.bytes);
+    return { partition, bytes: recordBytesIn(held.bytes) };
   }
 
   /**
-   * Replaces the record of a slot that was opened just now; only within `change`. `form`: the
-   * binary form of that record with its values, if the caller has it.
+   * Replaces the record of a slot that was opened since its key last changed; only within `change`.
+   * Row, tree and cache change now: by the commit, all this has left the processor's caches.
    */
-  put({ key, place, hash }: Slot, stored: StoredRecord | 'removed', form?: RecordForm): void {
-    this.#memtable.putRecord(key, place, stored, hash, form);
+  put(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): void {
+    const { key, place } = slot;
+    if (slot.held === 'corrupt') this.#recount(place);
+    const row = stored === 'removed' ? undefined : encodeStored(this.#parts.digest, key, stored);
+    this.#memtable.putRecord(key, { place, row: row ?? 'removed' });
+    this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
+    this.#rows.keep(key, place.name, row?.bytes);
     this.#parts.changed(key, place);
   }
 
@@ -235,17 +226,11 @@ export class RecordStore {
     const counted = witness?.commit(carries);
     storage.commit([...this.#opsOf(layer), ...(counted?.ops ?? [])], (result) => {
       if (result.type === 'durable') {
-        // Before `settle`, so that no read finds older rows.
-        this.#keepRows(layer);
         this.#memtable.settle();
         counted?.durable();
         done(undefined);
       } else done(result.reason);
     });
-  }
-
-  #keepRows({ records }: Layer): void {
-    for (const [key, { row, place }] of records) this.#rows.keep(key, place.name, row);
   }
 
   /** Runs the tasks whose writes are durable. If one throws, the others stay in line. */
@@ -275,9 +260,8 @@ export class RecordStore {
   }
 
   /** The hash of the record in a slot; NO_HASH if there is none. */
-  hashOf({ key, held, ownHash }: Slot): bigint {
-    if (held === 'nothing' || held === 'corrupt') return NO_HASH;
-    return ownHash ?? hashOfRecord(this.#parts.digest, key, held.record);
+  hashOf({ held }: Slot): bigint {
+    return typeof held === 'string' ? NO_HASH : held.hash;
   }
 
   /** Bytes of records longer than SHARING_BYTES_MAX; undefined where storage does not tell. */
@@ -292,11 +276,7 @@ export class RecordStore {
 
   /** Partitions with at least one record here, buffered or stored. */
   partitionsHeld(): ReadonlySet<PartitionId> {
-    const held = new Set(this.forest.partitions());
-    for (const { place, stored } of this.#memtable.records().values()) {
-      if (stored !== 'removed') held.add(place.partition);
-    }
-    return held;
+    return new Set(this.forest.partitions());
   }
 
   /** Some records of a partition, with their hashes (record-pages.ts). */
@@ -338,10 +318,9 @@ export class RecordStore {
 
   #opsOf(layer: Layer): readonly StorageOp[] {
     const ops: StorageOp[] = [];
-    for (const [key, change] of layer.records) ops.push(this.#recordOp(key, change));
-    // Only once every change of the layer has its hash.
-    for (const { place, before } of layer.records.values()) {
-      if (before === 'unknown') this.#recount(place);
+    for (const { place, row } of layer.records.values()) {
+      if (row === 'removed') ops.push({ type: 'remove', table: 'records', key: place.name });
+      else ops.push({ type: 'put', table: 'records', key: place.name, value: row.bytes });
     }
     ops.push(...this.forest.takeOps());
     for (const { hint, state } of layer.hints.values()) {
@@ -359,25 +338,10 @@ export class RecordStore {
     return ops;
   }
 
-  #recordOp(key: Key, change: RecordChange): StorageOp {
-    const { place, stored, form, before } = change;
-    const { partition, leaf, name } = place;
-    const encoded =
-      stored === 'removed' ? undefined : encodeStored(this.#parts.digest, key, stored, form);
-    change.hash = encoded?.hash ?? NO_HASH;
-    change.row = encoded?.row;
-    if (before !== 'unknown') this.forest.replace(partition, leaf, before, change.hash);
-    return encoded === undefined
-      ? { type: 'remove', table: 'records', key: name }
-      : { type: 'put', table: 'records', key: name, value: encoded.row };
-  }
-
-  /** Recomputes a leaf after a corrupt row in it was replaced, whose hash nobody knows. */
+  /** Recomputes a leaf without its corrupt rows, whose hashes nobody knows. */
   #recount({ partition, leaf }: Place): void {
-    const tree = this.forest.tree(partition);
-    const counted = tree.leafAt(leaf);
-    const held = leafHash(this.hashesIn(partition, [leaf]).hashes.values());
-    this.forest.replace(partition, leaf, counted, held);
+    const { hashes } = this.hashesIn(partition, [leaf]);
+    this.audit.recount(partition, leaf, leafHash(hashes.values()));
   }
 
   #lookAtSpace(): void {

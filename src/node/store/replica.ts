@@ -39,7 +39,6 @@ import type {
 import type { Completeness } from './completeness.ts';
 import type { ReplicaLimits } from '../config.ts';
 import { rateLimited } from '../operators/log-rate.ts';
-import type { StoredRecord } from './memtable.ts';
 import {
   DISK_REFUSALS,
   conditionRefusal,
@@ -49,7 +48,7 @@ import {
   timeRefusal,
 } from './mint-refusals.ts';
 import type { MintRefusal } from './mint-refusals.ts';
-import { LazyRecord } from './stored.ts';
+import type { StoredForm, StoredRecord } from './stored.ts';
 import type { RecordStore, Slot } from './record-store.ts';
 import type { RingView } from '../membership/ring-view.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -132,7 +131,7 @@ export class Replica {
     }
     const form = encodeForm(result.record, 'with-values');
     const isMadeOfHeld = result.type === 'minted' && known === EMPTY_RECORD;
-    const over = isMadeOfHeld ? slot.ownHash : undefined;
+    const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
     // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
     if (result.type === 'minted' || !sameRecord(result.record, held.record)) {
       const owners = ring.ownersIn(slot.place.partition);
@@ -142,7 +141,7 @@ export class Replica {
       }
       const me = result.type === 'minted' ? { actor, n: result.dot.n } : held.me;
       store.change(() => {
-        store.put(slot, { record: result.record, me }, form);
+        store.put(slot, { form, me });
         for (const owner of others) store.hints.keep(owner, put.key, clocks.nowMs());
       });
     }
@@ -283,7 +282,7 @@ export class Replica {
     const endedMs = clocks.passedMs();
     const stored = slot.held === 'nothing' ? NOTHING : slot.held;
     // A record that was made from the one stored here contains it, and needs no merge.
-    const isNext = over !== undefined && over === slot.ownHash;
+    const isNext = over !== undefined && over === store.hashOf(slot);
     let incoming: Incoming;
     try {
       incoming = (isNext ? formToKeep(bytes, endedMs) : undefined) ?? decodeForm(bytes);
@@ -295,9 +294,9 @@ export class Replica {
     const merged =
       'record' in incoming
         ? mergedWith(stored, incoming, limits.record, endedMs)
-        : { stored: new LazyRecord(bytes, stored.me), form: incoming };
+        : { form: incoming, me: stored.me };
     store.change(() => {
-      if (merged !== 'the same') store.put(slot, merged.stored, merged.form);
+      if (merged !== 'the same') store.put(slot, merged);
       for (const target of targets) store.hints.keep(target, key, clocks.nowMs());
     });
     return undefined;
@@ -359,7 +358,6 @@ export class Replica {
 type Decoded = ReturnType<typeof decodeForm>;
 /** An incoming record; only its form if it simply replaces the one stored here. */
 type Incoming = Decoded | RecordForm;
-type Merged = { readonly stored: StoredRecord; readonly form: RecordForm | undefined };
 
 const isHeader = ({ siblings }: RecordOfKey): boolean =>
   siblings.some(({ value }) => value === 'withheld');
@@ -369,14 +367,11 @@ const mergedWith = (
   incoming: Decoded,
   limits: RecordLimits,
   nowMs: number,
-): Merged | 'the same' => {
+): StoredRecord | StoredForm | 'the same' => {
   const record = merge(held, withoutExpired(incoming.record, nowMs), limits);
   if (sameRecord(held, record)) return 'the same';
   // Mostly the incoming record simply replaces the one stored here.
-  return {
-    stored: { record, me },
-    form: isJust(record, incoming.record) ? incoming.form : undefined,
-  };
+  return isJust(record, incoming.record) ? { form: incoming.form, me } : { record, me };
 };
 
 /** Whether `record` equals `other` and shares its values. */

@@ -1,5 +1,5 @@
 /**
- * Recently read or written rows of records, as they are in storage, since a read of LMDB costs a
+ * Recently read or written rows of records, as storage has or gets them, since a read of LMDB costs a
  * search of its tree. They share one block of memory, the oldest overwritten first, so the garbage
  * collector sees one object however many there are. Each key has two adjacent slots, shared with
  * other keys; a new entry takes the older one. An entry also has the row's name in storage, which

@@ -5,8 +5,15 @@
  *   records   partition (2) │ MD5 of the key (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
  *   hints     target │ 0 │ key                            →  stamp │ since │ CRC-32 (4) of it all
  */
-import { ByteReader, ByteWriter, uint32At } from '../../core/bytes.ts';
-import { KEY_BYTES_MAX, bytesOfKey, isNodeId, keyOfBytes, partitionId } from '../../core/ids.ts';
+import { ByteReader, ByteWriter, uint32At, uint64At, varintAt } from '../../core/bytes.ts';
+import {
+  KEY_BYTES_MAX,
+  bytesOfKey,
+  hexOf,
+  isNodeId,
+  keyOfBytes,
+  partitionId,
+} from '../../core/ids.ts';
 import type { ActorId, Key, NodeId, PartitionId } from '../../core/ids.ts';
 import { LEAVES, leafOf, leafStart } from '../../core/merkle.ts';
 import { ACTOR_BYTES, decodeRecord, encodeForm, headerOf } from '../../core/record-bytes.ts';
@@ -14,7 +21,6 @@ import type { RecordForm } from '../../core/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageEntry, StorageTable } from '../../ports/storage.ts';
-import type { Hint, Place, StoredRecord } from './memtable.ts';
 
 const POSITION_BYTES = 16;
 /** Offset of the key's MD5 in a record's storage key … */
@@ -30,6 +36,32 @@ const PAGE_BYTES = 2 ** 20;
 /** Rows of so many bytes take about twice as long to read and check as the smallest. */
 const SMALL_ROW_BYTES = 16 * 1024;
 const utf8 = new TextEncoder();
+
+/** A record as this replica stores it: with its own living actor, which never leaves the node (A4). */
+export type StoredRecord = {
+  readonly record: RecordOfKey;
+  readonly me?: { readonly actor: ActorId; readonly n: number } | undefined;
+};
+
+/** The same, for a caller that has the record encoded with its values. */
+export type StoredForm = Pick<StoredRecord, 'me'> & { readonly form: RecordForm };
+
+/** `target`, an owner of `key`, lacks its record. Each renewal of a hint changes its stamp. */
+export type Hint = {
+  readonly target: NodeId;
+  readonly key: Key;
+  readonly stamp: number;
+  /** When the first hint for this target and key was made, by the time most nodes agree on. */
+  readonly sinceMs: number;
+};
+
+/** Where a key's record lies. */
+export type Place = {
+  readonly partition: PartitionId;
+  readonly leaf: number;
+  /** The record's key in storage. */
+  readonly name: Uint8Array;
+};
 
 /** Storage bounds: from inclusive, to exclusive. */
 export type Bounds = { readonly from?: Uint8Array; readonly to?: Uint8Array };
@@ -123,17 +155,12 @@ const hashOf = (digest: Digest, key: Key, header: Uint8Array): bigint => {
   writer.byte(key.length & 0xff);
   writer.byteString(key);
   writer.raw(header);
-  return new ByteReader(writer.shown((bytes) => digest.md5(bytes))).uint64();
+  return uint64At(writer.shown(digest.md5), 0);
 };
 
-/** `form`: the encoded record with its values; without it a `LazyRecord` has to be decoded. */
-export const encodeStored = (
-  digest: Digest,
-  key: Key,
-  stored: StoredRecord,
-  form: RecordForm = encodeForm(stored.record, 'with-values'),
-): { readonly row: Uint8Array; readonly hash: bigint } => {
+export const encodeStored = (digest: Digest, key: Key, stored: StoredRecord | StoredForm): Row => {
   const { me } = stored;
+  const form = 'form' in stored ? stored.form : encodeForm(stored.record, 'with-values');
   const hash = hashOf(digest, key, headerOf(form));
   const writer = new ByteWriter();
   writer.varint(me === undefined ? 0 : me.n);
@@ -141,59 +168,48 @@ export const encodeStored = (
   writer.uint64(hash);
   writer.raw(form.bytes);
   writer.uint32(digest.crc32(writer.view()));
-  return { row: writer.take(), hash };
+  return new Row(writer.take(), hash);
 };
 
 /** `corrupt` if the checksum does not match. */
-export const decodeStored = (digest: Digest, row: Uint8Array): StoredRow | 'corrupt' =>
-  isWhole(digest, row) ? storedIn(row) : 'corrupt';
-
-/** Decodes a row whose checksum is known to match. */
-export const storedIn = (row: Uint8Array): StoredRow => {
-  const reader = new ByteReader(row);
-  const n = reader.varint();
-  const me = n === 0 ? undefined : { actor: reader.hex(ACTOR_BYTES) as ActorId, n };
-  const hash = reader.uint64();
-  const bytes = row.subarray(reader.offset, row.length - CHECKSUM_BYTES);
-  return { stored: new LazyRecord(bytes, me), hash };
-};
+export const decodeStored = (digest: Digest, row: Uint8Array): Row | 'corrupt' =>
+  isWhole(digest, row) ? new Row(row) : 'corrupt';
 
 /**
- * Decodes its record on first use, since most are replaced or passed on without a look inside.
- * `record` throws RangeError if the bytes are no record.
+ * A row of the records table whose checksum is known to match. It is decoded on first use, since
+ * most are replaced or passed on without a look inside.
  */
-export class LazyRecord implements StoredRecord {
-  readonly me: StoredRecord['me'];
-  readonly #bytes: Uint8Array;
+export class Row implements StoredRecord {
+  readonly bytes: Uint8Array;
+  /** Of its record, in the Merkle tree. */
+  readonly hash: bigint;
   #record: RecordOfKey | undefined;
 
-  constructor(bytes: Uint8Array, me: StoredRecord['me']) {
-    this.#bytes = bytes;
-    this.me = me;
+  constructor(bytes: Uint8Array, hash = uint64At(bytes, hashAt(bytes))) {
+    this.bytes = bytes;
+    this.hash = hash;
   }
 
+  get me(): StoredRecord['me'] {
+    const { bytes } = this;
+    const n = varintAt(bytes, 0);
+    if (n === 0) return undefined;
+    return { actor: hexOf(bytes, hashAt(bytes) - ACTOR_BYTES, ACTOR_BYTES) as ActorId, n };
+  }
+
+  /** Throws RangeError if the bytes are no record. */
   get record(): RecordOfKey {
-    return (this.#record ??= decodeRecord(this.#bytes));
+    return (this.#record ??= decodeRecord(recordBytesIn(this.bytes)));
   }
 }
 
-export type StoredRow = { readonly stored: StoredRecord; readonly hash: bigint };
-
-/** A view of the encoded record in a row; `corrupt` if the checksum does not match. */
-export const recordBytesOf = (digest: Digest, row: Uint8Array): Uint8Array | 'corrupt' =>
-  isWhole(digest, row) ? recordBytesIn(row) : 'corrupt';
-
-/** The same for a row whose checksum is known to match. */
+/** A view of the encoded record in a row whose checksum is known to match. */
 export const recordBytesIn = (row: Uint8Array): Uint8Array =>
   row.subarray(hashAt(row) + HASH_BYTES, row.length - CHECKSUM_BYTES);
 
 /** The record's hash in a row; `corrupt` if the checksum does not match. */
-export const hashOfRow = (digest: Digest, row: Uint8Array): bigint | 'corrupt' => {
-  if (!isWhole(digest, row)) return 'corrupt';
-  const reader = new ByteReader(row);
-  reader.skip(hashAt(row));
-  return reader.uint64();
-};
+export const hashOfRow = (digest: Digest, row: Uint8Array): bigint | 'corrupt' =>
+  isWhole(digest, row) ? uint64At(row, hashAt(row)) : 'corrupt';
 
 /** The hash that `record` has in the Merkle tree. */
 export const hashOfRecord = (digest: Digest, key: Key, record: RecordOfKey): bigint =>
@@ -206,9 +222,10 @@ const isWhole = (digest: Digest, row: Uint8Array): boolean => {
 
 /** Offset of the hash in a row, after `me`. */
 const hashAt = (row: Uint8Array): number => {
-  const reader = new ByteReader(row);
-  if (reader.varint() > 0) reader.skip(ACTOR_BYTES);
-  return reader.offset;
+  if (row[0] === 0) return 1;
+  let last = 0;
+  while (row[last]! >= 0x80) last++;
+  return last + 1 + ACTOR_BYTES;
 };
 
 export const hintKey = (target: NodeId, key: Key): Uint8Array => {

@@ -169,7 +169,7 @@ const lookInto = (
   value: Uint8Array,
 ): { readonly record: RecordOfKey; readonly hash: bigint } | 'corrupt' => {
   const row = decodeStored(digest, value);
-  return row === 'corrupt' ? row : { record: row.stored.record, hash: row.hash };
+  return row === 'corrupt' ? row : { record: row.record, hash: row.hash };
 };
 
 const compareTree = (
