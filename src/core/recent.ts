@@ -10,6 +10,8 @@ const SLOTS = 8;
 const BITS_PER_KEY = 16;
 const KEYS_MIN = 1024;
 const WORDS = 4;
+/** Blocks of 512 bits: a line of the processor's cache. */
+const BLOCK_SHIFT = 9;
 
 type Filter = { readonly bits: Uint32Array; keys: number };
 type Slot = { readonly fromMs: number; lastMs: number; readonly filters: Filter[] };
@@ -24,6 +26,12 @@ export class RecentChanges {
     this.#slots = [newSlot(nowMs)];
   }
 
+  /** The memory that its filters take. */
+  get bytes(): number {
+    const filters = this.#slots.flatMap((slot) => slot.filters);
+    return filters.reduce((sum, { bits }) => sum + bits.byteLength, 0);
+  }
+
   /** Records a change of the key whose MD5 is at `offset` of `bytes`. */
   add(bytes: Uint8Array, offset: number, nowMs: number): void {
     this.#turn(nowMs);
@@ -31,13 +39,15 @@ export class RecentChanges {
     const { filters } = slot;
     slot.lastMs = nowMs;
     const last = filters.at(-1)!;
+    // Or memory would grow with the number of writes, not of keys.
+    if (has(last, bytes, offset)) return;
     const keysMax = (last.bits.length * 32) / BITS_PER_KEY;
     const filter = last.keys < keysMax ? last : newFilter(keysMax * 2);
     if (filter !== last) filters.push(filter);
     filter.keys += 1;
     for (let word = 0; word < WORDS; word++) {
-      const bit = uint32At(bytes, offset + 4 * word);
-      filter.bits[(bit >>> 5) & (filter.bits.length - 1)]! |= 1 << (bit & 31);
+      const bit = bitOf(filter, bytes, offset, word);
+      filter.bits[bit >>> 5]! |= 1 << (bit & 31);
     }
   }
 
@@ -57,10 +67,17 @@ export class RecentChanges {
   }
 }
 
-const has = ({ bits }: Filter, bytes: Uint8Array, offset: number): boolean => {
+/** The bits of one key lie side by side, so that it costs one wait for memory, not four. */
+const bitOf = ({ bits }: Filter, bytes: Uint8Array, offset: number, word: number): number => {
+  const block = (uint32At(bytes, offset + 4) >>> BLOCK_SHIFT) << BLOCK_SHIFT;
+  const within = uint32At(bytes, offset + 4 * word) & ((1 << BLOCK_SHIFT) - 1);
+  return (block | within) & (bits.length * 32 - 1);
+};
+
+const has = (filter: Filter, bytes: Uint8Array, offset: number): boolean => {
   for (let word = 0; word < WORDS; word++) {
-    const bit = uint32At(bytes, offset + 4 * word);
-    if ((bits[(bit >>> 5) & (bits.length - 1)]! & (1 << (bit & 31))) === 0) return false;
+    const bit = bitOf(filter, bytes, offset, word);
+    if ((filter.bits[bit >>> 5]! & (1 << (bit & 31))) === 0) return false;
   }
   return true;
 };

@@ -40,6 +40,16 @@ recent('most keys that have rested for the span pass, among many that have not',
   assert.ok(passed.length > 900, `${passed.length} of 1000`);
 });
 
+recent('keys that change again and again take no more memory', () => {
+  const seen = new RecentChanges(SPAN_MS, 0);
+  const keys = Array.from({ length: 3000 }, (_, name) => md5(name));
+  const bytesAfter = (rounds: number): number => {
+    for (let round = 0; round < rounds; round++) for (const key of keys) seen.add(key, 0, 0);
+    return seen.bytes;
+  };
+  assert.equal(bytesAfter(3), bytesAfter(30));
+});
+
 recent('of the time before it began it knows nothing, and says so', () => {
   const seen = new RecentChanges(SPAN_MS, 5000);
   assert.ok(seen.changedSince(md5(1), 0, 4999));
