@@ -30,3 +30,30 @@ export class Blocks {
     return this.#block.subarray(from, this.#used);
   }
 }
+
+/** Views of longer beginnings are not worth keeping. */
+const KEPT_VIEW_BYTES_MAX = 2048;
+
+/** Memory that is written again and again. A view of it costs more than a copy of a kilobyte. */
+export class Scratch {
+  readonly bytes: Uint8Array;
+  readonly #views: (Uint8Array | undefined)[] = [];
+
+  constructor(bytes: number) {
+    this.bytes = new Uint8Array(bytes);
+  }
+
+  /** A view of its first `length` bytes. */
+  first(length: number): Uint8Array {
+    if (length > KEPT_VIEW_BYTES_MAX) return this.bytes.subarray(0, length);
+    while (this.#views.length <= length) this.#views.push(undefined);
+    return (this.#views[length] ??= this.bytes.subarray(0, length));
+  }
+
+  /** A copy with room for at least `bytes`. */
+  grown(bytes: number): Scratch {
+    const larger = new Scratch(Math.max(2 * this.bytes.length, bytes));
+    larger.bytes.set(this.bytes);
+    return larger;
+  }
+}

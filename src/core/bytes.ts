@@ -1,16 +1,16 @@
 /** Reads and writes the store's own binary forms: records, contexts, storage keys. */
-import { Blocks } from './blocks.ts';
+import { Blocks, Scratch } from './blocks.ts';
 import { hexOf, writeHex } from './ids.ts';
 
 const utf8 = new TextEncoder();
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-const NO_BYTES = new Uint8Array(0);
+const NO_ROOM = new Scratch(0);
 
-const RESULTS = new Blocks(16_384, 1024);
+const RESULTS = new Blocks(65_536, 8192);
 
 /** The buffer of the last writer, for the next one to reuse. */
-let scratch: Uint8Array | undefined;
+let spare: Scratch | undefined;
 const SCRATCH_BYTES = 1024;
 const SCRATCH_BYTES_MAX = 65_536;
 
@@ -23,7 +23,7 @@ const INT_MAX = 2 ** 31 - 1;
 const LOW_BITS = 2 ** 28;
 
 /** Up to this many bytes, a loop copies faster than `set`. */
-const FEW_BYTES_MAX = 16;
+const FEW_BYTES_MAX = 32;
 /** Text up to this length is mostly ASCII names, which a loop handles faster than a codec. */
 const SHORT_TEXT_MAX = 64;
 
@@ -55,12 +55,12 @@ const decodedText = (bytes: Uint8Array): string | undefined => {
 
 /** Grows as needed; `take` returns exactly what was written and ends the writer. */
 export class ByteWriter {
-  #bytes: Uint8Array;
+  #scratch = spare ?? new Scratch(SCRATCH_BYTES);
+  #bytes = this.#scratch.bytes;
   #length = 0;
 
   constructor() {
-    this.#bytes = scratch ?? new Uint8Array(SCRATCH_BYTES);
-    scratch = undefined;
+    spare = undefined;
   }
 
   get length(): number {
@@ -175,13 +175,15 @@ export class ByteWriter {
 
   /** A view of what was written so far, valid until the next write. */
   view(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
+    return this.#scratch.first(this.#length);
   }
 
   /** `blocks`: where to allocate the result, if not among the others. */
-  take(blocks?: Blocks): Uint8Array {
-    const length = this.#length;
-    return kept(this.#end(), 0, length, blocks);
+  take(blocks = RESULTS): Uint8Array {
+    const copy = blocks.room(this.#length);
+    copy.set(this.view());
+    this.#end();
+    return copy;
   }
 
   /** Returns `look(written bytes)` and ends the writer; `look` must not keep the bytes. */
@@ -191,19 +193,20 @@ export class ByteWriter {
     return made;
   }
 
-  #end(): Uint8Array {
-    const bytes = this.#bytes;
-    this.#bytes = NO_BYTES;
+  #end(): void {
+    if (this.#bytes.length <= SCRATCH_BYTES_MAX) spare = this.#scratch;
+    this.#scratch = NO_ROOM;
+    this.#bytes = NO_ROOM.bytes;
     this.#length = 0;
-    if (bytes.length <= SCRATCH_BYTES_MAX) scratch = bytes;
-    return bytes;
   }
 
   #room(bytes: number): void {
-    if (this.#length + bytes <= this.#bytes.length) return;
-    const larger = new Uint8Array(Math.max(2 * this.#bytes.length, this.#length + bytes));
-    larger.set(this.#bytes.subarray(0, this.#length));
-    this.#bytes = larger;
+    if (this.#length + bytes > this.#bytes.length) this.#grow(bytes);
+  }
+
+  #grow(bytes: number): void {
+    this.#scratch = this.#scratch.grown(this.#length + bytes);
+    this.#bytes = this.#scratch.bytes;
   }
 }
 
@@ -212,14 +215,9 @@ export const plainView = ({ buffer, byteOffset, length }: Uint8Array): Uint8Arra
   new Uint8Array(buffer, byteOffset, length);
 
 /** A copy of a part of `bytes`, for the caller to keep. */
-export const kept = (
-  bytes: Uint8Array,
-  from = 0,
-  to = bytes.length,
-  blocks = RESULTS,
-): Uint8Array => {
+export const kept = (bytes: Uint8Array, from = 0, to = bytes.length): Uint8Array => {
   const length = to - from;
-  const copy = blocks.room(length);
+  const copy = RESULTS.room(length);
   if (length <= FEW_BYTES_MAX) for (let i = 0; i < length; i++) copy[i] = bytes[from + i]!;
   else copy.set(bytes.length === length ? bytes : bytes.subarray(from, to));
   return copy;
@@ -283,15 +281,19 @@ export class ByteReader {
 
   varint(): number {
     const from = this.#offset;
+    const first = this.byte();
+    if (first < 0x80) return first;
+    this.#offset = from;
     this.skipVarint();
     return varintAt(this.#bytes, from);
   }
 
   /** Checks as much as `varint` does, for a fraction of its cost. */
   skipVarint(): void {
-    const [bytes, end, from] = [this.#bytes, this.#end, this.#offset];
+    const bytes = this.#bytes;
+    const from = this.#offset;
     let last = from;
-    while (last < end && bytes[last]! >= 0x80) last++;
+    while (last < this.#end && bytes[last]! >= 0x80) last++;
     this.skip(last + 1 - from);
     // 53 bits are seven groups of seven, and four bits.
     const groups = last - from;

@@ -65,7 +65,7 @@ export const openContext = (bytes: Uint8Array, seal: ContextSeal): OpenedContext
     return { type: 'refused', code: 'CONTEXT_KEY_MISMATCH' };
   }
   const { context, fastest } = read;
-  return { type: 'context', context, ...(isNodeId(fastest) ? { fastest } : {}) };
+  return isNodeId(fastest) ? { type: 'context', context, fastest } : { type: 'context', context };
 };
 
 /** What a context says, without checking its seal; undefined if it does not decode. */

@@ -17,45 +17,44 @@ export const BRANCHES = 32;
 export const LEAVES_PER_BRANCH = 32;
 export const LEAVES = BRANCHES * LEAVES_PER_BRANCH;
 const BRANCH_BYTES = LEAVES_PER_BRANCH * 8;
+const ROOT_AT = LEAVES + BRANCHES;
 
 /** The hash of an empty leaf, and of an absent record. */
 export const NO_HASH = 0n;
 
 export class MerkleTree {
-  readonly #leaves = new BigUint64Array(LEAVES);
-  readonly #branches = new BigUint64Array(BRANCHES);
-  #root = NO_HASH;
+  /** Leaves, branches, root. One array: each further one is another wait for memory with every put. */
+  readonly #hashes = new BigUint64Array(ROOT_AT + 1);
 
   get root(): bigint {
-    return this.#root;
+    return this.#hashes[ROOT_AT]!;
   }
 
   /** Replaces a record's hash in `leaf`; NO_HASH, before or after, means no record. */
   replace(leaf: number, before: bigint, after: bigint): void {
     const change = before ^ after;
-    const branch = branchOf(leaf);
-    this.#leaves[leaf] = this.#leaves[leaf]! ^ change;
-    this.#branches[branch] = this.#branches[branch]! ^ change;
-    this.#root ^= change;
+    this.#hashes[leaf]! ^= change;
+    this.#hashes[LEAVES + branchOf(leaf)]! ^= change;
+    this.#hashes[ROOT_AT]! ^= change;
   }
 
   branches(): readonly bigint[] {
-    return [...this.#branches];
+    return [...this.#hashes.subarray(LEAVES, ROOT_AT)];
   }
 
   leafAt(leaf: number): bigint {
-    return this.#leaves[leaf]!;
+    return this.#hashes[leaf]!;
   }
 
   leavesOf(branch: number): readonly bigint[] {
     const from = branch * LEAVES_PER_BRANCH;
-    return [...this.#leaves.subarray(from, from + LEAVES_PER_BRANCH)];
+    return [...this.#hashes.subarray(from, from + LEAVES_PER_BRANCH)];
   }
 
   /** The leaves of one branch as stored: 32 big-endian integers of 8 bytes. */
   encodeBranch(branch: number): Uint8Array {
     const from = branch * LEAVES_PER_BRANCH;
-    return encodeHashes(this.#leaves.subarray(from, from + LEAVES_PER_BRANCH));
+    return encodeHashes(this.#hashes.subarray(from, from + LEAVES_PER_BRANCH));
   }
 
   /** Throws RangeError on bytes that `encodeBranch` did not make. */
@@ -65,7 +64,7 @@ export class MerkleTree {
     }
     decodeHashes(bytes).forEach((hash, i) => {
       const leaf = branch * LEAVES_PER_BRANCH + i;
-      this.replace(leaf, this.#leaves[leaf]!, hash);
+      this.replace(leaf, this.#hashes[leaf]!, hash);
     });
   }
 }

@@ -41,7 +41,7 @@ export class NumberMap<T extends object> {
     let hole = this.#slotOf(key);
     if (values[hole] === undefined) return false;
     for (let at = (hole + 1) & mask; values[at] !== undefined; at = (at + 1) & mask) {
-      const home = keys[at]! & mask;
+      const home = homeOf(keys[at]!, mask);
       // Probing starts at the home slot: an entry stays only if the hole is not on its way.
       if (((at - home) & mask) < ((at - hole) & mask)) continue;
       keys[hole] = keys[at]!;
@@ -67,7 +67,7 @@ export class NumberMap<T extends object> {
   /** The slot that holds `key`, or would. */
   #slotOf(key: number): number {
     const mask = this.#values.length - 1;
-    let slot = key & mask;
+    let slot = homeOf(key, mask);
     while (this.#values[slot] !== undefined && this.#keys[slot] !== key) slot = (slot + 1) & mask;
     return slot;
   }
@@ -85,6 +85,10 @@ export class NumberMap<T extends object> {
     });
   }
 }
+
+/** Scatters keys: consecutive ones would form one run, which each delete walks to its end. */
+const homeOf = (key: number, mask: number): number =>
+  Math.imul(key, 0x9e3779b9) >>> Math.clz32(mask);
 
 const vacant = <T>(length: number): (T | undefined)[] =>
   new Array<T | undefined>(length).fill(undefined);

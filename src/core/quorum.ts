@@ -248,5 +248,6 @@ const isOwner = (tally: WriteTally, node: NodeId): boolean =>
 const recipientOf = (slot: WriteSlot, node: NodeId): Recipient =>
   node === slot.owner ? { node } : { node, hintFor: slot.owner };
 
+/** A spread would make room for seventeen more. */
 const withNode = (nodes: readonly NodeId[], node: NodeId): readonly NodeId[] =>
-  nodes.includes(node) ? nodes : [...nodes, node];
+  nodes.includes(node) ? nodes : nodes.toSpliced(nodes.length, 0, node);

@@ -231,7 +231,8 @@ const readHeads = (reader: ByteReader, vector: VersionVector): Draft[] => {
 
 /** Checks the order that merging relies on: by dot, that is by index of the actor, then n. */
 const inOrder = (): ((actor: number, n: number) => boolean) => {
-  let [lastActor, lastN] = [-1, 0];
+  let lastActor = -1;
+  let lastN = 0;
   return (actor, n) => {
     const goesOn = actor > lastActor || (actor === lastActor && n > lastN);
     lastActor = actor;

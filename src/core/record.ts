@@ -144,7 +144,7 @@ export const write = (
         mint.isRetry !== true &&
         (isOlder(sibling, mint) || sibling.writtenAt > (mint.latestMs ?? Infinity)));
   const kept: Sibling[] = [];
-  const overwrittenPuts = [...context.shown];
+  const overwrittenPuts = context.shown.slice();
   for (const sibling of record.siblings) {
     if (!overwritten(sibling)) kept.push(sibling);
     else if (!overwrittenPuts.includes(sibling.putId)) overwrittenPuts.push(sibling.putId);
@@ -158,7 +158,7 @@ export const write = (
     record: normalForm(
       {
         vector: withDot(before, dot),
-        siblings: [...kept, minted].sort(bySiblingDot),
+        siblings: kept.length === 0 ? [minted] : [...kept, minted].sort(bySiblingDot),
         seen: withOverwritten(seen, overwrittenPuts, time),
       },
       limits,

@@ -68,7 +68,10 @@ const outermost = (bytes: Uint8Array, sign: 1 | -1): number => {
   let time = timeAt(bytes, 0);
   for (let at = endOfEntry(bytes, 0); at < bytes.length; at = endOfEntry(bytes, at)) {
     const other = timeAt(bytes, at);
-    if (sign * (other - time) > 0) [found, time] = [at, other];
+    if (sign * (other - time) > 0) {
+      found = at;
+      time = other;
+    }
   }
   return found;
 };
@@ -105,7 +108,7 @@ export const joinSeen = (a: SeenPuts, b: SeenPuts): SeenPuts => {
 
 /** With `puts` as well, which a write at `time` has overwritten. */
 export const withOverwritten = (seen: SeenPuts, puts: readonly PutId[], time: number): SeenPuts => {
-  const [only] = puts;
+  const only = puts[0];
   if (only === undefined) return seen;
   const place = placeOf(seen, only);
   if (puts.length > 1 || isAt(seen, place)) {

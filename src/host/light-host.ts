@@ -53,13 +53,13 @@ export class LightLife {
     } catch (error) {
       this.#crash(error);
     }
-    this.#rest();
+    this.#rest(this.#mail.shift());
   }
 
   send(event: Event): void {
     if (this.#state === 'over') return;
-    this.#mail.push(event);
-    if (this.#state === 'at rest') this.#rest();
+    if (this.#state === 'at rest') this.#rest(event);
+    else this.#mail.push(event);
   }
 
   /** Ends in the current state, without calling `ends`. */
@@ -72,11 +72,11 @@ export class LightLife {
     if (this.#mail.length > 0) this.#mail.length = 0;
   }
 
-  /** Handles the waiting events, and those that arrive meanwhile. */
-  #rest(): void {
+  /** Handles `first`, the waiting events, and those that arrive meanwhile. */
+  #rest(first: Event | undefined): void {
     if (this.#state === 'over') return;
     this.#state = 'busy';
-    for (let event = this.#mail.shift(); event !== undefined; event = this.#mail.shift()) {
+    for (let event = first; event !== undefined; event = this.#mail.shift()) {
       try {
         this.#view.event = event;
         this.#take(this.#place.on.get(event.type));

@@ -134,19 +134,21 @@ export const mapOf = <T>(form: Form<T>): Form<Readonly<Record<string, T>>> => ({
 });
 
 type AnyForm = Form<unknown>;
-type Field = readonly [name: string, form: AnyForm, presence: 'needed' | 'optional'];
+type Field = { readonly name: string; readonly form: AnyForm; readonly isOptional: boolean };
 
 const fieldsOf = (shape: Readonly<Record<string, AnyForm | OptionalForm<unknown>>>): Field[] =>
   Object.entries(shape).map(([name, form]) =>
-    'optional' in form ? [name, form.optional, 'optional'] : [name, form, 'needed'],
+    'optional' in form
+      ? { name, form: form.optional, isOptional: true }
+      : { name, form, isOptional: false },
   );
 
 /** Optional fields at the end may be missing altogether, if an older node wrote the object. */
 const writeFields = (writer: ByteWriter, fields: readonly Field[], value: object): void => {
-  for (const [name, form, presence] of fields) {
+  for (const { name, form, isOptional } of fields) {
     const field = (value as Record<string, unknown>)[name];
-    if (presence === 'optional') writer.byte(field === undefined ? 0 : 1);
-    if (presence === 'needed' || field !== undefined) form.write(writer, field);
+    if (isOptional) writer.byte(field === undefined ? 0 : 1);
+    if (!isOptional || field !== undefined) form.write(writer, field);
   }
 };
 
@@ -155,8 +157,8 @@ const readFields = (
   fields: readonly Field[],
   into: Record<string, unknown>,
 ): Record<string, unknown> => {
-  for (const [name, form, presence] of fields) {
-    const present = presence === 'needed' || (!reader.atEnd && reader.bit() === 1);
+  for (const { name, form, isOptional } of fields) {
+    const present = !isOptional || (!reader.atEnd && reader.bit() === 1);
     if (present) into[name] = form.read(reader);
   }
   return into;

@@ -44,6 +44,8 @@ export class PreferenceLists {
   readonly #self: NodeId;
   readonly #view: View;
   readonly #known = new Map<PartitionId, Preference>();
+  /** In a small cluster many partitions have equal lists; shared, they stay in the processor's cache. */
+  readonly #byNodes = new Map<string, Preference>();
   #health: HealthTable = new Map();
   #near: ReadonlySet<NodeId> = new Set();
   /** All members, sorted. */
@@ -57,6 +59,7 @@ export class PreferenceLists {
   /** To be called when the ring changes. */
   clear(): void {
     this.#known.clear();
+    this.#byNodes.clear();
     this.#ids = undefined;
   }
 
@@ -69,7 +72,7 @@ export class PreferenceLists {
     if (isSame) return;
     this.#health = health;
     this.#near = near;
-    this.#known.clear();
+    this.clear();
   }
 
   healthOf(node: NodeId): Health {
@@ -113,20 +116,27 @@ export class PreferenceLists {
     if (known !== undefined) return known;
     const { table, members } = this.#view.inForce;
     const list = preferenceList(table, partition, members, (node) => this.healthOf(node));
+    const newcomers = this.#view.newcomersOf(partition);
+    const name = [table[partition], list.map(nodeOf), newcomers].join(' ');
+    const preference = this.#byNodes.get(name) ?? this.#preferenceOf(list, newcomers);
+    this.#byNodes.set(name, preference);
+    this.#known.set(partition, preference);
+    return preference;
+  }
+
+  #preferenceOf(list: readonly PreferenceEntry[], newcomers: readonly NodeId[]): Preference {
     const readers = readersIn(list, this.#self);
     const asked = {
       readers: readers.map(nodeOf),
       owners: readers.filter(({ role }) => role === 'owner').map(nodeOf),
-      writes: writesIn(list, this.#view.newcomersOf(partition), this.#self),
+      writes: writesIn(list, newcomers, this.#self),
     };
     const { slots, scribes } = asked.writes;
     const turns = [...slots.map(({ owner }) => owner), ...scribes]
       .map(turnsFrom(0, this.#sortedIds()))
       .sort((a, b) => a - b);
     // Not `{ ...asked, list … }`: each such object has a hidden class of its own.
-    const preference = { list, turns, inTurn: [], ...asked };
-    this.#known.set(partition, preference);
-    return preference;
+    return { list, turns, inTurn: [], ...asked };
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import type { StrictView } from '../../../actors/put.ts';
 import { ByteWriter, uint64At } from '../../core/bytes.ts';
-import { bytesOfKey, partitionId } from '../../core/ids.ts';
+import { partitionId } from '../../core/ids.ts';
 import type { Key, NodeId, PartitionId } from '../../core/ids.ts';
 import type { PreferenceEntry } from '../../core/preference.ts';
 import type { WritePlan } from '../../core/quorum.ts';
@@ -131,7 +131,10 @@ export class RingView {
     const slot = slotOf(key);
     const known = this.#places[slot];
     if (known?.key === key && known.partitions === partitions) return known;
-    const position = this.#digest.md5(bytesOfKey(key));
+    // Not `bytesOfKey`: V8 would move such a small array out of its heap for the digest.
+    const writer = new ByteWriter();
+    writer.byteString(key);
+    const position = writer.shown(this.#digest.md5);
     const place = { key, partitions, partition: partitionOf(position, partitions), position };
     this.#places[slot] = place;
     return place;
@@ -173,7 +176,7 @@ export class RingView {
   }
 
   isRemoved(node: NodeId): boolean {
-    return isRemoved(this.#ring, node);
+    return this.#ring.removed.length > 0 && isRemoved(this.#ring, node);
   }
 
   /** Whether `node` has left by itself, after giving away all it held. */
@@ -245,7 +248,8 @@ export class RingView {
   }
 
   isMoving(partition: PartitionId): boolean {
-    const [owners, wanted] = [this.ownersIn(partition), this.targetOf(partition)];
+    const owners = this.ownersIn(partition);
+    const wanted = this.targetOf(partition);
     if (owners === wanted) return false;
     return owners.length !== wanted.length || owners.some((owner) => !wanted.includes(owner));
   }

@@ -36,7 +36,7 @@ type Series = { readonly labels: Labels; readonly buckets: Buckets };
 export type Nonsense = 'incarnation' | 'register' | 'tree';
 
 export class Meters {
-  readonly #durations = new Map<string, Series>();
+  readonly #durations = new Map<string, Map<string, Series>>();
   readonly #written = new Buckets(BYTES);
   readonly #read = new Buckets(BYTES);
   readonly #siblings = new Buckets(SIBLINGS);
@@ -105,11 +105,12 @@ export class Meters {
   }
 
   #took(op: string, outcome: string, ms: number): void {
-    const name = `${op} ${outcome}`;
-    let series = this.#durations.get(name);
+    let ofOp = this.#durations.get(op);
+    if (ofOp === undefined) this.#durations.set(op, (ofOp = new Map()));
+    let series = ofOp.get(outcome);
     if (series === undefined) {
       series = { labels: { op, outcome }, buckets: new Buckets(SECONDS) };
-      this.#durations.set(name, series);
+      ofOp.set(outcome, series);
     }
     series.buckets.record(ms / 1000);
   }
@@ -127,7 +128,7 @@ export class Meters {
   }
 
   get durations(): readonly Series[] {
-    return [...this.#durations.values()];
+    return [...this.#durations.values()].flatMap((ofOp) => [...ofOp.values()]);
   }
 
   get valueBytes(): readonly Series[] {

@@ -73,7 +73,8 @@ export class CoordinatorPorts {
         nursery.deliver(request, { type: 'mint.refused', failure });
         return;
       }
-      nursery.deliver(request, { ...minted, type: 'replica.minted' });
+      const { record, over, context } = minted;
+      nursery.deliver(request, { type: 'replica.minted', record, over, context });
       if (durable === 'unawaited') return;
       const strict = put.strict ? put.key : undefined;
       store.whenDurable(put.key, this.#ackOf(request, strict), durable);

@@ -30,8 +30,8 @@ const SIDE_BY_SIDE = 16;
 
 export class Forest {
   readonly #trees = new Map<PartitionId, MerkleTree>();
-  /** Leaves changed since the last commit, by partition × LEAVES. */
-  #changed = new Set<number>();
+  /** Hashes of the leaves changed since the last commit, by partition × LEAVES. */
+  #changed = new Map<number, bigint>();
   /** Noted branches, oldest first, each with its first note. */
   readonly #noted = new Map<number, number>();
   #firstNote = 1;
@@ -65,16 +65,17 @@ export class Forest {
   /** Replaces the hash of a record in `leaf`; NO_HASH stands for no record. */
   replace(partition: PartitionId, leaf: number, before: bigint, after: bigint): void {
     if (before === after) return;
-    this.#grow(partition).replace(leaf, before, after);
-    this.#changed.add(partition * LEAVES + leaf);
+    const tree = this.#grow(partition);
+    tree.replace(leaf, before, after);
+    this.#changed.set(partition * LEAVES + leaf, tree.leafAt(leaf));
   }
 
   /** Operations for the changes since the last call; they belong in the commit of the records. */
   takeOps(): readonly StorageOp[] {
     if (this.#changed.size === 0) return [];
     const changed = [...this.#changed];
-    // Not cleared: V8 links each table that a set has outgrown to the next (core/number-map.ts).
-    this.#changed = new Set();
+    // Not cleared: V8 links each table that a map has outgrown to the next (core/number-map.ts).
+    this.#changed = new Map();
     const ops: StorageOp[] = [];
     for (let at = 0; at < changed.length; at += LEAVES_PER_NOTE) {
       ops.push(this.#note(changed.slice(at, at + LEAVES_PER_NOTE)));
@@ -100,15 +101,15 @@ export class Forest {
     }
   }
 
-  #note(changed: readonly number[]): StorageOp {
+  #note(changed: readonly (readonly [number, bigint])[]): StorageOp {
     this.#lastNote += 1;
     const value = new ByteWriter();
-    for (const at of changed) {
+    for (const [at, hash] of changed) {
       const partition = partitionId(Math.floor(at / LEAVES));
       const leaf = at % LEAVES;
       value.uint16(partition);
       value.uint16(leaf);
-      value.uint64(this.tree(partition).leafAt(leaf));
+      value.uint64(hash);
       this.#remember(partition, leaf, this.#lastNote);
     }
     const key = noteKey(this.#lastNote);
@@ -149,8 +150,8 @@ export class Forest {
   }
 
   #grow(partition: PartitionId): MerkleTree {
-    const tree = this.#trees.get(partition) ?? new MerkleTree();
-    this.#trees.set(partition, tree);
+    let tree = this.#trees.get(partition);
+    if (tree === undefined) this.#trees.set(partition, (tree = new MerkleTree()));
     return tree;
   }
 }

@@ -30,20 +30,20 @@ export class HeldRows {
   }
 
   get(key: Uint8Array): LogEntry | undefined {
-    return this.#find(key, 0, key.length);
+    return this.#find(hashIn(key, 0, key.length), key, 0, key.length);
   }
 
   set(row: LogEntry): void {
     const { keyAt, keyEnd } = row;
-    const before = this.#find(row.row, keyAt, keyEnd);
+    const hash = (row.hash = hashIn(row.row, keyAt, keyEnd));
+    const before = this.#find(hash, row.row, keyAt, keyEnd);
     if (before !== undefined) this.forget(before);
-    const hash = hashIn(row.row, keyAt, keyEnd);
     row.isHeld = true;
     row.nextOfHash = this.#byHash.get(hash);
     this.#byHash.set(hash, row);
     this.#size += 1;
     this.#bytes += bytesIn(row);
-    const prefix = groupIn(row.row, keyAt, keyEnd);
+    const prefix = (row.group = groupIn(row.row, keyAt, keyEnd));
     let group = this.#groups.get(prefix);
     if (group === undefined) {
       group = { rows: [], isSorted: true, held: 0 };
@@ -71,20 +71,19 @@ export class HeldRows {
     this.#size -= 1;
     this.#bytes -= bytesIn(row);
     this.#unlink(row);
-    const prefix = groupIn(row.row, row.keyAt, row.keyEnd);
-    const group = this.#groups.get(prefix)!;
+    const group = this.#groups.get(row.group)!;
     group.held -= 1;
-    if (group.held === 0) this.#groups.delete(prefix);
+    if (group.held === 0) this.#groups.delete(row.group);
   }
 
-  #find(bytes: Uint8Array, from: number, to: number): LogEntry | undefined {
-    let row = this.#byHash.get(hashIn(bytes, from, to));
+  #find(hash: number, bytes: Uint8Array, from: number, to: number): LogEntry | undefined {
+    let row = this.#byHash.get(hash);
     while (row !== undefined && !hasKey(row, bytes, from, to)) row = row.nextOfHash;
     return row;
   }
 
   #unlink(row: LogEntry): void {
-    const hash = hashIn(row.row, row.keyAt, row.keyEnd);
+    const { hash } = row;
     let before = this.#byHash.get(hash)!;
     if (before === row) {
       if (row.nextOfHash === undefined) this.#byHash.delete(hash);
@@ -135,7 +134,7 @@ const hashIn = (bytes: Uint8Array, from: number, to: number): number => {
   let hash = 0x811c9dc5;
   const end = Math.min(to, from + HASHED_BYTES);
   for (let at = from; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
-  return hash >>> 0;
+  return hash >>> 1;
 };
 const HASHED_BYTES = 10;
 

@@ -44,6 +44,9 @@ export class LogEntry {
   readonly order: number;
   /** Until a newer row replaces it or it has reached its place. */
   isHeld = false;
+  /** Of its key, for held-rows.ts, which thus forgets it without a look at `row`. */
+  hash = 0;
+  group = 0;
   /** The next held row with the same hash, for held-rows.ts. */
   nextOfHash: LogEntry | undefined = undefined;
 
