@@ -18,7 +18,7 @@ import type { Codec } from './codecs.ts';
 import type { ClientEvent } from './events.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
-import { bytesOf, keyOf } from './inputs.ts';
+import { bytesToSend, keyOf } from './inputs.ts';
 import type { KeyInput, ValueInput } from './inputs.ts';
 import type { AnyMergeable, Mergeable } from './mergeable.ts';
 import { runMany } from './many.ts';
@@ -109,7 +109,7 @@ export class Client {
 
   /** Writes one value, replacing exactly what `context` has seen. */
   async put(key: KeyInput, value: ValueInput, options: WriteOptions = {}): Promise<Applied> {
-    const [name, bytes] = [keyOf(key), bytesOf(value)];
+    const [name, bytes] = [keyOf(key), bytesToSend(value)];
     return this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed));
   }
 
@@ -188,7 +188,7 @@ export class Client {
     const timed = this.#executor.timed(options);
     for (const entry of entries) checkEntry(entry);
     const puts = entries.map(({ key, value, context }) =>
-      this.#writer.newPut(keyOf(key), bytesOf(value), { ...timed, context }),
+      this.#writer.newPut(keyOf(key), bytesToSend(value), { ...timed, context }),
     );
     return runMany(planOfPuts(puts, this.#writer, timed), this.#executor, timed);
   }

@@ -45,7 +45,8 @@ export const json = <T = unknown>(): Codec<T> => ({
 
 /** CBOR (RFC 8949) of plain data: what JSON can hold, and byte strings (Uint8Array). */
 export const cbor = <T = unknown>(): Codec<T> => ({
-  encode: (value) => encodeCbor(value),
+  // A copy: the encoder's result shares its memory with requests.
+  encode: (value) => new Uint8Array(encodeCbor(value)),
   decode: (value) => orRefuse('CBOR', () => decodeCbor(value) as T),
 });
 

@@ -117,8 +117,8 @@ export class Executor {
       deadlineMs,
       retriesMax: more.tries === 'one' ? 0 : this.#retriesMax,
       quorumRetriesMax: more.tries === 'one' ? 0 : this.#quorumRetriesMax,
-      ...more,
       signal,
+      ...more,
     };
     const { clock, random, events } = this;
     const [transport, budget] = [this.#transport, this.#budget];

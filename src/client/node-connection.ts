@@ -6,6 +6,7 @@
  */
 import { CoterieError } from '../core/errors.ts';
 import type { ErrorCode, ErrorDetails } from '../core/errors.ts';
+import { NumberMap } from '../core/number-map.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
 import { PROTOCOL_VERSION, PUSH_ID, REQUEST_ID_MAX } from '../wire/client-messages.ts';
@@ -83,7 +84,7 @@ export class NodeConnection {
   readonly #parts: ConnectionParts;
   /** Undefined if the platform refused to dial. */
   readonly #socket: Socket | undefined;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new NumberMap<(answer: Answer) => void>();
   #lastId = HELLO_ID;
   #answers = 0;
   #inFlightMax = IN_FLIGHT_MAX;

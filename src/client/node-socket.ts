@@ -105,10 +105,19 @@ export const nodeClock: Clock = {
 export const nodeMd5 = (bytes: Uint8Array): Uint8Array =>
   bytesOfString(hash('md5', bytes, 'binary'));
 
+/** Drawn ahead: to ask the system for each put id took a tenth of a put. */
+let unused = new Uint8Array(0);
+const DRAWN_BYTES = 2048;
+
 export const nodeRandom: Random = {
   integer: (below) => randomInt(below),
   fraction: () => Math.random(),
-  bytes: (length) => new Uint8Array(randomBytes(length)),
+  bytes: (length) => {
+    if (unused.length < length) unused = new Uint8Array(randomBytes(length + DRAWN_BYTES));
+    const bytes = unused.slice(0, length);
+    unused = unused.subarray(length);
+    return bytes;
+  },
 };
 
 /** One signal may end thousands of operations, but Node warns at eleven listeners. */

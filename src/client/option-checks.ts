@@ -71,7 +71,8 @@ const OF_OPERATIONS: Readonly<
 const checkBy =
   (all: Readonly<Record<string, Expected>>) =>
   (options: object): void => {
-    for (const [name, value] of Object.entries(options)) {
+    for (const name of Object.keys(options)) {
+      const value = (options as Record<string, unknown>)[name];
       if (!Object.hasOwn(all, name)) {
         const names = Object.keys(all).join(', ');
         throw new CoterieError('BAD_ARGUMENT', `${name} is no option; expected one of ${names}`);

@@ -86,8 +86,11 @@ export class SocketTransport implements Transport {
       return { cancel: () => undefined };
     }
     const waiting: Waiting = { build, ended, part, call: undefined };
-    this.#waiting.add(waiting);
-    this.#sendWaiting();
+    if (this.#waiting.size === 0 && this.#current?.hasRoom) this.#send(waiting, this.#current);
+    else {
+      this.#waiting.add(waiting);
+      this.#sendWaiting();
+    }
     return {
       cancel: (why) => {
         if (!this.#waiting.delete(waiting)) waiting.call?.cancel(why);
@@ -123,23 +126,26 @@ export class SocketTransport implements Transport {
     for (const waiting of this.#waiting) {
       if (!this.#current.hasRoom) return;
       this.#waiting.delete(waiting);
-      const connection = this.#current;
-      const call = connection.ask(waiting.build(), (answer) => {
-        if (answer.type === 'part') return waiting.part?.(answer.part);
-        const closed = this.#state === 'closed' && answer.type === 'lost';
-        if (answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply));
-        waiting.ended(closed ? { type: 'closed' } : answer);
-        this.#sendWaiting();
-      });
-      waiting.call = {
-        cancel: (why) => {
-          // If the node is silent until the deadline, and that repeats, we leave it.
-          if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed');
-          // Later, since a signal or deadline may end those that wait as well.
-          if (this.#waiting.size > 0) this.#options.clock.endOfTurn(() => this.#sendWaiting());
-        },
-      };
+      this.#send(waiting, this.#current);
     }
+  }
+
+  #send(waiting: Waiting, connection: NodeConnection): void {
+    const call = connection.ask(waiting.build(), (answer) => {
+      if (answer.type === 'part') return waiting.part?.(answer.part);
+      const closed = this.#state === 'closed' && answer.type === 'lost';
+      if (answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply));
+      waiting.ended(closed ? { type: 'closed' } : answer);
+      this.#sendWaiting();
+    });
+    waiting.call = {
+      cancel: (why) => {
+        // If the node is silent until the deadline, and that repeats, we leave it.
+        if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed');
+        // Later, since a signal or deadline may end those that wait as well.
+        if (this.#waiting.size > 0) this.#options.clock.endOfTurn(() => this.#sendWaiting());
+      },
+    };
   }
 
   /** Leaves a node that welcomes clients but keeps failing them. */

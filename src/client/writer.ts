@@ -17,7 +17,7 @@ export class Writer {
   readonly #session: Session | undefined;
   readonly #stamps: Stamps;
   /** Puts without a time yet, in the order they began. */
-  readonly #untimed = new Map<NewPut, PutOptions>();
+  #untimed = new Map<NewPut, PutOptions>();
 
   constructor(executor: Executor, session: Session | undefined) {
     this.#executor = executor;
@@ -65,13 +65,13 @@ export class Writer {
       value,
       contexts: contextsOf(context),
       putId: putId(hexOf(this.#executor.random.bytes(8))),
-      ...timesOf(options, 0),
       strict,
       mode: modeOf(lastWriteWins),
       onlyIf: ifAbsent ? 'absent' : ifContext ? 'seen' : undefined,
       w,
       dw,
       traceparent,
+      ...timesOf(options, 0),
     };
     this.#untimed.set(put, options);
     return put;
@@ -82,7 +82,8 @@ export class Writer {
     for (const [each, options] of this.#untimed) {
       Object.assign(each, timesOf(options, this.#stamps.next(each.key)));
     }
-    this.#untimed.clear();
+    // Not cleared, which would keep old puts alive (core/number-map.ts).
+    this.#untimed = new Map();
     return { timeoutMs, attempt, ...put };
   }
 

@@ -43,6 +43,12 @@ export class CborWriter {
     this.#writer.raw(bytes);
   }
 
+  /** Bytes, one for each char 0-255 of `text`. */
+  byteString(text: string): void {
+    writeHead(this.#writer, BYTES, text.length);
+    this.#writer.byteString(text);
+  }
+
   /** ASCII text only, such as node ids and words of the protocol. */
   ascii(text: string): void {
     writeHead(this.#writer, TEXT, text.length);

@@ -6,6 +6,7 @@ import { CONTEXT_BYTES_MAX } from '../core/context.ts';
 import { CoterieError, unreachable } from '../core/errors.ts';
 import { KEY_BYTES_MAX, bytesOfHex, bytesOfKey, hexOf, putId } from '../core/ids.ts';
 import type { Key, PutId } from '../core/ids.ts';
+import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import {
   CONTEXTS_MAX,
@@ -51,11 +52,18 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       if (token !== undefined) options['token'] = token;
       return encodeCbor([OPS.hello, id, versionMin, versionMax, client, options]);
     }
-    case 'get':
+    case 'get': {
       setOptions(options, request);
-      return encodeCbor([OPS.get, id, bytesOfKey(request.key), options]);
-    case 'put':
-      return encodeCbor([OPS.put, id, ...putFields(request)]);
+      const writer = begun(OPS.get, id, 2);
+      writer.byteString(request.key);
+      writer.item(encodeCbor(options));
+      return writer.take();
+    }
+    case 'put': {
+      const writer = begun(OPS.put, id, PUT_FIELDS);
+      writePut(writer, request);
+      return writer.take();
+    }
     case 'get-many': {
       setOptions(options, request.requests[0] ?? {});
       const keys = request.requests.map(({ key }) => bytesOfKey(key));
@@ -65,8 +73,16 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       const { command, args, timeoutMs } = request;
       return encodeCbor([OPS.admin, id, command, args, { timeout: timeoutMs }]);
     }
-    case 'put-many':
-      return encodeCbor([OPS['put-many'], id, request.requests.map(putFields), options]);
+    case 'put-many': {
+      const writer = begun(OPS['put-many'], id, 2);
+      writer.array(request.requests.length);
+      for (const put of request.requests) {
+        writer.array(PUT_FIELDS);
+        writePut(writer, put);
+      }
+      writer.map(0);
+      return writer.take();
+    }
     case 'scan': {
       const { partition, after = null, limit, timeoutMs } = request;
       return encodeCbor([OPS.scan, id, partition, after, { limit, timeout: timeoutMs }]);
@@ -112,27 +128,45 @@ const setOptions = (
   options: Record<string, unknown>,
   request: Partial<Pick<PutCommand, 'w' | 'dw'> & Omit<GetRequest, 'type'>>,
 ): void => {
-  const { r, w, dw, timeoutMs: timeout, strict, mode, traceparent } = request;
-  const lww = mode === undefined ? mode : mode === 'last-write-wins';
-  const named = { r, w, dw, timeout, strict: strict || undefined, lww, traceparent };
-  for (const [name, value] of Object.entries(named)) {
-    if (value !== undefined) options[name] = value;
-  }
+  const { r, w, dw, timeoutMs, strict, mode, traceparent } = request;
+  if (r !== undefined) options['r'] = r;
+  if (w !== undefined) options['w'] = w;
+  if (dw !== undefined) options['dw'] = dw;
+  if (timeoutMs !== undefined) options['timeout'] = timeoutMs;
+  if (strict) options['strict'] = strict;
+  if (mode !== undefined) options['lww'] = mode === 'last-write-wins';
+  if (traceparent !== undefined) options['traceparent'] = traceparent;
 };
 
+/** A request up to its id, which so many `fields` must follow. */
+const begun = (op: number, id: number, fields: number): CborWriter => {
+  const writer = new CborWriter();
+  writer.array(2 + fields);
+  writer.uint(op);
+  writer.uint(id);
+  return writer;
+};
+
+const PUT_FIELDS = 7;
+
 /** The fields of one put, from its key to its options. */
-const putFields = (request: PutRequest): readonly unknown[] => {
+const writePut = (writer: CborWriter, request: PutRequest): void => {
   const options: Record<string, unknown> = {};
   setOptions(options, request);
   if (request.onlyIf !== undefined) options[CONDITION_NAMES[request.onlyIf]] = true;
   if (request.expiresAt !== undefined) {
     options['expires'] = request.expiresAt === 'never' ? 0 : BigInt(request.expiresAt);
   }
-  const value = request.value === 'tombstone' ? null : request.value;
-  const { key, contexts, writtenAt, attempt } = request;
-  const put = bytesOfHex(request.putId);
-  // As a bigint: a number this large would be written as a float.
-  return [bytesOfKey(key), value, contexts, put, BigInt(writtenAt), attempt, options];
+  writer.byteString(request.key);
+  if (request.value === 'tombstone') writer.item(encodeCbor(null));
+  else writer.bytes(request.value);
+  writer.array(request.contexts.length);
+  for (const context of request.contexts) writer.bytes(context);
+  writer.bytes(bytesOfHex(request.putId));
+  writer.uint(request.writtenAt);
+  writer.uint(request.attempt);
+  // Of any type, as a program gave them: the node says what is wrong with them.
+  writer.item(encodeCbor(options));
 };
 
 /** Version 00 has 55 characters; later ones may have more. */

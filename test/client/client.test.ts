@@ -154,6 +154,8 @@ client('refuses what no node would accept before anything is sent [bad input 11c
     [store.get(''), 'KEY_EMPTY'],
     [store.get('k'.repeat(1025)), 'KEY_TOO_LONG'],
     [store.get('é'.repeat(513)), 'KEY_TOO_LONG'],
+    [store.get('cart 🛒'.slice(0, -1)), 'BAD_ARGUMENT'],
+    [store.get('🛒'.repeat(257)), 'KEY_TOO_LONG'],
     [store.get(7 as unknown as string), 'BAD_ARGUMENT'],
     [store.put('k', null as unknown as string), 'BAD_ARGUMENT'],
     [store.put('k', undefined as unknown as string), 'BAD_ARGUMENT'],
