@@ -9,7 +9,7 @@
  *    └──too few left / timeout──▶ done
  */
 import { assign, setup } from 'xstate';
-import type { NodeId, PartitionId } from '../src/core/ids.ts';
+import type { Key, NodeId, PartitionId } from '../src/core/ids.ts';
 import { joinPages } from '../src/core/key-page.ts';
 import type { KeyPage } from '../src/core/key-page.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
@@ -33,6 +33,8 @@ export type ScanInput = {
   readonly partition: PartitionId;
   /** Where the previous page ended. */
   readonly after: Uint8Array | undefined;
+  /** Owners may leave out keys that do not begin with it. */
+  readonly prefix?: Key | undefined;
   readonly limit: number;
   /** Reachable owners, best first. */
   readonly candidates: readonly NodeId[];

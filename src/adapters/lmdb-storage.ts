@@ -79,7 +79,7 @@ export const openLmdbStorage = (
       });
       return [...entries].map(({ key, value }) => ({
         key: new Uint8Array(key),
-        value: new Uint8Array(value),
+        value: kept(value),
       }));
     },
     commit: (ops, done) => {

@@ -1,4 +1,5 @@
 /** `coterie get`, `put`, `delete` and `scan`. */
+import { fstatSync } from 'node:fs';
 import type { Command } from 'commander';
 import { textOfFile } from '../adapters/text-file.ts';
 import { CoterieError, connect } from '../client/index.ts';
@@ -6,6 +7,7 @@ import type { Applied, Client } from '../client/index.ts';
 import { isAddress } from '../client/node-connection.ts';
 import { keyOfBytes, showKey } from '../core/ids.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
+import { Progress } from './progress.ts';
 
 type DataFlags = {
   readonly url?: string;
@@ -161,12 +163,23 @@ const scan = async (
   { partition, limit = Infinity, json }: ScanFlags,
 ): Promise<void> => {
   let left = limit;
-  for await (const key of client.scan({ prefix, partition })) {
-    if (left <= 0) return;
-    left -= 1;
-    const text = textOf(key);
-    if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
-    else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
+  const count = partition === undefined ? (await client.ring()).partitions : 1;
+  // In a pipe, the line would run into what the next program prints.
+  const isShown = process.stderr.isTTY && !fstatSync(process.stdout.fd).isFIFO();
+  const progress = new Progress('partitions', count, isShown);
+  try {
+    for (let each = 0; each < count && left > 0; each++) {
+      for await (const key of client.scan({ prefix, partition: partition ?? each })) {
+        progress.clear();
+        const text = textOf(key);
+        if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
+        else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
+        if (--left === 0) return;
+      }
+      progress.step();
+    }
+  } finally {
+    progress.clear();
   }
 };
 

@@ -11,6 +11,7 @@ export class Progress {
   readonly #isShown: boolean;
   readonly #beganMs = performance.now();
   readonly #pauseMs = process.stderr.isTTY ? TERMINAL_MS : LOG_MS;
+  #isOnTerminal = false;
   #done = 0;
   #bytes = 0;
   #toldMs = performance.now();
@@ -40,6 +41,12 @@ export class Progress {
     if (this.#isShown && process.stderr.isTTY) process.stderr.write('\n');
   }
 
+  /** Takes the line off a terminal, until there is news: something else is to be printed. */
+  clear(): void {
+    if (this.#isOnTerminal) process.stderr.write('\r\x1b[K');
+    this.#isOnTerminal = false;
+  }
+
   #tell(when: 'now' | 'now and then'): void {
     const nowMs = performance.now();
     if (!this.#isShown || (when !== 'now' && nowMs - this.#toldMs < this.#pauseMs)) return;
@@ -49,7 +56,9 @@ export class Progress {
       this.#done === 0 ? undefined : (tookMs / this.#done) * (this.#total - this.#done);
     const rate = `${bytesText((this.#bytes * 1000) / tookMs)}/s`;
     const left = when === 'now' ? `in ${ageText(tookMs)}` : `${ageText(leftMs)} left`;
-    const line = `${this.#done} of ${this.#total} ${this.#unit}, ${bytesText(this.#bytes)}, ${rate}, ${left}`;
+    const moved = this.#bytes === 0 ? '' : `${bytesText(this.#bytes)}, ${rate}, `;
+    this.#isOnTerminal = process.stderr.isTTY;
+    const line = `${this.#done} of ${this.#total} ${this.#unit}, ${moved}${left}`;
     process.stderr.write(process.stderr.isTTY ? `\r\x1b[K${line}` : `${line}\n`);
   }
 }

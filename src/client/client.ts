@@ -36,7 +36,7 @@ import type {
   UpdateOptions,
   WriteOptions,
 } from './options.ts';
-import { checkEntry } from './option-checks.ts';
+import { checkEntry, checkOperationOptions } from './option-checks.ts';
 import { Reader } from './reader.ts';
 import { expected, newGet } from './requests.ts';
 import { Session } from './session.ts';
@@ -199,17 +199,18 @@ export class Client {
    * iterating.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
-    const { prefix, pageSize: limit = 1000 } = options;
-    const { partitions } = await this.ring(options);
-    const wanted = prefix?.length ? keyOf(prefix) : '';
-    const all = Array.from({ length: partitions }, (_, each) => each);
-    for (const partition of options.partition === undefined ? all : [options.partition]) {
+    checkOperationOptions(options);
+    const { partition: only, pageSize: limit = 1000 } = options;
+    const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
+    const length = only === undefined ? (await this.ring(options)).partitions : 1;
+    for (const partition of Array.from({ length }, (_, each) => only ?? each)) {
       let after: Uint8Array | undefined;
       do {
-        const page = { type: 'scan', partition, limit, after } as const;
+        const page = { type: 'scan', partition, limit, after, prefix } as const;
         const reply = await this.#executor.one((timeoutMs) => ({ ...page, timeoutMs }), options);
         const { keys, next } = expected(reply, 'keys');
-        for (const key of keys) if (key.startsWith(wanted)) yield bytesOfKey(key);
+        // Older nodes list all keys.
+        for (const key of keys) if (key.startsWith(prefix ?? '')) yield bytesOfKey(key);
         after = next;
       } while (after !== undefined);
     }

@@ -41,11 +41,11 @@ export type WriteOptions = PutOptions & {
   readonly context?: Uint8Array | readonly Uint8Array[] | undefined;
 };
 export type ScanOptions = OperationOptions & {
-  /** Only keys that begin with it. The scan still looks at all others. */
+  /** Only keys that begin with it. Owners still pass over all others. */
   readonly prefix?: KeyInput | undefined;
   /** Only this partition. */
   readonly partition?: number | undefined;
-  /** Keys per page, 1–1,000. */
+  /** Keys looked at per page, 1–1,000. */
   readonly pageSize?: number | undefined;
 };
 export type UpdateOptions = PutOptions & GetOptions;

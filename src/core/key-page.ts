@@ -5,6 +5,7 @@
  *   replica 1   a  b  c →next c          replica 2   a  c  d  e →next e
  *   joined      a  b  c →next c          only as far as every replica has looked
  */
+import { byteString } from './ids.ts';
 
 export type ListedKey = {
   readonly ringKey: Uint8Array;
@@ -27,7 +28,7 @@ export const joinPages = (pages: readonly KeyPage[]): KeyPage => {
   for (const { keys } of pages) {
     for (const key of keys) {
       if (!key.live || (next !== undefined && isBefore(next, key.ringKey))) continue;
-      live.set(key.ringKey.join(), key);
+      live.set(byteString(key.ringKey), key);
     }
   }
   const keys = [...live.values()].sort((a, b) => compareBytes(a.ringKey, b.ringKey));

@@ -107,6 +107,8 @@ export type ScanRequest = {
   readonly partition: number;
   /** Where the previous page ended; absent for the first. Opaque to clients. */
   readonly after?: Uint8Array | undefined;
+  /** Keys that do not begin with it may be left out. */
+  readonly prefix?: Key | undefined;
   readonly limit: number;
   readonly timeoutMs: number;
 };

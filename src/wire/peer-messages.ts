@@ -256,7 +256,9 @@ export type Scanning =
       readonly partition: number;
       readonly limit: number;
       /** Absent for the first page. */
-      readonly after?: Uint8Array;
+      readonly after?: Uint8Array | undefined;
+      /** Older nodes list the other keys, too. */
+      readonly prefix?: Key | undefined;
     }
   | ({ readonly type: 'listed'; readonly request: RequestId } & KeyPage);
 

@@ -84,8 +84,11 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       return writer.take();
     }
     case 'scan': {
-      const { partition, after = null, limit, timeoutMs } = request;
-      return encodeCbor([OPS.scan, id, partition, after, { limit, timeout: timeoutMs }]);
+      const { partition, after = null, prefix, limit } = request;
+      options['limit'] = limit;
+      setOptions(options, request);
+      if (prefix !== undefined) options['prefix'] = bytesOfKey(prefix);
+      return encodeCbor([OPS.scan, id, partition, after, options]);
     }
     case 'replica-get':
       if (request.want === 'header') options['header'] = true;
@@ -300,7 +303,9 @@ const scanOf = (fields: Fields, limits: RequestLimits): ScanRequest => {
     throw badArgument('the option limit', `1 to ${SCAN_LIMIT_MAX}`, options['limit']);
   }
   const after = fields[3] ?? undefined;
-  const page = { type: 'scan', partition, limit, timeoutMs } as const;
+  const page: Draft<ScanRequest> = { type: 'scan', partition, limit, timeoutMs };
+  const { prefix } = options;
+  if (prefix !== undefined) page.prefix = checkedKey(bytesAt([prefix], 0, 'the option prefix'));
   if (after === undefined) return page;
   const cursor = bytesAt(fields, 3, 'the cursor');
   if (cursor.length > CURSOR_BYTES_MAX) throw badArgument('the cursor', 'one of a page', cursor);

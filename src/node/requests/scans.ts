@@ -60,7 +60,7 @@ export class Scans {
       return reply(failed('BAD_ARGUMENT', message, { partitions }));
     }
     const partition = partitionId(scan.partition);
-    const { after, limit, timeoutMs } = scan;
+    const { after, prefix, limit, timeoutMs } = scan;
     // It would skip keys, or all of them, without a word.
     if (after !== undefined && partitionOf(after, partitions) !== partition) {
       return reply(failed('BAD_ARGUMENT', `the cursor is from no page of partition ${partition}`));
@@ -81,6 +81,7 @@ export class Scans {
       request,
       partition,
       after,
+      prefix,
       limit,
       candidates,
       r,
@@ -121,7 +122,7 @@ export class Scans {
   }
 
   #listed(list: List): Scanning | ReplicaReply {
-    const { request, partition, after, limit } = list;
+    const { request, partition, after, prefix, limit } = list;
     const { store, clocks, completeness, readingModeOf } = this.#parts;
     // C7: an owner that may lack acknowledged writes must not say that a key does not exist.
     if (!completeness.isComplete(partitionId(partition))) {
@@ -129,7 +130,7 @@ export class Scans {
     }
     const nowMs = clocks.nowMs();
     const most = Math.min(limit, SCAN_LIMIT_MAX);
-    const { entries, next } = store.recordsFrom(partitionId(partition), after, most);
+    const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
     const keys = entries.map(({ ringKey, record }) => {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
@@ -140,10 +141,9 @@ export class Scans {
   }
 
   readonly #ports: ScanPorts = {
-    list: ({ request, partition, after, limit }, from) => {
+    list: ({ request, partition, after, prefix, limit }, from) => {
       const { self, send } = this.#parts;
-      const cursor = after === undefined ? {} : { after };
-      const message = { type: 'list', request, partition, limit, ...cursor } as const;
+      const message = { type: 'list', request, partition, limit, after, prefix } as const;
       if (from !== self) send(from, message);
       else this.#list(message, (answer) => this.#toOwn(answer));
     },

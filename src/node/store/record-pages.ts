@@ -3,12 +3,15 @@
  * backups and reaping; or some of them in any order, for transfers. A ring key is a position on
  * the ring and the key.
  */
+import { hasBytesAt, kept } from '../../core/bytes.ts';
+import { byteString, bytesOfString } from '../../core/ids.ts';
 import type { Key, PartitionId } from '../../core/ids.ts';
 import { compareBytes } from '../../core/key-page.ts';
 import type { RecordOfKey } from '../../core/record.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
 import type { RowParts } from './leaf-rows.ts';
 import {
+  KEY_AT,
   POSITION_AT,
   decodeStored,
   eachEntry,
@@ -30,25 +33,33 @@ export type RecordPage = {
 /** Bytes after which a page ends: values may be large. */
 const PAGE_BYTES = 4 * 2 ** 20;
 
-/** Up to `limit` records after a ring key, fewer if they are large. */
+/**
+ * Looks at up to `limit` records after a ring key, fewer if they are large, and gives those whose
+ * key begins with `prefix`. The others are neither checked nor decoded.
+ */
 export const pageOf = (
   { storage, digest, memtable }: RowParts,
   partition: PartitionId,
   after: Uint8Array | undefined,
   limit: number,
+  prefix?: Key,
 ): RecordPage => {
   const bounds = partitionRange(partition);
   const from = after === undefined ? bounds.from! : new Uint8Array([...bounds.from!, ...after, 0]);
   const { rows, isEnd } = rowsFrom(storage, { ...bounds, from }, limit);
   const found = new Map<string, { name: Uint8Array; record: RecordOfKey | 'corrupt' }>();
+  const start = bytesOfString(prefix ?? '');
+  const isWanted = (name: Uint8Array): boolean => hasBytesAt(name, KEY_AT, start, start.length);
   for (const { key: name, value } of rows) {
+    if (!isWanted(name)) continue;
     const row = decodeStored(digest, value);
-    found.set(name.join(), { name, record: row === 'corrupt' ? row : row.record });
+    found.set(byteString(name), { name, record: row === 'corrupt' ? row : row.record });
   }
   for (const { place, row } of memtable.records().values()) {
     if (place.partition !== partition || compareBytes(place.name, from) < 0) continue;
-    if (row === 'removed') found.delete(place.name.join());
-    else found.set(place.name.join(), { name: place.name, record: row.record });
+    if (row === 'removed') found.delete(byteString(place.name));
+    else if (isWanted(place.name))
+      found.set(byteString(place.name), { name: place.name, record: row.record });
   }
   const lastRow = isEnd ? undefined : rows.at(-1)!.key;
   const sorted = [...found.values()]
@@ -56,7 +67,7 @@ export const pageOf = (
     .sort((a, b) => compareBytes(a.name, b.name));
   const page = sorted.slice(0, limit);
   const last = sorted.length > limit ? page.at(-1)!.name : lastRow;
-  const ringKeyOf = (name: Uint8Array): Uint8Array => name.subarray(POSITION_AT);
+  const ringKeyOf = (name: Uint8Array): Uint8Array => kept(name, POSITION_AT);
   const entries = page.map(({ name, record }) => ({ ringKey: ringKeyOf(name), record }));
   return last === undefined ? { entries } : { entries, next: ringKeyOf(last) };
 };

@@ -296,8 +296,13 @@ export class RecordStore {
   }
 
   /** Records of a partition behind a ring key (record-pages.ts). */
-  recordsFrom(partition: PartitionId, after: Uint8Array | undefined, limit: number): RecordPage {
-    return pageOf(this.#looking, partition, after, limit);
+  recordsFrom(
+    partition: PartitionId,
+    after: Uint8Array | undefined,
+    limit: number,
+    prefix?: Key,
+  ): RecordPage {
+    return pageOf(this.#looking, partition, after, limit, prefix);
   }
 
   #whenSequenceDurable(sequence: number, task: () => void, when: 'hurried' | 'in-time'): void {

@@ -5,7 +5,7 @@
  *   records   partition (2) │ MD5 of the key (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
  *   hints     target │ 0 │ key                            →  stamp │ since │ CRC-32 (4) of it all
  */
-import { ByteReader, ByteWriter, uint32At, uint64At, varintAt } from '../../core/bytes.ts';
+import { ByteReader, ByteWriter, kept, uint32At, uint64At, varintAt } from '../../core/bytes.ts';
 import {
   KEY_BYTES_MAX,
   bytesOfKey,
@@ -85,11 +85,10 @@ export const placeOf = (name: Uint8Array, partitions: number): Place => {
 export const isRecordKey = (bytes: Uint8Array): boolean =>
   bytes.length > KEY_AT && bytes.length <= KEY_AT + KEY_BYTES_MAX;
 
-export const keyOfRecordKey = (bytes: Uint8Array): Key => keyOfBytes(bytes.subarray(KEY_AT));
+export const keyOfRecordKey = (bytes: Uint8Array): Key => keyOfBytes(kept(bytes, KEY_AT));
 
 /** The key in a ring key, which is its position and the key. */
-export const keyOfRingKey = (ringKey: Uint8Array): Key =>
-  keyOfBytes(ringKey.subarray(POSITION_BYTES));
+export const keyOfRingKey = (ringKey: Uint8Array): Key => keyOfBytes(kept(ringKey, POSITION_BYTES));
 
 export const positionOfRecordKey = (bytes: Uint8Array): Uint8Array =>
   bytes.subarray(POSITION_AT, KEY_AT);
