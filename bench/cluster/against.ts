@@ -9,12 +9,14 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { chosen } from '../support/chosen.ts';
 import { median, rounded } from '../support/numbers.ts';
+import { cpuSoFar } from '../support/processes.ts';
 import { YCSB, percentileMs } from './jobs.ts';
 import type { Job } from './jobs.ts';
 import { LoadGenerator, measured } from './load.ts';
 import { Nodes } from './nodes.ts';
 
 const PROGRAM = 'dist/src/cli/main.js';
+const GENERATOR = 'dist/bench/cluster/generator.js';
 
 const CASES = [
   { name: 'put dw=0', workload: 'put', dw: 0 },
@@ -25,6 +27,8 @@ const CASES = [
 export type AgainstOptions = {
   /** A checkout with the other build in `dist`. */
   readonly dir: string;
+  /** Whose client library asks the other cluster; by default ours. */
+  readonly clients?: 'ours' | 'of each';
   readonly only?: string | undefined;
   readonly connections: number;
   readonly inFlight: number;
@@ -44,6 +48,9 @@ export type AgainstRow = {
   /** Median and quarters of the pairs. */
   readonly ofOther: number;
   readonly quarters: string;
+  /** The same median for the generator's CPU per operation, and for operations a second. */
+  readonly clientOfOther: number;
+  readonly rateOfOther: number;
   readonly p50Ms: number;
   readonly otherP50Ms: number;
   readonly p99Ms: number;
@@ -51,7 +58,13 @@ export type AgainstRow = {
 };
 
 type Side = { readonly nodes: Nodes; readonly generator: LoadGenerator };
-type Turn = { readonly micro: number; readonly p50Ms: number; readonly p99Ms: number };
+type Turn = {
+  readonly micro: number;
+  readonly clientSeconds: number;
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+};
 
 export const against = async (options: AgainstOptions): Promise<readonly AgainstRow[]> => {
   const cases = chosen(CASES, ({ name }) => name, options.only);
@@ -61,7 +74,8 @@ export const against = async (options: AgainstOptions): Promise<readonly Against
   const sides: Side[] = [];
   try {
     for (const other of [{}, { program }]) {
-      const generator = new LoadGenerator();
+      const isOwn = 'program' in other && options.clients === 'of each';
+      const generator = new LoadGenerator(isOwn ? { path: resolve(options.dir, GENERATOR) } : {});
       const nodes = await Nodes.start({ nodes: 3, ...other });
       sides.push({ nodes, generator });
       await generator.open(nodes.addresses, options.connections);
@@ -90,9 +104,13 @@ const compared = async (
   };
   for (const { generator } of [ours, other]) await generator.run({ ...job, seconds: warmSeconds });
   const turn = async ({ nodes, generator }: Side, seed: number): Promise<Turn> => {
-    const run = await measured(generator, () => nodes.cpu, { ...job, seed });
+    const spent = (): number => cpuSoFar([generator.pid]).seconds;
+    let before = 0;
+    const begun = (): void => void (before = spent());
+    const run = await measured(generator, () => nodes.cpu, { ...job, seed }, begun);
+    const clientSeconds = (spent() - before) / run.operations;
     const [p50Ms, p99Ms] = [percentileMs(run.fromStart, 50), percentileMs(run.fromStart, 99)];
-    return { micro: run.serverMicroseconds, p50Ms, p99Ms };
+    return { micro: run.serverMicroseconds, clientSeconds, perSecond: run.perSecond, p50Ms, p99Ms };
   };
   const pairs: (readonly [Turn, Turn])[] = [];
   for (let round = 0; round < rounds; round++) {
@@ -111,6 +129,8 @@ const compared = async (
     otherMicroseconds: of(([, b]) => b.micro, 0),
     ofOther: rounded(median(ratios), 3),
     quarters: `${quarter(0.25)} to ${quarter(0.75)}`,
+    clientOfOther: of(([a, b]) => a.clientSeconds / b.clientSeconds, 2),
+    rateOfOther: of(([a, b]) => a.perSecond / b.perSecond, 2),
     p50Ms: of(([a]) => a.p50Ms, 1),
     otherP50Ms: of(([, b]) => b.p50Ms, 1),
     p99Ms: of(([a]) => a.p99Ms, 1),

@@ -8,21 +8,33 @@ import type { Cpu } from '../support/processes.ts';
 import type { Coordination, Job, JobResult, Order } from './jobs.ts';
 
 /**
- * Keeps the generator's garbage collector out of the measurement: young collections take 2 ms, and
- * below a heap of 1 GiB there is no full one, whose threads would take both processors of a small
- * machine for 20 to 40 ms. Garbage is collected before each run; a GiB takes a second.
+ * Keeps the generator's garbage collector out of the measurement: below a heap of 1 GiB there is no
+ * full collection, whose threads would take both processors of a small machine for 20 to 40 ms.
+ * Garbage is collected before each run; a GiB takes a second.
  */
-const GENERATOR_FLAGS = ['--max-semi-space-size=4', '--initial-heap-size=1024', '--expose-gc'];
+const GENERATOR_FLAGS = ['--initial-heap-size=1024', '--expose-gc'];
 
 /** Before all other processes: otherwise requests leave late, and wait for the CPU with the servers. */
 const HURRIED_NICE = -10;
 
+const GENERATOR = fileURLToPath(new URL('./generator.js', import.meta.url));
+
+export type GeneratorOptions = {
+  /** Of another build's generator, which uses that build's client library. */
+  readonly path?: string;
+  /**
+   * Half of its young generation. With the default a collection takes 2 ms. But where thousands of
+   * requests wait, all of them grow old, which takes nearly half of the generator's time.
+   */
+  readonly youngMiB?: number;
+};
+
 export class LoadGenerator {
   readonly #child: ChildProcess;
 
-  constructor() {
-    const path = fileURLToPath(new URL('./generator.js', import.meta.url));
-    this.#child = fork(path, [], { execArgv: GENERATOR_FLAGS });
+  constructor({ path = GENERATOR, youngMiB = 4 }: GeneratorOptions = {}) {
+    const execArgv = [`--max-semi-space-size=${youngMiB}`, ...GENERATOR_FLAGS];
+    this.#child = fork(path, [], { execArgv });
   }
 
   get pid(): number {

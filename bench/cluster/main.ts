@@ -35,6 +35,7 @@ type Flags = {
   readonly only?: string;
   readonly profile?: string;
   readonly against?: string;
+  readonly ownClients?: true;
   readonly rounds: number;
 };
 
@@ -86,6 +87,7 @@ const program = new Command('bench:cluster')
   .option('--only <name>', 'quick, against: only cases whose name has this in it')
   .option('--profile <dir>', 'quick: leave one CPU profile of each node there')
   .option('--against <dir>', 'CPU beside that of another checkout that was built, in turns')
+  .option('--own-clients', 'against: each cluster is asked by the client library of its build')
   .option('--rounds <count>', 'against: pairs of turns of each operation', positive, 12)
   .parse();
 const flags = program.opts<Flags>();
@@ -107,6 +109,7 @@ const runAgainst = async (dir: string): Promise<void> => {
   const { only, rounds, connections, inFlight, keys, valueBytes } = flags;
   const rows = await against({
     ...{ dir, only, rounds, connections, inFlight, keys, valueBytes },
+    clients: flags.ownClients ? 'of each' : 'ours',
     warmSeconds: flags.warm ?? 5,
     seconds: flags.seconds ?? 2,
   });

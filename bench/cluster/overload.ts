@@ -245,7 +245,7 @@ const overloaded = async (nodes: Nodes, generator: LoadGenerator, most: number) 
 };
 
 const hotKey = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
-  const second = new LoadGenerator();
+  const second = new LoadGenerator({ youngMiB: 64 });
   if (cpus !== undefined) pin(second.pid, cpus.generator);
   const memory = (): number => Math.max(...nodes.pids.map((pid) => anonymousMb(pid)));
   try {
@@ -316,7 +316,7 @@ const cpusOf = () => {
 
 const cpus = cpusOf();
 const nodes = await Nodes.start({ nodes: 3 });
-const generator = new LoadGenerator();
+const generator = new LoadGenerator({ youngMiB: 64 });
 try {
   const beganMs = performance.now();
   const isFirst = generator.hurry();
