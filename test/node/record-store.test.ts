@@ -8,7 +8,7 @@ import { LEAVES, NO_HASH } from '../../src/core/merkle.ts';
 import { decodeRecord } from '../../src/core/record-bytes.ts';
 import type { Hint } from '../../src/node/store/stored.ts';
 import { META } from '../../src/node/store/meta-rows.ts';
-import { hashOfRecord } from '../../src/node/store/stored.ts';
+import { hashOfRecord, keyOfRingKey } from '../../src/node/store/stored.ts';
 import { randomStream } from '../../src/sim/random.ts';
 import { suite } from '../suite.ts';
 import { BUFFERED_MAX, PARTS, StoreBench, recordOf } from './store-bench.ts';
@@ -69,6 +69,16 @@ stores('a page of large records is a short one, and pages are all there is', () 
     after = next;
   } while (after !== undefined);
   assert.deepEqual(pages, [7, 5]);
+});
+
+stores('a page has only the keys with its prefix, whether buffered or stored', () => {
+  const bench = new StoreBench();
+  for (const key of ['a', 'ab', 'bab']) bench.put(keyOfText(key), recordOf(1));
+  bench.commit();
+  for (const key of ['abc', 'ac']) bench.put(keyOfText(key), recordOf(1));
+  const pages = PARTS.map((each) => bench.store.recordsFrom(each, undefined, 9, keyOfText('ab')));
+  const keys = pages.flatMap(({ entries }) => entries.map(({ ringKey }) => keyOfRingKey(ringKey)));
+  assert.deepEqual(keys.sort(), ['ab', 'abc']);
 });
 
 stores('every read finds the newest row, wherever it lies', () => {

@@ -460,26 +460,23 @@ operations('a scan lists what a get shows, where the newest wins', () => {
   assert.equal(listed(), 0);
 });
 
-operations('owners list only the keys with a prefix, whether buffered or stored', () => {
+operations('owners list only the keys with a prefix, page by page', () => {
   const { world, ask, put } = cluster();
   const keys = Array.from({ length: 90 }, (_, i) => keyOfText(`${['a', 'ab', 'bab'][i % 3]}${i}`));
-  for (const key of keys) put(0, 'v', { key, dw: 0 });
+  for (const key of keys) put(0, 'v', { key });
   const scan = { type: 'scan', prefix: keyOfText('ab'), limit: 2, timeoutMs: 3000 } as const;
   const { partitions } = world.hosts[0]!.node!.ringView.inForce;
-  for (const restMs of [0, 1000]) {
-    world.clock.advance(restMs);
-    const listed: string[] = [];
-    for (let partition = 0; partition < partitions; partition++) {
-      let after: Uint8Array | undefined;
-      do {
-        const page = ask(0, { ...scan, partition, after });
-        assert.ok(page.type === 'keys');
-        listed.push(...page.keys);
-        after = page.next;
-      } while (after !== undefined);
-    }
-    assert.deepEqual(listed.sort(), keys.filter((key) => key.startsWith('ab')).sort());
+  const listed: string[] = [];
+  for (let partition = 0; partition < partitions; partition++) {
+    let after: Uint8Array | undefined;
+    do {
+      const page = ask(0, { ...scan, partition, after });
+      assert.ok(page.type === 'keys');
+      listed.push(...page.keys);
+      after = page.next;
+    } while (after !== undefined);
   }
+  assert.deepEqual(listed.sort(), keys.filter((key) => key.startsWith('ab')).sort());
 });
 
 operations('a scan goes on only in the partition where its last page ended', () => {
