@@ -177,6 +177,11 @@ const unrestOf = (world: World, removed: ReadonlySet<NodeId>): string => {
   if (leaver !== undefined) return `${leaver} has not said yet that it left`;
   const stays = members.find((id) => removed.has(id));
   if (stays !== undefined) return `${stays} is still a member`;
+  // With N lowered, the dead may be all owners of a partition: nobody reads it until they are removed.
+  const areDead = (owners: readonly NodeId[]) => owners.every((id) => world.hostOf(id).gone);
+  if (views.some(({ inForce: ring }) => ring.table.some(areDead))) {
+    return 'a partition has no living owner';
+  }
   const texts = views.map(({ inForce: ring }) => JSON.stringify([ring.members, ring.table]));
   return new Set(texts).size === 1 ? '' : 'nodes disagree about members or owners';
 };

@@ -48,4 +48,5 @@ export const CORPUS: readonly { readonly seed: number; readonly found: string }[
     seed: 86548527,
     found: 'the judge took a value for lost that had expired, and that a late put had dropped',
   },
+  { seed: 200239, found: 'N was lowered to 1, and nobody removed the dead owner of a key' },
 ];
