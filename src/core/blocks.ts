@@ -9,8 +9,8 @@ const BYTES_WITHOUT_BUFFER_MAX = 64;
 export class Blocks {
   readonly #blockBytes: number;
   readonly #sharedBytesMax: number;
-  #block = new Uint8Array(0);
-  #used = 0;
+  #block!: ArrayBuffer;
+  #used = Infinity;
 
   constructor(blockBytes: number, sharedBytesMax: number) {
     this.#blockBytes = blockBytes;
@@ -21,13 +21,14 @@ export class Blocks {
     if (bytes <= BYTES_WITHOUT_BUFFER_MAX || bytes > this.#sharedBytesMax) {
       return new Uint8Array(bytes);
     }
-    if (this.#used + bytes > this.#block.length) {
-      this.#block = new Uint8Array(this.#blockBytes);
+    if (this.#used + bytes > this.#blockBytes) {
+      this.#block = new ArrayBuffer(this.#blockBytes);
       this.#used = 0;
     }
-    const from = this.#used;
+    // Takes a third of the time of `subarray`.
+    const room = new Uint8Array(this.#block, this.#used, bytes);
     this.#used += bytes;
-    return this.#block.subarray(from, this.#used);
+    return room;
   }
 }
 

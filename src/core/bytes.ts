@@ -1,6 +1,6 @@
 /** Reads and writes the store's own binary forms: records, contexts, storage keys. */
 import { Blocks, Scratch } from './blocks.ts';
-import { hexOf, writeHex } from './ids.ts';
+import { byteString, hexOf, writeHex } from './ids.ts';
 
 const utf8 = new TextEncoder();
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -36,13 +36,10 @@ const isShortAscii = (text: string): boolean => {
 /** The text in a part of `bytes`; undefined if that is not UTF-8. */
 export const textIn = (bytes: Uint8Array, from: number, to: number): string | undefined => {
   if (to - from > SHORT_TEXT_MAX) return decodedText(bytes.subarray(from, to));
-  let text = '';
   for (let at = from; at < to; at++) {
-    const byte = bytes[at]!;
-    if (byte >= 0x80) return decodedText(bytes.subarray(from, to));
-    text += String.fromCharCode(byte);
+    if (bytes[at]! >= 0x80) return decodedText(bytes.subarray(from, to));
   }
-  return text;
+  return byteString(bytes, from, to);
 };
 
 const decodedText = (bytes: Uint8Array): string | undefined => {
@@ -312,6 +309,13 @@ export class ByteReader {
     if (at + bytes > this.#end) throw new RangeError(`${bytes} bytes wanted at ${at}`);
     this.#offset = at + bytes;
     return hexOf(this.#bytes, at, bytes);
+  }
+
+  /** One char 0-255 for each byte. */
+  byteString(bytes: number): string {
+    const from = this.#offset;
+    this.skip(bytes);
+    return byteString(this.#bytes, from, this.#offset);
   }
 
   skip(bytes: number): void {

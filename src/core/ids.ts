@@ -102,9 +102,9 @@ export const showKey = (key: Key): string => {
 const UNSEEN = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
 /** One char 0-255 per byte: strings sort as their bytes do. For a few thousand bytes at most. */
-export const byteString = (bytes: Uint8Array): string => {
-  const codes = codesOf(bytes.length);
-  for (let i = 0; i < codes.length; i++) codes[i] = bytes[i]!;
+export const byteString = (bytes: Uint8Array, from = 0, to = bytes.length): string => {
+  const codes = codesOf(to - from);
+  for (let i = 0; i < codes.length; i++) codes[i] = bytes[from + i]!;
   return String.fromCharCode.apply(null, codes);
 };
 

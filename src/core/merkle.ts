@@ -10,51 +10,54 @@
  *   ┌─┼─┐
  *  leaf leaf …                    32 × 8 bytes, each over 1/1,024 of the partition's keys
  */
-import { ByteWriter, uint32At } from './bytes.ts';
+import { ByteWriter, kept, uint32At } from './bytes.ts';
 import type { PartitionId } from './ids.ts';
 
 export const BRANCHES = 32;
 export const LEAVES_PER_BRANCH = 32;
 export const LEAVES = BRANCHES * LEAVES_PER_BRANCH;
-const BRANCH_BYTES = LEAVES_PER_BRANCH * 8;
+const HASH_BYTES = 8;
+const BRANCH_BYTES = LEAVES_PER_BRANCH * HASH_BYTES;
 const ROOT_AT = LEAVES + BRANCHES;
 
 /** The hash of an empty leaf, and of an absent record. */
 export const NO_HASH = 0n;
 
 export class MerkleTree {
-  /** Leaves, branches, root. One array: each further one is another wait for memory with every put. */
-  readonly #hashes = new BigUint64Array(ROOT_AT + 1);
+  /**
+   * Leaves, branches, root, big-endian as they are stored. One array: each further one is another
+   * wait for memory with every put.
+   */
+  readonly #bytes = new Uint8Array((ROOT_AT + 1) * HASH_BYTES);
+  readonly #hashes = new DataView(this.#bytes.buffer);
 
   get root(): bigint {
-    return this.#hashes[ROOT_AT]!;
+    return this.#hashAt(ROOT_AT);
   }
 
   /** Replaces a record's hash in `leaf`; NO_HASH, before or after, means no record. */
   replace(leaf: number, before: bigint, after: bigint): void {
-    const change = before ^ after;
-    this.#hashes[leaf]! ^= change;
-    this.#hashes[LEAVES + branchOf(leaf)]! ^= change;
-    this.#hashes[ROOT_AT]! ^= change;
+    CHANGE.setBigUint64(0, before ^ after);
+    this.#change(leaf);
+    this.#change(LEAVES + branchOf(leaf));
+    this.#change(ROOT_AT);
   }
 
   branches(): readonly bigint[] {
-    return [...this.#hashes.subarray(LEAVES, ROOT_AT)];
+    return decodeHashes(this.#bytes.subarray(LEAVES * HASH_BYTES, ROOT_AT * HASH_BYTES));
   }
 
   leafAt(leaf: number): bigint {
-    return this.#hashes[leaf]!;
+    return this.#hashAt(leaf);
   }
 
   leavesOf(branch: number): readonly bigint[] {
-    const from = branch * LEAVES_PER_BRANCH;
-    return [...this.#hashes.subarray(from, from + LEAVES_PER_BRANCH)];
+    return decodeHashes(this.encodeBranch(branch));
   }
 
   /** The leaves of one branch as stored: 32 big-endian integers of 8 bytes. */
   encodeBranch(branch: number): Uint8Array {
-    const from = branch * LEAVES_PER_BRANCH;
-    return encodeHashes(this.#hashes.subarray(from, from + LEAVES_PER_BRANCH));
+    return kept(this.#bytes, branch * BRANCH_BYTES, (branch + 1) * BRANCH_BYTES);
   }
 
   /** Throws RangeError on bytes that `encodeBranch` did not make. */
@@ -64,10 +67,24 @@ export class MerkleTree {
     }
     decodeHashes(bytes).forEach((hash, i) => {
       const leaf = branch * LEAVES_PER_BRANCH + i;
-      this.replace(leaf, this.#hashes[leaf]!, hash);
+      this.replace(leaf, this.leafAt(leaf), hash);
     });
   }
+
+  #hashAt(index: number): bigint {
+    return this.#hashes.getBigUint64(index * HASH_BYTES);
+  }
+
+  /** XORs CHANGE into a hash, in halves: each bigint is an object. */
+  #change(index: number): void {
+    const hashes = this.#hashes;
+    const at = index * HASH_BYTES;
+    hashes.setInt32(at, hashes.getInt32(at) ^ CHANGE.getInt32(0));
+    hashes.setInt32(at + 4, hashes.getInt32(at + 4) ^ CHANGE.getInt32(4));
+  }
 }
+
+const CHANGE = new DataView(new ArrayBuffer(HASH_BYTES));
 
 export const branchOf = (leaf: number): number => Math.floor(leaf / LEAVES_PER_BRANCH);
 

@@ -249,5 +249,7 @@ const recipientOf = (slot: WriteSlot, node: NodeId): Recipient =>
   node === slot.owner ? { node } : { node, hintFor: slot.owner };
 
 /** A spread would make room for seventeen more. */
-const withNode = (nodes: readonly NodeId[], node: NodeId): readonly NodeId[] =>
-  nodes.includes(node) ? nodes : nodes.toSpliced(nodes.length, 0, node);
+const withNode = (nodes: readonly NodeId[], node: NodeId): readonly NodeId[] => {
+  if (nodes.length === 0) return [node];
+  return nodes.includes(node) ? nodes : nodes.toSpliced(nodes.length, 0, node);
+};
