@@ -14,6 +14,9 @@ export class TopK<T> {
   #now: Counted<T>[] = [];
   #places = new Map<T, Counted<T>>();
   #before: readonly Counted<T>[] = [];
+  /** No count is below `#least`, and those before `#next` are above it: counts only grow. */
+  #least = 1;
+  #next = 0;
 
   constructor(itemsMax: number) {
     this.#itemsMax = itemsMax;
@@ -34,6 +37,8 @@ export class TopK<T> {
     this.#before = this.#now;
     this.#now = [];
     this.#places = new Map();
+    this.#least = 1;
+    this.#next = 0;
   }
 
   /** The `many` items touched most in the last two periods, with counts that are certain. */
@@ -49,8 +54,11 @@ export class TopK<T> {
   }
 
   #replaceLeast(item: T): void {
-    let least = this.#now[0]!;
-    for (const each of this.#now) if (each.count < least.count) least = each;
+    while (this.#now[this.#next]!.count > this.#least) {
+      this.#next = (this.#next + 1) % this.#itemsMax;
+      if (this.#next === 0) this.#least += 1;
+    }
+    const least = this.#now[this.#next]!;
     this.#places.delete(least.item);
     least.item = item;
     least.count += 1;

@@ -23,6 +23,19 @@ top('a key among many others is counted by its own touches, not by theirs', () =
   assert.deepEqual(keys.top(10), [{ item: 'hot', count: 49 }]);
 });
 
+top('a key that has more than its share of the touches is never driven out, in any period', () => {
+  const keys = new TopK<string>(8);
+  for (const rounds of [500, 20]) {
+    keys.turn();
+    keys.turn();
+    for (let round = 0; round < rounds; round++) {
+      keys.touch('hot');
+      for (let i = 0; i < 6; i++) keys.touch(`once ${round} ${i}`);
+    }
+    assert.deepEqual(keys.top(10), [{ item: 'hot', count: rounds }]);
+  }
+});
+
 top('counts of two periods add up, most first; what is older is forgotten', () => {
   const keys = new TopK<string>(8);
   for (const key of ['a', 'b', 'b']) keys.touch(key);

@@ -25,7 +25,7 @@ const SIBLINGS = [0, 1, 2, 4, 8, 16, 32, 64];
 /** More than this many slow requests a second tell nothing new. */
 const SLOW_LOGS_PER_SECOND = 10;
 
-/** On average one request in so many is counted by key: finding the least of the kept ones costs a microsecond. */
+/** On average one request in so many is counted by key, which is enough to find the frequent ones. */
 const KEYS_SAMPLED_OF = 8;
 const KEYS_KEPT = 256;
 const KEYS_PERIOD_MS = 60_000;
