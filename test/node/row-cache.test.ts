@@ -111,6 +111,15 @@ rows('a row that changes, and is no longer than its room, drives nobody out', ()
   assert.deepEqual(found(cache, a)?.row, rowOf(100));
 });
 
+rows('a row that grows with each put moves seldom, and so drives few out', () => {
+  const cache = new RowCache(2 * KiB);
+  const [a, b] = names as [Key, Key];
+  keep(cache, a, rowOf(100));
+  for (let puts = 0; puts < 20; puts++) keep(cache, b, rowOf(150 + 14 * puts, puts));
+  assert.deepEqual(found(cache, b)?.row, rowOf(416, 19));
+  assert.deepEqual(found(cache, a)?.row, rowOf(100));
+});
+
 rows('large rows, and any where there is no room, are not kept, nor what they replace', () => {
   for (const [bytes, large] of [
     [64 * KiB, 4097],

@@ -20,7 +20,12 @@ import { KEY_AT } from './stored.ts';
 const HEAD_BYTES = 4;
 /** Entries take whole units, so that a changed row mostly fits where the old one was. */
 const UNIT_BYTES = 32;
-/** Enough for the largest entry, of 161 units. */
+/**
+ * Spare room for a row that has outgrown its entry. Each put adds 14 bytes to a record's history,
+ * and each move to a new entry overwrites the oldest ones.
+ */
+const GROWTH_BYTES = 96;
+/** Enough for the largest entry, of 164 units. */
 const UNITS_BITS = 8;
 /** Bytes of the block per slot. Small rows take three to five times as much, so most get a slot. */
 const BYTES_PER_SLOT = 64;
@@ -97,8 +102,9 @@ export class RowCache {
     let slot = this.#find(hash);
     // The slot may be that of another key with the same hash: only one of them is kept.
     if (slot === undefined || this.#unitsOf(slot) * UNIT_BYTES < bytes) {
+      const roomBytes = slot === undefined ? bytes : bytes + GROWTH_BYTES;
       slot ??= this.#slotFor(hash);
-      this.#take(slot, hash, Math.ceil(bytes / UNIT_BYTES));
+      this.#take(slot, hash, Math.min(Math.ceil(roomBytes / UNIT_BYTES), this.#units));
     }
     const block = this.#block;
     const entry = this.#entryOf(slot);
