@@ -4,7 +4,7 @@
  * (peer-codec.ts), so malformed ones get no further.
  */
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
-import { KEY_BYTES_MAX, isNodeId, keyOfBytes } from '../core/ids.ts';
+import { KEY_BYTES_MAX, isNodeId } from '../core/ids.ts';
 import type { Key, NodeId } from '../core/ids.ts';
 
 export type Form<T> = {
@@ -96,8 +96,8 @@ export const key: Form<Key> = {
   },
   read: (reader) => {
     const length = reader.varint();
-    if (length > KEY_BYTES_MAX) throw new RangeError(`a key of ${length} bytes`);
-    return keyOfBytes(reader.raw(length));
+    if (length === 0 || length > KEY_BYTES_MAX) throw new RangeError(`a key of ${length} bytes`);
+    return reader.byteString(length) as Key;
   },
 };
 
@@ -143,12 +143,20 @@ const fieldsOf = (shape: Readonly<Record<string, AnyForm | OptionalForm<unknown>
       : { name, form, isOptional: false },
   );
 
-/** Optional fields at the end may be missing altogether, if an older node wrote the object. */
+/** Writes an optional field. */
+export const maybe = <T>(writer: ByteWriter, form: Form<T>, field: T | undefined): void => {
+  writer.byte(field === undefined ? 0 : 1);
+  if (field !== undefined) form.write(writer, field);
+};
+
+/** Whether an optional field follows. Those at the end are missing if an older node wrote them. */
+export const isThere = (reader: ByteReader): boolean => !reader.atEnd && reader.bit() === 1;
+
 const writeFields = (writer: ByteWriter, fields: readonly Field[], value: object): void => {
   for (const { name, form, isOptional } of fields) {
     const field = (value as Record<string, unknown>)[name];
-    if (isOptional) writer.byte(field === undefined ? 0 : 1);
-    if (!isOptional || field !== undefined) form.write(writer, field);
+    if (isOptional) maybe(writer, form, field);
+    else form.write(writer, field);
   }
 };
 
@@ -158,8 +166,7 @@ const readFields = (
   into: Record<string, unknown>,
 ): Record<string, unknown> => {
   for (const { name, form, isOptional } of fields) {
-    const present = !isOptional || (!reader.atEnd && reader.bit() === 1);
-    if (present) into[name] = form.read(reader);
+    if (!isOptional || isThere(reader)) into[name] = form.read(reader);
   }
   return into;
 };
@@ -179,8 +186,10 @@ type Variant<Union extends Typed, T> = Union extends Typed
     ? Union
     : never
   : never;
+/** The shape of each member, or a form that was written out for it. */
 export type Shapes<Union extends Typed> = {
-  readonly [T in Union['type']]: Shape<Variant<Union, T>>;
+  readonly [T in Union['type']]:
+    Shape<Variant<Union, T>> | { readonly form: Form<Variant<Union, T>> };
 };
 
 export type Variants<Union extends Typed> = Form<Union> & {
@@ -190,21 +199,21 @@ export type Variants<Union extends Typed> = Form<Union> & {
 
 /** Objects told apart by `type`. Its number is its index in `shapes`, so new types go to the end. */
 export const variants = <Union extends Typed>(shapes: Shapes<Union>): Variants<Union> => {
-  const table = Object.entries(shapes).map(([type, shape]) => ({
-    type,
-    fields: fieldsOf(shape as never),
-  }));
-  const numbers = new Map(table.map(({ type }, number) => [type, number]));
-  const readKnown = (reader: ByteReader): Union | undefined => {
-    const known = table[reader.byte()];
-    if (known === undefined) return undefined;
-    return readFields(reader, known.fields, { type: known.type }) as Union;
-  };
+  const table = Object.entries<object>(shapes).map(([type, shape]): Form<Union> => {
+    if ('form' in shape) return shape.form as Form<Union>;
+    const fields = fieldsOf(shape as never);
+    return {
+      write: (writer, value) => writeFields(writer, fields, value),
+      read: (reader) => readFields(reader, fields, { type }) as Union,
+    };
+  });
+  const numbers = new Map(Object.keys(shapes).map((type, number) => [type, number]));
+  const readKnown = (reader: ByteReader): Union | undefined => table[reader.byte()]?.read(reader);
   return {
     write: (writer, value) => {
       const number = numbers.get(value.type)!;
       writer.byte(number);
-      writeFields(writer, table[number]!.fields, value);
+      table[number]!.write(writer, value);
     },
     read: (reader) => {
       const value = readKnown(reader);

@@ -28,12 +28,12 @@ import {
   text,
   textOf,
   uint,
-  uint64,
   variants,
 } from './binary.ts';
 import type { Form } from './binary.ts';
 import { decodeCbor, encodeCbor } from './cbor.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
+import { answer, read, write, written } from './replica-forms.ts';
 
 /** Only a frame of a single message is larger. */
 const FRAME_BYTES_WANTED = 1024 * 1024;
@@ -149,28 +149,11 @@ const message = variants<PeerMessage>({
   },
   ping: { sentAtMs: optional(finite) },
   pong: { sentAtMs: optional(finite), wallMs: optional(finite) },
-  write: {
-    request: uint,
-    key,
-    record: bytes,
-    durable: flag,
-    round: uint,
-    hintFor: optional(node),
-    cause,
-    register: optional(uint),
-    over: optional(uint64),
-    next: optional(list(node)),
-    owners: optional(list(node)),
-  },
+  write: { form: write },
   sync: { request: uint, key, cause, putId: optional(putId) },
-  read: { request: uint, key, want: oneOf('with-values', 'header'), cause },
-  written: { request: uint, durable: flag },
-  answer: {
-    request: uint,
-    role: oneOf('owner', 'fallback'),
-    round: uint,
-    record: optional(bytes),
-  },
+  read: { form: read },
+  written: { form: written },
+  answer: { form: answer },
   refused: { request: uint, code: errorCode },
   forward: { request: uint, put, cause },
   forwarded: { request: uint, reply: putReply },

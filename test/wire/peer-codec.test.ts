@@ -1,7 +1,7 @@
 /** Frames between nodes: every message survives the way, and nothing else gets in. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
+import { bytesOfHex, hexOf, keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
@@ -178,6 +178,28 @@ frames('a kind of event keeps its number: nodes of another minor version know it
     frames.map((frame) => frame[at]),
     [2, 3, 4, 9],
   );
+});
+
+frames('what a get and a put say keeps its bytes: nodes of another minor version read them', () => {
+  const [request, key, n2, cause] = [300, keyOfText('k'), nodeId('n2'), 'n2.7'];
+  const optional = { hintFor: n1, cause, register: 9, over: 258n, next: [n2], owners: [n1, n2] };
+  const known: Readonly<Record<string, PeerMessage>> = {
+    '0000002e03ac02016b04000102ff010301026e3101046e322e3701090100000000000001020101026e320102026e31026e32':
+      { type: 'write', request, key, record: bytes, durable: true, round: 3, ...optional },
+    '0000000406ac0201': { type: 'written', request, durable: true },
+    '0000000c05ac02016b0101046e322e37': { type: 'read', request, key, want: 'header', cause },
+    '0000000b07ac0201030104000102ff': {
+      type: 'answer',
+      request,
+      role: 'fallback',
+      round: 3,
+      record: bytes,
+    },
+  };
+  for (const [hex, message] of Object.entries(known)) {
+    assert.equal(hexOf(encodePeerFrame([message])[0]!), hex);
+    assert.deepEqual(decodePeerFrame(bytesOfHex(hex)), [message]);
+  }
 });
 
 frames('bytes in a decoded message do not change with the frame', () => {
