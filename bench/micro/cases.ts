@@ -26,7 +26,8 @@ import { readCbor } from '../../src/wire/gate.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage, PutCommand } from '../../src/wire/peer-messages.ts';
 import { decodeServerReply, encodeServerReply } from '../../src/wire/reply-codec.ts';
-import { decodeClientRequest, encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 
 export type Case = { readonly name: string; readonly call: () => unknown };
 

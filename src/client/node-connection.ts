@@ -19,7 +19,7 @@ import type {
   WelcomeReply,
 } from '../wire/client-messages.ts';
 import { decodeServerReply } from '../wire/reply-codec.ts';
-import { encodeClientRequest } from '../wire/request-codec.ts';
+import { encodeClientRequest } from '../wire/request-encoder.ts';
 import type { Events } from './events.ts';
 
 /** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */

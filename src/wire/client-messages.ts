@@ -1,7 +1,7 @@
 /**
  * The client protocol, version 1, as types: what a client asks and what a node answers. PROTOCOL.md
- * explains it, protocol.cddl is normative, request-codec.ts and reply-codec.ts encode it, and a
- * test checks that they agree.
+ * explains it, protocol.cddl is normative, request-encoder.ts, request-decoder.ts and
+ * reply-codec.ts implement it, and a test checks that they agree.
  *
  *   one binary message = one CBOR array  [op, id, …fixed fields, options]
  *   [2, 7, h'63617274', {"r": 2}]  ──▶  { type: 'get', key: 'cart', r: 2, … } as request 7

@@ -22,7 +22,7 @@ import type {
   ServerReply,
 } from '../../src/wire/client-messages.ts';
 import { encodeServerReply } from '../../src/wire/reply-codec.ts';
-import { decodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -21,7 +21,7 @@ import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/clients/client-access.ts';
-import { encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 import {
   CA,

@@ -4,7 +4,7 @@ import { CoterieError } from '../../src/core/errors.ts';
 import { runAdminCommand, uintArgument } from '../../src/node/operators/admin-commands.ts';
 import type { AdminCommands } from '../../src/node/operators/admin-commands.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
-import { decodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 import { encodeCbor } from '../../src/wire/cbor.ts';
 import { cluster } from '../sim/cluster.ts';
 import { suite } from '../suite.ts';

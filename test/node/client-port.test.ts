@@ -16,7 +16,7 @@ import type {
   ValueReply,
 } from '../../src/wire/client-messages.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
-import { encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 
 const port = suite('the client port');

@@ -9,7 +9,7 @@ import { keyOfBytes, putId } from '../../src/core/ids.ts';
 import { decodeCbor } from '../../src/wire/cbor.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { encodeServerReply } from '../../src/wire/reply-codec.ts';
-import { encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 import { parseCddl } from './cddl.ts';
 

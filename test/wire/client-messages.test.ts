@@ -9,7 +9,8 @@ import { encodeCbor } from '../../src/wire/cbor.ts';
 import { CONTEXTS_MAX, OPS } from '../../src/wire/client-messages.ts';
 import type { ClientRequest, ServerReply } from '../../src/wire/client-messages.ts';
 import { decodeServerReply, encodeServerReply, failedReply } from '../../src/wire/reply-codec.ts';
-import { decodeClientRequest, encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 import { PROTOCOL, examples } from './examples.ts';
 

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { keyOfText, nodeId, putId } from '../../src/core/ids.ts';
 import { randomStream } from '../../src/sim/random.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
-import { decodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { examples } from './examples.ts';

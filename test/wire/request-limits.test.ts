@@ -5,7 +5,8 @@ import { KEY_BYTES_MAX, keyOfText, putId } from '../../src/core/ids.ts';
 import type { Key } from '../../src/core/ids.ts';
 import { CONTEXTS_MAX, MANY_MAX } from '../../src/wire/client-messages.ts';
 import type { ClientRequest, PutRequest } from '../../src/wire/client-messages.ts';
-import { decodeClientRequest, encodeClientRequest } from '../../src/wire/request-codec.ts';
+import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
+import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { suite } from '../suite.ts';
 
 const limits = suite('limits of requests');

@@ -26,7 +26,7 @@ import type {
   ServerReply,
 } from '../../wire/client-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
-import { decodeClientRequest } from '../../wire/request-codec.ts';
+import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import type { Config } from '../config.ts';
 import { ALWAYS_ANSWERED } from '../requests/refusals.ts';
 import { tooFast } from './client-access.ts';

@@ -1,13 +1,11 @@
 /**
- * Encodes and decodes client requests, one CBOR array per binary message. Decoding checks all that
- * the message alone can tell (PROTOCOL.md). Byte strings in decoded messages are copies.
+ * Decodes client requests, one CBOR array per binary message, and checks all that the message alone
+ * can tell (PROTOCOL.md). Byte strings in decoded messages are copies.
  */
 import { CONTEXT_BYTES_MAX } from '../core/context.ts';
-import { CoterieError, unreachable } from '../core/errors.ts';
-import { KEY_BYTES_MAX, bytesOfHex, bytesOfKey, hexOf, putId } from '../core/ids.ts';
+import { CoterieError } from '../core/errors.ts';
+import { KEY_BYTES_MAX, hexOf, putId } from '../core/ids.ts';
 import type { Key, PutId } from '../core/ids.ts';
-import { CborWriter } from './cbor-writer.ts';
-import { encodeCbor } from './cbor.ts';
 import {
   CONTEXTS_MAX,
   MANY_MAX,
@@ -43,69 +41,6 @@ import type { Fields } from './fields.ts';
 import { readCbor } from './gate.ts';
 import type { PutCommand } from './peer-messages.ts';
 
-/** `id` is 1 … 2^32 - 1 and unique among this connection's requests in flight. */
-export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Array => {
-  const options: Record<string, unknown> = {};
-  switch (request.type) {
-    case 'hello': {
-      const { versionMin, versionMax, client, token } = request;
-      if (token !== undefined) options['token'] = token;
-      return encodeCbor([OPS.hello, id, versionMin, versionMax, client, options]);
-    }
-    case 'get': {
-      setOptions(options, request);
-      const writer = begun(OPS.get, id, 2);
-      writer.byteString(request.key);
-      writer.item(encodeCbor(options));
-      return writer.take();
-    }
-    case 'put': {
-      const writer = begun(OPS.put, id, PUT_FIELDS);
-      writePut(writer, request);
-      return writer.take();
-    }
-    case 'get-many': {
-      setOptions(options, request.requests[0] ?? {});
-      const keys = request.requests.map(({ key }) => bytesOfKey(key));
-      return encodeCbor([OPS['get-many'], id, keys, options]);
-    }
-    case 'admin': {
-      const { command, args, timeoutMs } = request;
-      return encodeCbor([OPS.admin, id, command, args, { timeout: timeoutMs }]);
-    }
-    case 'put-many': {
-      const writer = begun(OPS['put-many'], id, 2);
-      writer.array(request.requests.length);
-      for (const put of request.requests) {
-        writer.array(PUT_FIELDS);
-        writePut(writer, put);
-      }
-      writer.map(0);
-      return writer.take();
-    }
-    case 'scan': {
-      const { partition, after = null, prefix, limit } = request;
-      options['limit'] = limit;
-      setOptions(options, request);
-      if (prefix !== undefined) options['prefix'] = bytesOfKey(prefix);
-      return encodeCbor([OPS.scan, id, partition, after, options]);
-    }
-    case 'replica-get':
-      if (request.want === 'header') options['header'] = true;
-      return encodeCbor([OPS['replica-get'], id, bytesOfKey(request.key), options]);
-    case 'repair':
-      setOptions(options, request);
-      return encodeCbor([OPS.repair, id, bytesOfKey(request.key), options]);
-    case 'ring':
-    case 'status':
-    case 'ping':
-    case 'cancel':
-      return encodeCbor([OPS[request.type], id, options]);
-    default:
-      return unreachable(request);
-  }
-};
-
 export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): DecodedRequest => {
   const read = readCbor(frame);
   if (read.type === 'malformed') return bad(PUSH_ID, badFrame(read.offset, read.reason));
@@ -127,57 +62,10 @@ export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): D
   }
 };
 
-const setOptions = (
-  options: Record<string, unknown>,
-  request: Partial<Pick<PutCommand, 'w' | 'dw'> & Omit<GetRequest, 'type'>>,
-): void => {
-  const { r, w, dw, timeoutMs, strict, mode, traceparent } = request;
-  if (r !== undefined) options['r'] = r;
-  if (w !== undefined) options['w'] = w;
-  if (dw !== undefined) options['dw'] = dw;
-  if (timeoutMs !== undefined) options['timeout'] = timeoutMs;
-  if (strict) options['strict'] = strict;
-  if (mode !== undefined) options['lww'] = mode === 'last-write-wins';
-  if (traceparent !== undefined) options['traceparent'] = traceparent;
-};
-
-/** A request up to its id, which so many `fields` must follow. */
-const begun = (op: number, id: number, fields: number): CborWriter => {
-  const writer = new CborWriter();
-  writer.array(2 + fields);
-  writer.uint(op);
-  writer.uint(id);
-  return writer;
-};
-
-const PUT_FIELDS = 7;
-
-/** The fields of one put, from its key to its options. */
-const writePut = (writer: CborWriter, request: PutRequest): void => {
-  const options: Record<string, unknown> = {};
-  setOptions(options, request);
-  if (request.onlyIf !== undefined) options[CONDITION_NAMES[request.onlyIf]] = true;
-  if (request.expiresAt !== undefined) {
-    options['expires'] = request.expiresAt === 'never' ? 0 : BigInt(request.expiresAt);
-  }
-  writer.byteString(request.key);
-  if (request.value === 'tombstone') writer.item(encodeCbor(null));
-  else writer.bytes(request.value);
-  writer.array(request.contexts.length);
-  for (const context of request.contexts) writer.bytes(context);
-  writer.bytes(bytesOfHex(request.putId));
-  writer.uint(request.writtenAt);
-  writer.uint(request.attempt);
-  // Of any type, as a program gave them: the node says what is wrong with them.
-  writer.item(encodeCbor(options));
-};
-
 /** Version 00 has 55 characters; later ones may have more. */
 const TRACEPARENT_MAX = 128;
 /** A position and a key. */
 const CURSOR_BYTES_MAX = 16 + KEY_BYTES_MAX;
-
-const CONDITION_NAMES = { absent: 'ifAbsent', seen: 'ifContext' } as const;
 
 const bad = (id: number, error: CoterieError): DecodedRequest => ({ type: 'bad', id, error });
 
