@@ -9,8 +9,8 @@ const BYTES_WITHOUT_BUFFER_MAX = 64;
 export class Blocks {
   readonly #blockBytes: number;
   readonly #sharedBytesMax: number;
-  #block!: ArrayBuffer;
-  #used = Infinity;
+  #block = new ArrayBuffer(0);
+  #used = 0;
 
   constructor(blockBytes: number, sharedBytesMax: number) {
     this.#blockBytes = blockBytes;
@@ -21,7 +21,7 @@ export class Blocks {
     if (bytes <= BYTES_WITHOUT_BUFFER_MAX || bytes > this.#sharedBytesMax) {
       return new Uint8Array(bytes);
     }
-    if (this.#used + bytes > this.#blockBytes) {
+    if (this.#used + bytes > this.#block.byteLength) {
       this.#block = new ArrayBuffer(this.#blockBytes);
       this.#used = 0;
     }
