@@ -50,7 +50,18 @@ const withOwnBytesOf = <R extends FinalReply>(reply: R): R => {
   if (reply.type === 'value') {
     return { ...reply, values: reply.values.map(copyOf), context: copyOf(reply.context) };
   }
+  if (reply.type === 'admin-is') return { ...reply, result: copyOfFields(reply.result) };
   return reply.type === 'applied' ? { ...reply, context: copyOf(reply.context) } : reply;
 };
+
+/** Not `structuredClone`, which copies the whole block that a view lies in. */
+const copyOfData = (data: unknown): unknown => {
+  if (data instanceof Uint8Array) return copyOf(data);
+  if (Array.isArray(data)) return data.map(copyOfData);
+  return typeof data === 'object' && data !== null ? copyOfFields(data) : data;
+};
+
+const copyOfFields = (fields: object): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(fields).map(([name, each]) => [name, copyOfData(each)]));
 
 const copyOf = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);

@@ -89,6 +89,17 @@ embedded('refuses at once what it is asked after its end', async () => {
   await assert.rejects(client.status(), { code: 'GOING_AWAY' });
 });
 
+embedded('gives an operator bytes of his own, in which nothing else of the node lies', async () => {
+  await using node = await startNode({ dataDir: join(dir, 'backup'), logLevel: 'silent' });
+  const client = node.client();
+  await client.put('k', 'v'.repeat(200));
+  const { held } = (await client.admin('backup.plan', {})) as { held: number[] };
+  const page = await client.admin('backup.read', { partition: held[0] });
+  const [[, record] = assert.fail()] = page['rows'] as [Uint8Array, Uint8Array][];
+  assert.ok(record.length > 200);
+  assert.equal(record.buffer.byteLength, record.length);
+});
+
 embedded('makes a service of three processes, as the guide for operators shows', async () => {
   const guide = readFileSync(join(ROOT, 'src/ops/README.md'), 'utf8');
   const [, shown] = /^```js\n(.*?)^```/ms.exec(guide)!;
