@@ -1,14 +1,15 @@
 /**
- * Compares two builds: a cluster of each takes turns of a few seconds. The speed of a machine, and
- * of one start of a process against the next, varies by more than most changes gain; the ratio
- * within a pair of turns varies less.
+ * Compares two builds, with a cluster of each. The speed of a machine varies from one second to the
+ * next by more than most changes gain. Asked *together*, both clusters meet the same machine, and a
+ * few hundredths of CPU show. Asked *in turns*, each has the machine to itself, so that its rate and
+ * latency mean something. One start of a cluster differs from the next, too: start several.
  *
- *   npm run bench:cluster -- --against ../other-checkout [--only put] [--json FILE]
+ *   npm run bench:cluster -- --against ../other-checkout [--together] [--starts 6] [--only put]
  */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { chosen } from '../support/chosen.ts';
-import { median, rounded } from '../support/numbers.ts';
+import { geometricMean, median, rounded } from '../support/numbers.ts';
 import { cpuSoFar } from '../support/processes.ts';
 import { YCSB, percentileMs } from './jobs.ts';
 import type { Job } from './jobs.ts';
@@ -29,6 +30,8 @@ export type AgainstOptions = {
   readonly dir: string;
   /** Whose client library asks the other cluster; by default ours. */
   readonly clients?: 'ours' | 'of each';
+  /** By default in turns. */
+  readonly asked?: 'in turns' | 'together';
   readonly only?: string | undefined;
   readonly connections: number;
   readonly inFlight: number;
@@ -38,6 +41,8 @@ export type AgainstOptions = {
   readonly seconds: number;
   readonly warmSeconds: number;
   readonly rounds: number;
+  /** How often both clusters are started anew. */
+  readonly starts: number;
 };
 
 /** CPU of all servers per operation; `ofOther`: this build's as a multiple of the other's. */
@@ -45,16 +50,24 @@ export type AgainstRow = {
   readonly operation: string;
   readonly microseconds: number;
   readonly otherMicroseconds: number;
-  /** Median and quarters of the pairs. */
+  /** Geometric mean and quartiles of the pairs. */
   readonly ofOther: number;
   readonly quarters: string;
-  /** The same median for the generator's CPU per operation, and for operations a second. */
+  /** Medians of the same for the generator's CPU per operation, and for operations a second. */
   readonly clientOfOther: number;
   readonly rateOfOther: number;
   readonly p50Ms: number;
   readonly otherP50Ms: number;
   readonly p99Ms: number;
   readonly otherP99Ms: number;
+};
+
+/** `ofOther` of all starts together. */
+export type OverallRow = {
+  readonly operation: string;
+  readonly ofOther: number;
+  /** Its standard error; undefined with one start. A difference below twice this is none. */
+  readonly error: number | undefined;
 };
 
 type Side = { readonly nodes: Nodes; readonly generator: LoadGenerator };
@@ -66,7 +79,21 @@ type Turn = {
   readonly p99Ms: number;
 };
 
-export const against = async (options: AgainstOptions): Promise<readonly AgainstRow[]> => {
+/** `rows`: of each operation in each start. */
+export const against = async (
+  options: AgainstOptions,
+): Promise<{ readonly rows: readonly AgainstRow[]; readonly overall: readonly OverallRow[] }> => {
+  const rows: AgainstRow[] = [];
+  for (let start = 0; start < options.starts; start++) rows.push(...(await inOneStart(options)));
+  const overall = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
+    const ratios = rows.filter((row) => row.operation === operation).map(({ ofOther }) => ofOther);
+    const { mean, error } = geometricMean(ratios);
+    return { operation, ofOther: rounded(mean, 3), error: error && rounded(error, 3) };
+  });
+  return { rows, overall };
+};
+
+const inOneStart = async (options: AgainstOptions): Promise<readonly AgainstRow[]> => {
   const cases = chosen(CASES, ({ name }) => name, options.only);
   const program = resolve(options.dir, PROGRAM);
   if (!existsSync(program))
@@ -94,7 +121,7 @@ export const against = async (options: AgainstOptions): Promise<readonly Against
 
 const compared = async (
   { name, workload, dw }: (typeof CASES)[number],
-  { inFlight, keys, valueBytes, seconds, warmSeconds, rounds }: AgainstOptions,
+  { inFlight, keys, valueBytes, seconds, warmSeconds, rounds, asked }: AgainstOptions,
   [ours, other]: readonly [Side, Side],
 ): Promise<AgainstRow> => {
   const job: Job = {
@@ -114,6 +141,10 @@ const compared = async (
   };
   const pairs: (readonly [Turn, Turn])[] = [];
   for (let round = 0; round < rounds; round++) {
+    if (asked === 'together') {
+      pairs.push(await Promise.all([turn(ours, round), turn(other, round)]));
+      continue;
+    }
     // They take turns at going first, which finds the machine as the other left it.
     const first = round % 2 === 0 ? await turn(ours, round) : undefined;
     const second = await turn(other, round);
@@ -127,7 +158,7 @@ const compared = async (
     operation: name,
     microseconds: of(([a]) => a.micro, 0),
     otherMicroseconds: of(([, b]) => b.micro, 0),
-    ofOther: rounded(median(ratios), 3),
+    ofOther: rounded(geometricMean(ratios).mean, 3),
     quarters: `${quarter(0.25)} to ${quarter(0.75)}`,
     clientOfOther: of(([a, b]) => a.clientSeconds / b.clientSeconds, 2),
     rateOfOther: of(([a, b]) => a.perSecond / b.perSecond, 2),

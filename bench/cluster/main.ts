@@ -36,7 +36,9 @@ type Flags = {
   readonly profile?: string;
   readonly against?: string;
   readonly ownClients?: true;
+  readonly together?: true;
   readonly rounds: number;
+  readonly starts: number;
 };
 
 const LADDER = [0.2, 0.4, 0.6, 0.7, 0.8, 0.9, 1];
@@ -86,9 +88,11 @@ const program = new Command('bench:cluster')
   .option('--html <file>', 'a page with plots')
   .option('--only <name>', 'quick, against: only cases whose name has this in it')
   .option('--profile <dir>', 'quick: leave one CPU profile of each node there')
-  .option('--against <dir>', 'CPU beside that of another checkout that was built, in turns')
+  .option('--against <dir>', 'CPU beside that of another checkout that was built')
+  .option('--together', 'against: ask both clusters at once, not in turns; for small differences')
   .option('--own-clients', 'against: each cluster is asked by the client library of its build')
   .option('--rounds <count>', 'against: pairs of turns of each operation', positive, 12)
+  .option('--starts <count>', 'against: starts of both clusters, for a standard error', positive, 1)
   .parse();
 const flags = program.opts<Flags>();
 
@@ -106,15 +110,17 @@ const runQuick = async (): Promise<void> => {
 };
 
 const runAgainst = async (dir: string): Promise<void> => {
-  const { only, rounds, connections, inFlight, keys, valueBytes } = flags;
-  const rows = await against({
-    ...{ dir, only, rounds, connections, inFlight, keys, valueBytes },
+  const { only, rounds, starts, connections, inFlight, keys, valueBytes } = flags;
+  const { rows, overall } = await against({
+    ...{ dir, only, rounds, starts, connections, inFlight, keys, valueBytes },
+    asked: flags.together ? 'together' : 'in turns',
     clients: flags.ownClients ? 'of each' : 'ours',
     warmSeconds: flags.warm ?? 5,
     seconds: flags.seconds ?? 2,
   });
   console.table(rows);
-  if (flags.json !== undefined) writeJson(flags.json, { other: dir, rows });
+  if (starts > 1) console.table(overall);
+  if (flags.json !== undefined) writeJson(flags.json, { other: dir, rows, overall });
 };
 
 const runYcsb = async (): Promise<void> => {

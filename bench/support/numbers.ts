@@ -8,4 +8,17 @@ export const median = (numbers: readonly number[]): number => {
   return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
 };
 
+/** The mean of ratios, in which 2 and 1/2 cancel out, and its standard error if there are several. */
+export const geometricMean = (
+  ratios: readonly number[],
+): { readonly mean: number; readonly error: number | undefined } => {
+  const { length } = ratios;
+  const logs = ratios.map(Math.log);
+  const middle = sum(logs) / length;
+  const mean = Math.exp(middle);
+  if (length < 2) return { mean, error: undefined };
+  const variance = sum(logs.map((each) => (each - middle) ** 2)) / (length - 1);
+  return { mean, error: mean * Math.sqrt(variance / length) };
+};
+
 export const rounded = (value: number, digits: number): number => Number(value.toFixed(digits));

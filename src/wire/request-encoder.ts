@@ -116,4 +116,3 @@ const writePut = (writer: CborWriter, request: PutRequest): void => {
 };
 
 const CONDITION_NAMES = { absent: 'ifAbsent', seen: 'ifContext' } as const;
-
