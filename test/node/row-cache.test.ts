@@ -89,7 +89,17 @@ rows('small rows are found as long as there is room for them', () => {
   const count = names.filter((key) => cache.find(key) !== undefined).length;
   // 1,024 slots for 40 keys: one or two may have met.
   assert.ok(count >= 37, `${count} of 40`);
-  assert.deepEqual(cache.counts, { hits: count, misses: 40 - count });
+  assert.deepEqual([cache.counts.hits, cache.counts.misses], [count, 40 - count]);
+});
+
+rows('tells how much memory its rows have taken, which emptying does not give back', () => {
+  const cache = new RowCache(2 * KiB);
+  assert.equal(cache.counts.bytes, 0);
+  keep(cache, names[0]!, rowOf(100));
+  cache.clear();
+  assert.equal(cache.counts.bytes, 128);
+  for (const key of names) keep(cache, key, rowOf(100));
+  assert.equal(cache.counts.bytes, 2 * KiB);
 });
 
 rows('the oldest go first', () => {

@@ -81,6 +81,11 @@ export const metricsOf = (parts: MetricParts): readonly Metric[] => {
         value: status.rowCache[outcome],
       })),
     ),
+    one(
+      'coterie_row_cache_bytes',
+      'Memory that cached rows have taken; it grows up to replica.rowCacheBytes.',
+      status.rowCache.bytes,
+    ),
     total(
       'coterie_damaged_rows_total',
       'Reads that found a damaged row since the start.',

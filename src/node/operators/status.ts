@@ -108,7 +108,12 @@ export type ExchangeReport = {
 };
 
 /** Since the start. */
-export type RowCacheCounts = { readonly hits: number; readonly misses: number };
+export type RowCacheCounts = {
+  readonly hits: number;
+  readonly misses: number;
+  /** Memory that rows have taken. It grows up to `replica.rowCacheBytes`, and never shrinks. */
+  readonly bytes: number;
+};
 
 export type ScrubReport = {
   readonly state: 'resting' | 'checking';

@@ -50,6 +50,8 @@ export class RowCache {
   readonly #slots: Uint32Array;
   /** Units ever taken. */
   #taken: number;
+  /** How far into the block entries have ever reached, in units. */
+  #reached = 0;
   #hits = 0;
   #misses = 0;
 
@@ -63,7 +65,7 @@ export class RowCache {
   }
 
   get counts(): RowCacheCounts {
-    return { hits: this.#hits, misses: this.#misses };
+    return { hits: this.#hits, misses: this.#misses, bytes: this.#reached * UNIT_BYTES };
   }
 
   find(key: Key): Entry | undefined {
@@ -183,6 +185,7 @@ export class RowCache {
     if (left < units) this.#taken += left;
     this.#slots[slot] = this.#taken;
     this.#slots[slot + 1] = ((hash >>> UNITS_BITS) << UNITS_BITS) | units;
+    this.#reached = Math.max(this.#reached, (this.#taken % this.#units) + units);
     this.#taken += units;
   }
 }
