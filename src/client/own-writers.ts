@@ -9,17 +9,17 @@
  * A write counts as soon as it is made, even if its outcome is unknown: whoever reads it knows that
  * it was applied.
  */
-import { keepNewest } from './newest.ts';
+import { Newest } from './newest.ts';
 
 /** How many writes each writer has made. */
 export type Counts = Readonly<Record<string, number>>;
 
-/** About 100 bytes each. If a value's last writer is forgotten, its next update adds one. */
+/** About 150 bytes each. If a value's last writer is forgotten, its next update adds one. */
 export const WRITERS_MAX = 65_536;
 
 export class OwnWriters {
-  /** The last write of each; the longest unused comes first. */
-  readonly #last = new Map<string, number>();
+  /** The last write of each. */
+  readonly #last = new Newest<string, number>(WRITERS_MAX);
 
   /**
    * The writer for one more write to a state with the counts `seen`; `taken` gets its old count.
@@ -29,7 +29,7 @@ export class OwnWriters {
     const writer = free ?? newName();
     const n = seen[writer] ?? 0;
     if (!taken.has(writer)) taken.set(writer, n);
-    keepNewest(this.#last, writer, n + 1, WRITERS_MAX);
+    this.#last.set(writer, n + 1);
     return writer;
   }
 
@@ -38,7 +38,7 @@ export class OwnWriters {
     for (const [writer, n] of taken) {
       // Nobody will ever see a name that was new.
       if (n === 0) this.#last.delete(writer);
-      else keepNewest(this.#last, writer, n, WRITERS_MAX);
+      else this.#last.set(writer, n);
     }
   }
 }

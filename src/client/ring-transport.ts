@@ -11,6 +11,7 @@
  */
 import { bytesOfKey } from '../core/ids.ts';
 import type { Key, NodeId } from '../core/ids.ts';
+import { Line } from '../core/line.ts';
 import { partitionOf } from '../core/ring.ts';
 import { Timers } from '../host/timers.ts';
 import type {
@@ -22,7 +23,7 @@ import type {
   RingReply,
 } from '../wire/client-messages.ts';
 import { readFromReplicas } from './client-read.ts';
-import { keepNewest } from './newest.ts';
+import { Newest } from './newest.ts';
 import { NodeConnection } from './node-connection.ts';
 import type { Answer, Asked } from './node-connection.ts';
 import { Breakers } from './restraint.ts';
@@ -53,6 +54,13 @@ const FASTEST_MAX = 10_000;
 
 type Peer = { readonly connection: NodeConnection; readonly address: string; meanMs: number };
 
+/** A request that did not go through the socket transport. */
+type Open = {
+  readonly ended: (ending: Ending) => void;
+  before: Open | undefined;
+  after: Open | undefined;
+};
+
 export class RingTransport implements Transport {
   readonly #options: RingTransportOptions;
   readonly #servers: Transport;
@@ -62,8 +70,8 @@ export class RingTransport implements Transport {
   /** Timers of the reads coordinated here. */
   readonly #timers: Timers;
   readonly #breakers: Breakers<NodeId>;
-  readonly #fastest = new Map<Key, NodeId>();
-  readonly #ended = new Set<(ending: Ending) => void>();
+  readonly #fastest = new Newest<Key, NodeId>(FASTEST_MAX);
+  readonly #open = new Line<Open>();
   #ring: RingReply | undefined;
   /** When to ask for the ring next, unless a change is announced first, on the monotonic clock. */
   #askAtMs = -Infinity;
@@ -109,9 +117,7 @@ export class RingTransport implements Transport {
   close(): void {
     this.#state = 'closed';
     // First, because requests lost by a closing connection would be retried.
-    const left = [...this.#ended];
-    this.#ended.clear();
-    for (const ended of left) ended({ type: 'closed' });
+    for (const { ended } of this.#open.takeAll()) ended({ type: 'closed' });
     for (const connection of this.#connections) connection.close();
     this.#peers.clear();
     this.#servers.close();
@@ -125,7 +131,7 @@ export class RingTransport implements Transport {
     const isServable = Number.isInteger(r) && r >= 1 && r <= ready.length;
     if (!isServable || this.#hasOwnDefaults(get)) return again();
     this.#hedges = Math.min(HEDGES_MAX, this.#hedges + HEDGE_EARNED);
-    this.#ended.add(ended);
+    const open = this.#opened(ended);
     let call: Call | undefined;
     const read = readFromReplicas(
       {
@@ -137,18 +143,18 @@ export class RingTransport implements Transport {
       { ...get, r },
       ready,
       (result) => {
-        if (!this.#ended.delete(ended)) return;
+        if (!this.#open.delete(open)) return;
         if (result === undefined) {
           call = again();
           return;
         }
-        keepNewest(this.#fastest, get.key, result.fastest, FASTEST_MAX);
+        this.#fastest.set(get.key, result.fastest);
         ended({ type: 'replied', reply: result.value });
       },
     );
     return {
       cancel: (why) => {
-        this.#ended.delete(ended);
+        this.#open.delete(open);
         read.cancel();
         call?.cancel(why);
       },
@@ -166,22 +172,28 @@ export class RingTransport implements Transport {
     const chosen =
       fastest !== undefined && owners.includes(fastest) ? fastest : this.#rotated(owners)[0]!;
     const { address } = this.#peers.get(chosen)!;
-    this.#ended.add(ended);
+    const open = this.#opened(ended);
     const call = this.#ask(chosen, request, (answer) => {
-      if (answer.type === 'part' || !this.#ended.delete(ended)) return;
+      if (answer.type === 'part' || !this.#open.delete(open)) return;
       // An owner that failed is no longer preferred.
       if (answer.type === 'lost' || answer.reply.type === 'failed') this.#forget(key, chosen);
-      else if (type === 'get') keepNewest(this.#fastest, key, chosen, FASTEST_MAX);
+      else if (type === 'get') this.#fastest.set(key, chosen);
       ended(answer);
     });
     return {
       cancel: (why) => {
-        if (!this.#ended.delete(ended)) return;
+        if (!this.#open.delete(open)) return;
         this.#forget(key, chosen);
         // The deadline passed while the node was silent.
         if (call?.cancel() === true && why !== 'unwanted') this.#breakers.failed(chosen, address);
       },
     };
+  }
+
+  #opened(ended: Open['ended']): Open {
+    const open = { ended, before: undefined, after: undefined };
+    this.#open.add(open);
+    return open;
   }
 
   #forget(key: Key, node: NodeId): void {

@@ -14,7 +14,7 @@ import type { CausalContext } from '../core/record.ts';
 import { hasSeen, oldestSeen } from '../core/seen-puts.ts';
 import type { PutRequest } from '../wire/client-messages.ts';
 import { unbundled } from './context-bundle.ts';
-import { keepNewest } from './newest.ts';
+import { Newest } from './newest.ts';
 
 /** What a key showed when last seen: its siblings, tombstones included, by their put ids. */
 type Sight = {
@@ -30,7 +30,7 @@ const REMEMBERED_MS = 300_000;
 const KEYS_MAX = 10_000;
 
 export class Session {
-  readonly #sights = new Map<Key, Sight>();
+  readonly #sights = new Newest<Key, Sight>(KEYS_MAX);
 
   /** Records an answer that the application gets. */
   saw(key: Key, context: Uint8Array, values: number, nowMs: number): void {
@@ -38,7 +38,7 @@ export class Session {
     const time = vector.reduce((latest, dot) => Math.max(latest, dot.time), 0);
     const puts = shown.filter((put) => !hasSeen(seen, put));
     const shows = values > 0 ? 'values' : 'nothing';
-    keepNewest(this.#sights, key, { puts, time, shows, atMs: nowMs }, KEYS_MAX);
+    this.#sights.set(key, { puts, time, shows, atMs: nowMs });
   }
 
   /** Records an applied write of this client, with the `context` that the node answered. */
@@ -54,8 +54,7 @@ export class Session {
     );
     const showed = beside.length > 0 && before?.shows === 'values';
     const shows = value !== 'tombstone' || showed ? 'values' : 'nothing';
-    const sight: Sight = { puts: [...beside, ...shown], time: writtenAt, shows, atMs: nowMs };
-    keepNewest(this.#sights, key, sight, KEYS_MAX);
+    this.#sights.set(key, { puts: [...beside, ...shown], time: writtenAt, shows, atMs: nowMs });
   }
 
   /** Whether an answer lacks something this client has seen or written. */

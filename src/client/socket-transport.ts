@@ -4,6 +4,7 @@
  * too, and the first to welcome is kept. Requests wait here until they can be sent. Those in flight
  * on a connection that breaks are lost, and their operation decides what that means.
  */
+import { Line } from '../core/line.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { FinalReply, HandledRequest, PartReply } from '../wire/client-messages.ts';
@@ -32,6 +33,8 @@ type Waiting = {
   readonly ended: (ending: Ending) => void;
   readonly part: ((part: PartReply) => void) | undefined;
   call: Call | undefined;
+  before: Waiting | undefined;
+  after: Waiting | undefined;
 };
 
 export class SocketTransport implements Transport {
@@ -39,7 +42,7 @@ export class SocketTransport implements Transport {
   readonly #seeds: readonly string[];
   /** The seeds, and the addresses the nodes told last. */
   #addresses: readonly string[];
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Line<Waiting>();
   /** All open ones: being dialled, current, or only finishing their answers. */
   readonly #connections = new Set<NodeConnection>();
   /** By address. */
@@ -85,7 +88,14 @@ export class SocketTransport implements Transport {
       ended({ type: 'full', waiting: this.#waiting.size });
       return { cancel: () => undefined };
     }
-    const waiting: Waiting = { build, ended, part, call: undefined };
+    const waiting: Waiting = {
+      build,
+      ended,
+      part,
+      call: undefined,
+      before: undefined,
+      after: undefined,
+    };
     if (this.#waiting.size === 0 && this.#current?.hasRoom) this.#send(waiting, this.#current);
     else {
       this.#waiting.add(waiting);
@@ -110,9 +120,7 @@ export class SocketTransport implements Transport {
   }
 
   #endWaiting(ending: Ending): void {
-    const unsent = [...this.#waiting];
-    this.#waiting.clear();
-    for (const { ended } of unsent) ended(ending);
+    for (const { ended } of this.#waiting.takeAll()) ended(ending);
   }
 
   #sendWaiting(): void {
@@ -123,8 +131,8 @@ export class SocketTransport implements Transport {
       if (isWanted && this.#pause === undefined) this.#dial();
       return;
     }
-    for (const waiting of this.#waiting) {
-      if (!this.#current.hasRoom) return;
+    while (this.#waiting.size > 0 && this.#current.hasRoom) {
+      const waiting = this.#waiting.first!;
       this.#waiting.delete(waiting);
       this.#send(waiting, this.#current);
     }

@@ -6,6 +6,7 @@
  * A cancelled wait leaves the line at once and drops its neighbours. If it stayed for a while, it
  * could reach V8's old generation, which keeps alive whatever it refers to until a full collection.
  */
+import { Line } from '../core/line.ts';
 import { NumberMap } from '../core/number-map.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
@@ -15,82 +16,70 @@ const EARLY_MS = 0.5;
 type Wait = {
   task: (() => void) | undefined;
   readonly dueMs: number;
-  readonly line: Line;
+  readonly delay: Delay;
   before: Wait | undefined;
   after: Wait | undefined;
 };
 
-type Line = {
-  readonly delayMs: number;
-  first: Wait | undefined;
-  last: Wait | undefined;
+type Delay = {
+  readonly ms: number;
+  readonly waits: Line<Wait>;
   /** `ringing` while due tasks are called; the next timer is set afterwards. */
   timer: Timer | 'ringing' | undefined;
 };
 
 export class Timers implements Pick<Clock, 'setTimeout' | 'clearTimeout'> {
   readonly #clock: Clock;
-  readonly #lines = new NumberMap<Line>();
+  readonly #delays = new NumberMap<Delay>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   setTimeout(task: () => void, delayMs: number): Timer {
-    let line = this.#lines.get(delayMs);
-    if (line === undefined) {
-      line = { delayMs, first: undefined, last: undefined, timer: undefined };
-      this.#lines.set(delayMs, line);
+    let delay = this.#delays.get(delayMs);
+    if (delay === undefined) {
+      delay = { ms: delayMs, waits: new Line(), timer: undefined };
+      this.#delays.set(delayMs, delay);
     }
-    const { last } = line;
     const dueMs = this.#clock.monotonicMs() + delayMs;
-    const wait: Wait = { task, dueMs, line, before: last, after: undefined };
-    if (last === undefined) line.first = wait;
-    else last.after = wait;
-    line.last = wait;
-    if (line.timer === undefined) this.#arm(line, delayMs);
+    const wait: Wait = { task, dueMs, delay, before: undefined, after: undefined };
+    delay.waits.add(wait);
+    if (delay.timer === undefined) this.#arm(delay, delayMs);
     return wait;
   }
 
   clearTimeout(timer: Timer): void {
     const wait = timer as Wait;
-    if (wait.task === undefined) return;
-    leave(wait);
-    if (wait.line.first === undefined) this.#end(wait.line);
+    const { delay } = wait;
+    wait.task = undefined;
+    if (delay.waits.delete(wait) && delay.waits.size === 0) this.#end(delay);
   }
 
-  #arm(line: Line, delayMs: number): void {
-    line.timer = this.#clock.setTimeout(() => this.#ring(line), Math.max(0, delayMs));
+  #arm(delay: Delay, inMs: number): void {
+    delay.timer = this.#clock.setTimeout(() => this.#ring(delay), Math.max(0, inMs));
   }
 
   /** Calls the tasks that are due, then sets the timer for the next. */
-  #ring(line: Line): void {
-    line.timer = 'ringing';
+  #ring(delay: Delay): void {
+    const { waits } = delay;
+    delay.timer = 'ringing';
     const nowMs = this.#clock.monotonicMs();
     // The clock may fire slightly early.
-    while (line.first !== undefined && line.first.dueMs <= nowMs + EARLY_MS) {
-      const { task } = line.first;
-      leave(line.first);
+    while (waits.first !== undefined && waits.first.dueMs <= nowMs + EARLY_MS) {
+      const { task } = waits.first;
+      this.clearTimeout(waits.first);
       task?.();
     }
-    line.timer = undefined;
-    if (line.first === undefined) this.#end(line);
-    else this.#arm(line, line.first.dueMs - nowMs);
+    delay.timer = undefined;
+    if (waits.first === undefined) this.#end(delay);
+    else this.#arm(delay, waits.first.dueMs - nowMs);
   }
 
-  /** Removes an empty line and its timer. */
-  #end({ delayMs, timer }: Line): void {
+  /** Forgets a delay without waits, and its timer. */
+  #end({ ms, timer }: Delay): void {
     if (timer === 'ringing') return;
     if (timer !== undefined) this.#clock.clearTimeout(timer);
-    this.#lines.delete(delayMs);
+    this.#delays.delete(ms);
   }
 }
-
-const leave = (wait: Wait): void => {
-  const { line, before, after } = wait;
-  if (before === undefined) line.first = after;
-  else before.after = after;
-  if (after === undefined) line.last = before;
-  else after.before = before;
-  wait.before = wait.after = wait.task = undefined;
-};
