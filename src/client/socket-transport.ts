@@ -32,6 +32,7 @@ type Waiting = {
   readonly build: () => HandledRequest;
   readonly ended: (ending: Ending) => void;
   readonly part: ((part: PartReply) => void) | undefined;
+  readonly sinceMs: number;
   call: Call | undefined;
   before: Waiting | undefined;
   after: Waiting | undefined;
@@ -92,6 +93,7 @@ export class SocketTransport implements Transport {
       build,
       ended,
       part,
+      sinceMs: this.#options.clock.monotonicMs(),
       call: undefined,
       before: undefined,
       after: undefined,
@@ -139,17 +141,21 @@ export class SocketTransport implements Transport {
   }
 
   #send(waiting: Waiting, connection: NodeConnection): void {
-    const call = connection.ask(waiting.build(), (answer) => {
+    const request = waiting.build();
+    // If it spent most of its time here, what becomes of it says nothing about the node.
+    const waitedMs = this.#options.clock.monotonicMs() - waiting.sinceMs;
+    const isFair = !('timeoutMs' in request && waitedMs > request.timeoutMs);
+    const call = connection.ask(request, (answer) => {
       if (answer.type === 'part') return waiting.part?.(answer.part);
       const closed = this.#state === 'closed' && answer.type === 'lost';
-      if (answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply));
+      if (isFair && answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply));
       waiting.ended(closed ? { type: 'closed' } : answer);
       this.#sendWaiting();
     });
     waiting.call = {
       cancel: (why) => {
         // If the node is silent until the deadline, and that repeats, we leave it.
-        if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed');
+        if (call.cancel() && isFair && why !== 'unwanted') this.#judge(connection, 'failed');
         // Later, since a signal or deadline may end those that wait as well.
         if (this.#waiting.size > 0) this.#options.clock.endOfTurn(() => this.#sendWaiting());
       },

@@ -631,4 +631,32 @@ connections(
   },
 );
 
+for (const [what, waitedMs, dials] of [
+  ['does not blame a node for requests that spent most of their time waiting here', 3000, 1],
+  ['but it does if they had most of their time left', 2000, 2],
+] as const) {
+  connections(what, async () => {
+    const roomy = (seeds: readonly string[], options: SocketTransportOptions) =>
+      new SocketTransport(seeds, { ...options, queueMax: 10 });
+    const {
+      client: store,
+      clock,
+      dialled,
+      limitInFlight,
+    } = world(undefined, { retriesMax: 0 }, roomy);
+    limitInFlight(1);
+    const first = store.get('a');
+    const later = Array.from({ length: 6 }, () => errorOf(store.get('b')));
+    await clock.advance(waitedMs);
+    answer(dialled[0], value('x'));
+    await first;
+    for (const each of later.slice(0, 5)) {
+      answer(dialled[0], failed('TIMEOUT'));
+      assert.equal((await each).code, 'TIMEOUT');
+    }
+    await clock.advance(1000);
+    assert.equal(dialled.length, dials);
+  });
+}
+
 connections.run();
