@@ -4,6 +4,7 @@
  *   const carts = client.as(json<Cart>());
  *   await carts.put('cart:alice', { milk: 2 });
  */
+import { strictUtf8, utf8 } from '../core/bytes.ts';
 import { CoterieError } from '../core/errors.ts';
 import { decodeCbor, encodeCbor } from '../wire/cbor.ts';
 
@@ -12,13 +13,6 @@ export type Codec<T> = {
   readonly encode: (value: T) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => T;
 };
-
-const utf8 = new TextEncoder();
-/** Typed by the one method used: a page does not have Node's type for it. */
-const strictUtf8: { decode(bytes: Uint8Array): string } = new TextDecoder('utf-8', {
-  fatal: true,
-  ignoreBOM: true,
-});
 
 /** Raw bytes, unchanged. */
 export const bytes: Codec<Uint8Array> = { encode: (value) => value, decode: (value) => value };

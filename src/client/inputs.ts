@@ -1,5 +1,5 @@
 /** Checks the keys, values and contexts that callers pass, before anything is sent. */
-import { kept } from '../core/bytes.ts';
+import { kept, utf8 } from '../core/bytes.ts';
 import { bytesOfString } from '../core/ids.ts';
 import type { Key } from '../core/ids.ts';
 import { unbundled } from './context-bundle.ts';
@@ -9,7 +9,6 @@ import { badArgument, checkedKey } from '../wire/fields.ts';
 export type KeyInput = string | Uint8Array;
 export type ValueInput = string | Uint8Array;
 
-const utf8 = new TextEncoder();
 const ASCII = /^[\0-\x7f]+$/;
 /** UTF-8 has no bytes for half of a surrogate pair: keys that differ only in one would be one key. */
 const HALF_A_CHARACTER = /\p{Cs}/u;

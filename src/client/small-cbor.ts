@@ -3,7 +3,7 @@
  * and no code generated at run time, which the content policy of many pages forbids. It has
  * cbor-x's interface, but handles only what the gate lets through.
  */
-import { ByteWriter } from '../core/bytes.ts';
+import { ByteWriter } from '../core/byte-writer.ts';
 import { ARRAY, BYTES, MAP, TEXT, UINT, writeHead } from '../wire/cbor-writer.ts';
 import { readCbor } from '../wire/gate.ts';
 

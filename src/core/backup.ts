@@ -8,7 +8,8 @@
  *   p00042.records     "coterie records 1\n" │ entries, ascending by position, then key
  *   entry              length of the rest (4) │ key length (2) │ key │ record │ CRC-32 of both (4)
  */
-import { ByteWriter, uint32At } from './bytes.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { uint32At } from './bytes.ts';
 import { bytesOfKey, keyOfBytes } from './ids.ts';
 import type { Key } from './ids.ts';
 

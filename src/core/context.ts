@@ -5,7 +5,9 @@
  *
  *   1 │ key tag (8) │ replica that answered fastest │ vector │ seen │ shown │ seal (8)
  */
-import { ByteReader, ByteWriter, hasBytesAt } from './bytes.ts';
+import { ByteReader } from './byte-reader.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { hasBytesAt } from './bytes.ts';
 import { isNodeId } from './ids.ts';
 import type { NodeId, PutId } from './ids.ts';
 import { readVector, writeVector } from './record-bytes.ts';

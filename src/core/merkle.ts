@@ -10,7 +10,8 @@
  *   ┌─┼─┐
  *  leaf leaf …                    32 × 8 bytes, each over 1/1,024 of the partition's keys
  */
-import { ByteWriter, kept, uint32At } from './bytes.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { kept, uint32At } from './bytes.ts';
 import type { PartitionId } from './ids.ts';
 
 export const BRANCHES = 32;

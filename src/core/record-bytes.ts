@@ -7,7 +7,8 @@
  * An answer with only the header has the same form, its values `withheld` and the last part left
  * out. So the second replica of a read sends no values.
  */
-import { ByteReader, ByteWriter } from './bytes.ts';
+import { ByteReader } from './byte-reader.ts';
+import { ByteWriter } from './byte-writer.ts';
 import type { ActorId, PutId } from './ids.ts';
 import { withoutExpired } from './record.ts';
 import type { RecordOfKey, Sibling, SiblingValue } from './record.ts';

@@ -5,8 +5,9 @@
  *
  *   put id (8) │ time (varint) │ put id (8) │ time │ …
  */
-import { ByteWriter, hasBytesAt, sameBytes, varintAt } from './bytes.ts';
-import type { ByteReader } from './bytes.ts';
+import { ByteWriter } from './byte-writer.ts';
+import { hasBytesAt, sameBytes, varintAt } from './bytes.ts';
+import type { ByteReader } from './byte-reader.ts';
 import { hexOf, writeHex } from './ids.ts';
 import type { PutId } from './ids.ts';
 

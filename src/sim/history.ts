@@ -5,7 +5,7 @@
  *   v1 ◀── v2 (saw v1) ◀── v4 (saw v2)      v4 accounts for v1 and v2, which may be gone,
  *     ◀── v3 (saw v1)                       but not for v3, which must still be there
  */
-import { ByteReader } from '../core/bytes.ts';
+import { ByteReader } from '../core/byte-reader.ts';
 import type { NodeId, PartitionId, PutId } from '../core/ids.ts';
 import { readVector } from '../core/record-bytes.ts';
 import { skipSeen } from '../core/seen-puts.ts';

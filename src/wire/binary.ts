@@ -3,7 +3,8 @@
  * RangeError on bytes it would never have written. The messages between nodes consist of them
  * (peer-codec.ts), so malformed ones get no further.
  */
-import type { ByteReader, ByteWriter } from '../core/bytes.ts';
+import type { ByteReader } from '../core/byte-reader.ts';
+import type { ByteWriter } from '../core/byte-writer.ts';
 import { KEY_BYTES_MAX, isNodeId } from '../core/ids.ts';
 import type { Key, NodeId } from '../core/ids.ts';
 
@@ -47,7 +48,11 @@ export const finite: Form<number> = {
 
 export const flag: Form<boolean> = {
   write: (writer, value) => writer.byte(value ? 1 : 0),
-  read: (reader) => reader.bit() === 1,
+  read: (reader) => {
+    const byte = reader.byte();
+    if (byte > 1) throw new RangeError(`0 or 1 wanted at ${reader.offset - 1}, found ${byte}`);
+    return byte === 1;
+  },
 };
 
 /** One of `words`, written as its index. */
@@ -150,7 +155,7 @@ export const maybe = <T>(writer: ByteWriter, form: Form<T>, field: T | undefined
 };
 
 /** Whether an optional field follows. Those at the end are missing if an older node wrote them. */
-export const isThere = (reader: ByteReader): boolean => !reader.atEnd && reader.bit() === 1;
+export const isThere = (reader: ByteReader): boolean => !reader.atEnd && flag.read(reader);
 
 const writeFields = (writer: ByteWriter, fields: readonly Field[], value: object): void => {
   for (const { name, form, isOptional } of fields) {

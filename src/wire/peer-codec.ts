@@ -8,7 +8,9 @@
  * Older nodes skip what they do not know, so a new message goes to the end of the table, and a new
  * field to the end of its message, as optional.
  */
-import { ByteReader, ByteWriter, plainView } from '../core/bytes.ts';
+import { ByteReader } from '../core/byte-reader.ts';
+import { ByteWriter } from '../core/byte-writer.ts';
+import { plainView } from '../core/bytes.ts';
 import { isErrorCode } from '../core/errors.ts';
 import type { ErrorDetails } from '../core/errors.ts';
 import { isPutId, isStartId } from '../core/ids.ts';
@@ -44,10 +46,10 @@ const putId = textOf('a put id', isPutId);
 /** A value, or the tombstone that a delete writes. */
 const value: Form<PutCommand['value']> = {
   write: (writer, item) => {
-    writer.byte(item === 'tombstone' ? 0 : 1);
+    flag.write(writer, item !== 'tombstone');
     if (item !== 'tombstone') bytes.write(writer, item);
   },
-  read: (reader) => (reader.bit() === 0 ? 'tombstone' : bytes.read(reader)),
+  read: (reader) => (flag.read(reader) ? bytes.read(reader) : 'tombstone'),
 };
 
 const detail: Form<ErrorDetails[string]> = {

@@ -1,6 +1,7 @@
 /** Numbers and ids in bytes: what is written is read, at the edges, too. */
 import * as assert from 'node:assert/strict';
-import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
+import { ByteReader } from '../../src/core/byte-reader.ts';
+import { ByteWriter } from '../../src/core/byte-writer.ts';
 import { actorId, bytesOfHex, hexOf, startId } from '../../src/core/ids.ts';
 import { suite } from '../suite.ts';
 

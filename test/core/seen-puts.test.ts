@@ -1,7 +1,8 @@
 /** The list of overwritten puts, as bytes, against the same list as objects. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
+import { ByteReader } from '../../src/core/byte-reader.ts';
+import { ByteWriter } from '../../src/core/byte-writer.ts';
 import type { PutId } from '../../src/core/ids.ts';
 import {
   NO_PUTS,

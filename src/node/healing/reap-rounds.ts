@@ -12,7 +12,8 @@
  * that missed a round in which others forgot something is an old image. It may hold what was
  * deleted and forgotten: nobody takes its records, and its node stops.
  */
-import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { NodeId } from '../../core/ids.ts';

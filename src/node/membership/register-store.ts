@@ -3,7 +3,9 @@
  * and compared with a random peer in every round of gossip, so that no node misses a change for
  * long.
  */
-import { ByteReader, ByteWriter, sameBytes } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
+import { sameBytes } from '../../core/bytes.ts';
 import { nodeId, partitionId } from '../../core/ids.ts';
 import type { NodeId, PartitionId } from '../../core/ids.ts';
 import { mergeRegisters } from '../../core/registers.ts';

@@ -3,7 +3,8 @@
  * are healthy. A change of the membership or of a register replaces the ring as a whole.
  */
 import type { StrictView } from '../../../actors/put.ts';
-import { ByteWriter, uint64At } from '../../core/bytes.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
+import { uint64At } from '../../core/bytes.ts';
 import { partitionId } from '../../core/ids.ts';
 import type { Key, NodeId, PartitionId } from '../../core/ids.ts';
 import type { PreferenceEntry } from '../../core/preference.ts';

@@ -11,7 +11,7 @@
  * replayed, reflected or used with another node. While a cluster changes its secret node by node it
  * has two: the first one proves, either is accepted.
  */
-import { ByteWriter } from '../../core/bytes.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
 import { isNodeId } from '../../core/ids.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Digest } from '../../ports/digest.ts';

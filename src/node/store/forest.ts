@@ -11,7 +11,7 @@
  * A note is removed once all its branches have been written since. Opening reads the branches, then
  * the notes in order.
  */
-import { ByteWriter } from '../../core/bytes.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
 import { BRANCHES, LEAVES, MerkleTree, NO_HASH, branchOf } from '../../core/merkle.ts';
 import { partitionId } from '../../core/ids.ts';
 import type { PartitionId } from '../../core/ids.ts';

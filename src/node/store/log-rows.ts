@@ -8,7 +8,9 @@
  * such a log is refused.
  */
 import { Blocks } from '../../core/blocks.ts';
-import { ByteReader, ByteWriter, kept, uint32At } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
+import { kept, uint32At } from '../../core/bytes.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import { POSITION_AT } from './stored.ts';

@@ -5,7 +5,9 @@
  *   records   partition (2) │ MD5 of the key (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
  *   hints     target │ 0 │ key                            →  stamp │ since │ CRC-32 (4) of it all
  */
-import { ByteReader, ByteWriter, kept, uint32At, uint64At, varintAt } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
+import { kept, uint32At, uint64At, varintAt } from '../../core/bytes.ts';
 import {
   KEY_BYTES_MAX,
   bytesOfKey,

@@ -2,7 +2,7 @@
  * Checks every row of a node's storage without changing any: for `coterie verify`, on a directory
  * that no node is running on.
  */
-import { ByteReader } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
 import { leafOf } from '../../core/merkle.ts';
 import { bytesOfKey, partitionId, showKey } from '../../core/ids.ts';
 import type { PartitionId } from '../../core/ids.ts';

@@ -16,7 +16,8 @@
  * peers in the next round of gossip, or at once if they are strict. A backup from a moment of which
  * no peer has written anything down is not recognised.
  */
-import { ByteReader, ByteWriter } from '../../core/bytes.ts';
+import { ByteReader } from '../../core/byte-reader.ts';
+import { ByteWriter } from '../../core/byte-writer.ts';
 import { isNodeId, isStartId } from '../../core/ids.ts';
 import type { NodeId, StartId } from '../../core/ids.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
