@@ -1,32 +1,26 @@
 /**
- * CBOR for the browser bundle, where the bundler puts it in place of `cbor-x`: a fifth of the size,
- * and no code generated at run time, which the content policy of many pages forbids. It has
- * cbor-x's interface, but handles only what the gate lets through.
+ * CBOR for the browser bundle, in place of wire/cbor.ts (`browser` in package.json): a fifth of the
+ * size of cbor-x, and no code generated at run time, which the content policy of many pages forbids.
+ * It handles only what the gate lets through.
  */
 import { ByteWriter } from '../core/byte-writer.ts';
+import { utf8 } from '../core/bytes.ts';
 import { ARRAY, BYTES, MAP, TEXT, UINT, writeHead } from '../wire/cbor-writer.ts';
 import { readCbor } from '../wire/gate.ts';
 
-/** Needless here: a count is never trusted beyond the bytes present. */
-export const setSizeLimits = (): void => undefined;
+/** Integers within 2^53 - 1, other numbers as doubles, bigints of 64 bits, text, bytes, plain data. */
+export const encodeCbor = (value: unknown): Uint8Array => {
+  const writer = new ByteWriter();
+  write(writer, value);
+  return writer.take();
+};
 
-export class Encoder {
-  /** Integers within 2^53 - 1, other numbers as doubles, bigints of 64 bits, text, bytes, plain data. */
-  encode(value: unknown): Uint8Array {
-    const writer = new ByteWriter();
-    write(writer, value);
-    return writer.take();
-  }
-}
-
-export class Decoder {
-  /** Throws RangeError on what the gate refuses, except for its limits of size. */
-  decode(bytes: Uint8Array): unknown {
-    const read = readCbor(bytes, LIMITS, (whole, from, to) => whole.slice(from, to));
-    if (read.type === 'ok') return read.item;
-    throw new RangeError(`${read.reason} at offset ${read.offset}`);
-  }
-}
+/** Throws RangeError on what the gate refuses, except for its limits of size. */
+export const decodeCbor = (bytes: Uint8Array): unknown => {
+  const read = readCbor(bytes, LIMITS, (whole, from, to) => whole.slice(from, to));
+  if (read.type === 'ok') return read.item;
+  throw new RangeError(`${read.reason} at offset ${read.offset}`);
+};
 
 /** Application data may be larger than a message, but deeper nesting would overflow the stack. */
 const LIMITS = {
@@ -39,8 +33,6 @@ const LIMITS = {
 const NEGATIVE = 1;
 /** Written as one byte each, from 0xf4. */
 const SIMPLE_VALUES: readonly unknown[] = [false, true, null, undefined];
-
-const utf8 = new TextEncoder();
 
 const write = (writer: ByteWriter, value: unknown): void => {
   const simple = SIMPLE_VALUES.indexOf(value);

@@ -1,7 +1,7 @@
 /** The CBOR of the browser bundle against cbor-x and the gate: each reads what the other writes. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { Decoder, Encoder } from '../../src/client/small-cbor.ts';
+import * as smallCbor from '../../src/client/small-cbor.ts';
 import { decodeCbor, encodeCbor } from '../../src/wire/cbor.ts';
 import { readCbor } from '../../src/wire/gate.ts';
 import { suite } from '../suite.ts';
@@ -34,21 +34,21 @@ const { data } = fc.letrec((tie) => ({
 small('reads what cbor-x writes, and cbor-x what it writes', () => {
   fc.assert(
     fc.property(data, (value) => {
-      const mine = new Encoder().encode(value);
+      const mine = smallCbor.encodeCbor(value);
       assert.deepEqual(
         readCbor(mine, { depthMax: 99, itemsMax: 1e6, mapEntriesMax: 99, mapKeyBytesMax: 999 }),
         { type: 'ok', item: value },
       );
       assert.deepEqual(decodeCbor(mine), value);
-      assert.deepEqual(new Decoder().decode(encodeCbor(value)), value);
-      assert.deepEqual(new Decoder().decode(mine), value);
+      assert.deepEqual(smallCbor.decodeCbor(encodeCbor(value)), value);
+      assert.deepEqual(smallCbor.decodeCbor(mine), value);
     }),
     { numRuns: 2000 },
   );
 });
 
 small('reads floats of every width, integers of 64 bits, and gives copies', () => {
-  const read = (hex: string) => new Decoder().decode(Buffer.from(hex, 'hex'));
+  const read = (hex: string) => smallCbor.decodeCbor(Buffer.from(hex, 'hex'));
   for (const [hex, value] of [
     ['f93c00', 1],
     ['f90001', 5.960464477539063e-8],
@@ -64,22 +64,22 @@ small('reads floats of every width, integers of 64 bits, and gives copies', () =
     assert.deepEqual(read(hex), value, hex);
   }
   assert.equal(
-    Buffer.from(new Encoder().encode(1760000000000n)).toString('hex'),
+    Buffer.from(smallCbor.encodeCbor(1760000000000n)).toString('hex'),
     '1b00000199c82cc000',
   );
   const frame = Buffer.from('43010203', 'hex');
-  const bytes = new Decoder().decode(frame) as Uint8Array;
+  const bytes = smallCbor.decodeCbor(frame) as Uint8Array;
   frame.fill(0);
   assert.deepEqual(bytes, new Uint8Array([1, 2, 3]));
 });
 
 small('throws on what is cut short, and on what no encoder of ours would have written', () => {
-  const whole = Buffer.from(new Encoder().encode({ a: [1, 'two', new Uint8Array(3)] }));
+  const whole = Buffer.from(smallCbor.encodeCbor({ a: [1, 'two', new Uint8Array(3)] }));
   for (let length = 0; length < whole.length; length++) {
-    assert.throws(() => new Decoder().decode(whole.subarray(0, length)), RangeError);
+    assert.throws(() => smallCbor.decodeCbor(whole.subarray(0, length)), RangeError);
   }
   for (const hex of ['c101', '9fff', 'a2616101616102']) {
-    assert.throws(() => new Decoder().decode(Buffer.from(hex, 'hex')), RangeError);
+    assert.throws(() => smallCbor.decodeCbor(Buffer.from(hex, 'hex')), RangeError);
   }
 });
 
@@ -88,7 +88,7 @@ small('makes no room for more than the bytes can hold, however deep the counts s
   for (let depth = 0; depth < 100; depth++) {
     heads.set([0x9a, 0, 0, 0xf0, 0], 5 * depth);
   }
-  assert.throws(() => new Decoder().decode(heads), /more than 65536 items at offset 5$/);
+  assert.throws(() => smallCbor.decodeCbor(heads), /more than 65536 items at offset 5$/);
 });
 
 small.run();
