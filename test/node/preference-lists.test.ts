@@ -21,29 +21,34 @@ const view = {
   newcomersOf: (): readonly NodeId[] => [nodeId('c')],
 };
 
-lists('an order that is kept is the one that this turn would have', () => {
-  const health = fc.constantFrom<Health>('healthy', 'suspect', 'down');
-  const all = [...new Set([...NODES, ...OWNERS])];
-  fc.assert(
-    fc.property(
-      fc.constantFrom(...all),
-      fc.array(health, { minLength: all.length, maxLength: all.length }),
-      fc.subarray(all),
-      fc.array(fc.integer({ min: -20, max: 20 }), { maxLength: 30 }),
-      (self, healths, near, turns) => {
-        const made = (): PreferenceLists => {
-          const each = new PreferenceLists(self, view);
-          each.replaceHealth(new Map(all.map((node, i) => [node, healths[i]!])), new Set(near));
-          return each;
-        };
-        const kept = made();
-        for (const turn of turns) {
-          assert.deepEqual(kept.askedIn(PARTITION, turn), made().askedIn(PARTITION, turn));
-        }
-      },
-    ),
-  );
-});
+lists(
+  'an order that is kept is the one that this turn would have, whoever is healthy or near now',
+  () => {
+    const health = fc.constantFrom<Health>('healthy', 'suspect', 'down');
+    const all = [...new Set([...NODES, ...OWNERS])];
+    const healths = fc.array(health, { minLength: all.length, maxLength: all.length });
+    const oneOfTwo = fc.constantFrom(0, 1);
+    fc.assert(
+      fc.property(
+        fc.constantFrom(...all),
+        fc.tuple(healths, healths),
+        fc.tuple(fc.subarray(all), fc.subarray(all)),
+        fc.array(fc.tuple(fc.integer({ min: -20, max: 20 }), oneOfTwo, oneOfTwo), {
+          maxLength: 30,
+        }),
+        (self, tables, nears, looks) => {
+          const kept = new PreferenceLists(self, view);
+          for (const [turn, table, near] of looks) {
+            const fresh = new PreferenceLists(self, view);
+            const health = new Map(all.map((node, i) => [node, tables[table][i]!]));
+            for (const each of [kept, fresh]) each.replaceHealth(health, new Set(nears[near]));
+            assert.deepEqual(kept.askedIn(PARTITION, turn), fresh.askedIn(PARTITION, turn));
+          }
+        },
+      ),
+    );
+  },
+);
 
 lists('are made anew when the health of a node changes', () => {
   const each = new PreferenceLists(nodeId('a'), view);

@@ -1,6 +1,9 @@
 /**
- * Whom the requests of this node ask, by partition (paper § 4.3). Each list and its orders by turns
- * are kept until the ring or the health of a node changes.
+ * Whom the requests of this node ask, by partition (paper § 4.3). Under load some peer of a large
+ * cluster is late at nearly every look, so each part is kept as long as it holds:
+ *
+ *   the order of nodes ──▶ whom to ask ──────▶ whom first, by turns
+ *   until the ring changes   … or a node's health   … or who is near
  */
 import type { NodeId, PartitionId } from '../../core/ids.ts';
 import {
@@ -34,6 +37,13 @@ type Preference = Asked & {
   readonly inTurn: (Asked | undefined)[];
 };
 
+/** A preference list without the health of its nodes. */
+type Order = {
+  readonly entries: readonly Omit<PreferenceEntry, 'health'>[];
+  readonly newcomers: readonly NodeId[];
+  preference: Preference | undefined;
+};
+
 /** The part of the ring that the lists depend on. */
 type View = {
   readonly inForce: { readonly table: OwnerTable; readonly members: readonly Member[] };
@@ -43,9 +53,9 @@ type View = {
 export class PreferenceLists {
   readonly #self: NodeId;
   readonly #view: View;
-  readonly #known = new Map<PartitionId, Preference>();
+  readonly #known = new Map<PartitionId, Order>();
   /** In a small cluster many partitions have equal lists; shared, they stay in the processor's cache. */
-  readonly #byNodes = new Map<string, Preference>();
+  readonly #byNodes = new Map<string, Order>();
   #health: HealthTable = new Map();
   #near: ReadonlySet<NodeId> = new Set();
   /** All members, sorted. */
@@ -64,15 +74,18 @@ export class PreferenceLists {
   }
 
   replaceHealth(health: HealthTable, near: ReadonlySet<NodeId>): void {
-    const isSame =
+    const isAsHealthy =
       health.size === this.#health.size &&
-      near.size === this.#near.size &&
-      [...health].every(([node, each]) => this.#health.get(node) === each) &&
-      [...near].every((node) => this.#near.has(node));
-    if (isSame) return;
+      [...health].every(([node, each]) => this.#health.get(node) === each);
+    const isAsNear =
+      near.size === this.#near.size && [...near].every((node) => this.#near.has(node));
+    if (isAsHealthy && isAsNear) return;
     this.#health = health;
     this.#near = near;
-    this.clear();
+    for (const order of this.#byNodes.values()) {
+      if (isAsHealthy) order.preference?.inTurn.splice(0);
+      else order.preference = undefined;
+    }
   }
 
   healthOf(node: NodeId): Health {
@@ -112,19 +125,23 @@ export class PreferenceLists {
   }
 
   #at(partition: PartitionId): Preference {
-    const known = this.#known.get(partition);
-    if (known !== undefined) return known;
-    const { table, members } = this.#view.inForce;
-    const list = preferenceList(table, partition, members, (node) => this.healthOf(node));
-    const newcomers = this.#view.newcomersOf(partition);
-    const name = [table[partition], list.map(nodeOf), newcomers].join(' ');
-    const preference = this.#byNodes.get(name) ?? this.#preferenceOf(list, newcomers);
-    this.#byNodes.set(name, preference);
-    this.#known.set(partition, preference);
-    return preference;
+    const order = this.#known.get(partition) ?? this.#orderOf(partition);
+    return (order.preference ??= this.#preferenceOf(order));
   }
 
-  #preferenceOf(list: readonly PreferenceEntry[], newcomers: readonly NodeId[]): Preference {
+  #orderOf(partition: PartitionId): Order {
+    const { table, members } = this.#view.inForce;
+    const entries = preferenceList(table, partition, members, () => 'healthy');
+    const newcomers = this.#view.newcomersOf(partition);
+    const name = [table[partition], entries.map(nodeOf), newcomers].join(' ');
+    const order = this.#byNodes.get(name) ?? { entries, newcomers, preference: undefined };
+    this.#byNodes.set(name, order);
+    this.#known.set(partition, order);
+    return order;
+  }
+
+  #preferenceOf({ entries, newcomers }: Order): Preference {
+    const list = entries.map(({ node, role }) => ({ node, role, health: this.healthOf(node) }));
     const readers = readersIn(list, this.#self);
     const asked = {
       readers: readers.map(nodeOf),
