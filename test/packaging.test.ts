@@ -214,7 +214,9 @@ packaging('tools may read its package.json', () => {
 packaging('what runs a node in production runs it with the flags it is measured with', () => {
   for (const file of ['Dockerfile', 'coterie.service']) {
     const text = readFileSync(join(ROOT, 'src/ops', file), 'utf8');
-    assert.ok(text.includes(`NODE_OPTIONS=${NODE_FLAGS.join(' ')}`), file);
+    const command = /^(?:ENTRYPOINT |ExecStart=).*/m.exec(text)![0];
+    const [, flags] = /\bnode (.*?) \//.exec(command.replaceAll(/[",]/g, ''))!;
+    assert.equal(flags, NODE_FLAGS.join(' '), file);
   }
 });
 

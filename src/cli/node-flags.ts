@@ -2,12 +2,17 @@
 import { setFlagsFromString } from 'node:v8';
 
 /**
- * For nodes we start ourselves; `src/ops` sets the same in NODE_OPTIONS. Nearly all that a request
- * allocates dies young if the young generation has room for it. With 32 MiB a half, instead of the
- * 16 of Node 20 and 22, the same requests cost about a tenth less CPU, and a node under load holds
- * up to 48 MiB more. Node 24 would take twice as much by itself.
+ * For nodes we start ourselves; the files in `src/ops` pass the same. Both must be set before V8
+ * starts.
+ *
+ * Nearly all that a request allocates dies young if the young generation has room for it. With 32
+ * MiB a half, instead of the 16 of Node 20 and 22, the same requests cost about a tenth less CPU,
+ * and a node under load holds up to 48 MiB more. Node 24 would take twice as much by itself.
+ *
+ * When a process has calmed down, V8's memory reducer shrinks its heap, and much of the compiled
+ * code goes with it. The next burst then costs four times the CPU for its first seconds.
  */
-export const NODE_FLAGS = ['--max-semi-space-size=32'] as const;
+export const NODE_FLAGS = ['--max-semi-space-size=32', '--no-memory-reducer'] as const;
 
 /**
  * For every node of `coterie start`; programs that embed a node decide for themselves.

@@ -18,7 +18,6 @@ COPY --from=build /opt/coterie /opt/coterie
 COPY --from=build --chown=node:node /data /data
 RUN ln -s /opt/coterie/node_modules/.bin/coterie /usr/local/bin/coterie
 ENV NODE_ENV=production \
-    NODE_OPTIONS=--max-semi-space-size=32 \
     COTERIE_DATA=/data \
     COTERIE_ADMIN=127.0.0.1:7500
 USER node
@@ -28,5 +27,5 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s \
     CMD ["node", "-e", "fetch('http://127.0.0.1:7500/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
 # Not through npm or a shell: the signal to drain must reach the node.
-ENTRYPOINT ["node", "/opt/coterie/node_modules/coterie/dist/src/cli/main.js"]
+ENTRYPOINT ["node", "--max-semi-space-size=32", "--no-memory-reducer", "/opt/coterie/node_modules/coterie/dist/src/cli/main.js"]
 CMD ["start"]
