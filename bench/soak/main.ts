@@ -1,12 +1,14 @@
 /**
  * `npm run bench:soak -- --minutes 20`: a long run of three server processes at half of what a
  * closed loop reaches. Prints a line a minute: the clients' latencies, and each node's memory and
- * open handles, which must not grow. Meanwhile a few checked clients read, modify, write and
- * delete; at the end the oracle of `npm run chaos` looks for lost writes. Exit 1 if there are any.
+ * open handles, which must not grow; only the row cache does, until it is full. Meanwhile a few
+ * checked clients read, modify, write and delete; at the end the oracle of `npm run chaos` looks
+ * for lost writes. Exit 1 if there are any.
  */
 import { Command } from 'commander';
 import { connect } from '../../src/client/index.ts';
 import { integer } from '../../src/cli/exit.ts';
+import type { Status } from '../../src/node/operators/status.ts';
 import { randomStream } from '../../src/sim/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';
@@ -15,7 +17,7 @@ import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
-import { rounded } from '../support/numbers.ts';
+import { rounded, sum } from '../support/numbers.ts';
 import { anonymousMb, handles } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 
@@ -32,6 +34,8 @@ type Minute = {
   readonly p999Ms: number;
   /** Of each node, at the end of the minute. */
   readonly memoryMb: readonly number[];
+  /** The part of it that cached rows have taken. */
+  readonly rowCacheMb: readonly number[];
   readonly handles: readonly number[];
 };
 
@@ -56,7 +60,21 @@ const job: Job = {
   ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 10_000, seed: 0 },
 };
 
-const minuteOf = (minute: number, result: JobResult, pids: readonly number[]): Minute => {
+const rowCacheMb = async (address: string): Promise<number> => {
+  const client = connect(address, { addresses: 'given' });
+  try {
+    const { rowCache } = (await client.status()) as Pick<Status, 'rowCache'>;
+    return Math.round(rowCache.bytes / 2 ** 20);
+  } finally {
+    await client.close();
+  }
+};
+
+const minuteOf = async (
+  minute: number,
+  result: JobResult,
+  { pids, addresses }: Nodes,
+): Promise<Minute> => {
   const at = (percent: 99 | 99.9): number => rounded(percentileMs(result.fromIntended, percent), 1);
   return {
     minute,
@@ -65,7 +83,16 @@ const minuteOf = (minute: number, result: JobResult, pids: readonly number[]): M
     ...{ p99Ms: at(99), p999Ms: at(99.9) },
     memoryMb: pids.map(anonymousMb),
     handles: pids.map(handles),
+    rowCacheMb: await Promise.all(addresses.map(rowCacheMb)),
   };
+};
+
+/** Memory of the mean node without its row cache: the least and the most in the later half. */
+const laterMb = (minutes: readonly Minute[]): readonly number[] => {
+  const each = minutes
+    .slice(minutes.length >> 1)
+    .map(({ memoryMb, rowCacheMb }) => (sum(memoryMb) - sum(rowCacheMb)) / memoryMb.length);
+  return [Math.min(...each), Math.max(...each)].map(Math.round);
 };
 
 const nodes = await Nodes.start({ nodes: 3 });
@@ -95,14 +122,18 @@ try {
       seed: 1 + minute,
       pace: openLoop(perSecond),
     });
-    minutes.push(minuteOf(minute, result, nodes.pids));
+    minutes.push(await minuteOf(minute, result, nodes));
     process.stdout.write(`${JSON.stringify(minutes.at(-1))}\n`);
   }
   end.abort();
   await Promise.all(checked);
   const lost = judge(workload.writes, await workload.finalValues(client));
   await client.close();
-  const summary = { ...workload.counts, broken: lost.length };
+  const summary = {
+    ...workload.counts,
+    broken: lost.length,
+    laterMbWithoutRowCache: laterMb(minutes),
+  };
   process.stdout.write(`${JSON.stringify(summary)}\n${lost.join('\n')}\n`);
   if (options.json !== undefined)
     writeJson(options.json, { ...options, most, minutes, ...summary });
