@@ -1,7 +1,7 @@
 /**
  * `npm run bench:soak -- --minutes 20`: a long run of three server processes at half of what a
  * closed loop reaches. Prints a line a minute: the clients' latencies, and each node's memory and
- * open handles, which must not grow; only the row cache does, until it is full. Meanwhile a few
+ * open handles, which should not grow, but for a row cache that still fills. Meanwhile a few
  * checked clients read, modify, write and delete; at the end the oracle of `npm run chaos` looks
  * for lost writes. Exit 1 if there are any.
  */

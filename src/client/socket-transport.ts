@@ -142,20 +142,20 @@ export class SocketTransport implements Transport {
 
   #send(waiting: Waiting, connection: NodeConnection): void {
     const request = waiting.build();
-    // If it spent most of its time here, what becomes of it says nothing about the node.
+    // If it spent most of its time here, its failure says nothing about the node.
     const waitedMs = this.#options.clock.monotonicMs() - waiting.sinceMs;
     const isFair = !('timeoutMs' in request && waitedMs > request.timeoutMs);
     const call = connection.ask(request, (answer) => {
       if (answer.type === 'part') return waiting.part?.(answer.part);
       const closed = this.#state === 'closed' && answer.type === 'lost';
-      if (isFair && answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply));
+      if (answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply), isFair);
       waiting.ended(closed ? { type: 'closed' } : answer);
       this.#sendWaiting();
     });
     waiting.call = {
       cancel: (why) => {
         // If the node is silent until the deadline, and that repeats, we leave it.
-        if (call.cancel() && isFair && why !== 'unwanted') this.#judge(connection, 'failed');
+        if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed', isFair);
         // Later, since a signal or deadline may end those that wait as well.
         if (this.#waiting.size > 0) this.#options.clock.endOfTurn(() => this.#sendWaiting());
       },
@@ -163,9 +163,10 @@ export class SocketTransport implements Transport {
   }
 
   /** Leaves a node that welcomes clients but keeps failing them. */
-  #judge(connection: NodeConnection, verdict: 'served' | 'failed'): void {
+  #judge(connection: NodeConnection, verdict: 'served' | 'failed', isFair: boolean): void {
     const { address } = connection;
     if (verdict === 'served') return this.#breakers.served(address);
+    if (!isFair) return;
     this.#breakers.failed(address, address);
     if (this.#breakers.isOpen(address) && this.#addresses.length > 1) connection.leave();
   }

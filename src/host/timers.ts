@@ -3,8 +3,8 @@
  * cancel nearly every wait. Waits of one delay form a line, which is in order by itself, and only
  * the first of it needs a timer of the clock.
  *
- * A cancelled wait leaves the line at once and drops its neighbours. If it stayed for a while, it
- * could reach V8's old generation, which keeps alive whatever it refers to until a full collection.
+ * A cancelled wait leaves the line at once. If it stayed for a while, it could reach V8's old
+ * generation, which keeps alive whatever it refers to until a full collection.
  */
 import { Line } from '../core/line.ts';
 import { NumberMap } from '../core/number-map.ts';

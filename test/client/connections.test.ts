@@ -631,20 +631,21 @@ connections(
   },
 );
 
+/** A client without retries whose node takes `inFlight` requests at once; many more may wait. */
+const crowded = (inFlight: number) => {
+  const roomy = (seeds: readonly string[], options: SocketTransportOptions) =>
+    new SocketTransport(seeds, { ...options, queueMax: 10 });
+  const made = world(undefined, { retriesMax: 0 }, roomy);
+  made.limitInFlight(inFlight);
+  return made;
+};
+
 for (const [what, waitedMs, dials] of [
   ['does not blame a node for requests that spent most of their time waiting here', 3000, 1],
-  ['but it does if they had most of their time left', 2000, 2],
+  ['blames a node for requests that had most of their time left', 2000, 2],
 ] as const) {
-  connections(what, async () => {
-    const roomy = (seeds: readonly string[], options: SocketTransportOptions) =>
-      new SocketTransport(seeds, { ...options, queueMax: 10 });
-    const {
-      client: store,
-      clock,
-      dialled,
-      limitInFlight,
-    } = world(undefined, { retriesMax: 0 }, roomy);
-    limitInFlight(1);
+  connections(`${what}: it fails them`, async () => {
+    const { client: store, clock, dialled } = crowded(1);
     const first = store.get('a');
     const later = Array.from({ length: 6 }, () => errorOf(store.get('b')));
     await clock.advance(waitedMs);
@@ -657,6 +658,37 @@ for (const [what, waitedMs, dials] of [
     await clock.advance(1000);
     assert.equal(dialled.length, dials);
   });
+
+  connections(`${what}: it is silent`, async () => {
+    const { client: store, clock, dialled } = crowded(5);
+    const over = new AbortController();
+    for (let i = 0; i < 5; i++) void errorOf(store.get('a', { signal: over.signal }));
+    const later = Array.from({ length: 5 }, () => errorOf(store.get('b')));
+    await clock.advance(waitedMs);
+    over.abort();
+    await clock.advance(6000);
+    for (const each of later) assert.equal((await each).code, 'TIMEOUT');
+    assert.equal(dialled.length, dials);
+  });
 }
+
+connections('a request that is served ends a row of failures, however long it waited', async () => {
+  const { client: store, clock, dialled } = crowded(1);
+  const fail = async (afterMs: number, meanwhile = (): unknown => undefined): Promise<void> => {
+    const error = errorOf(store.get('a'));
+    meanwhile();
+    await clock.advance(afterMs);
+    answer(dialled[0], failed('TIMEOUT'));
+    await error;
+  };
+  for (let i = 0; i < 3; i++) await fail(0);
+  let late: Promise<unknown> | undefined;
+  await fail(3000, () => (late = store.get('b')));
+  answer(dialled[0], value('x'));
+  await late;
+  await fail(0);
+  await clock.advance(1000);
+  assert.equal(dialled.length, 1);
+});
 
 connections.run();

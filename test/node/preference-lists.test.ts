@@ -60,4 +60,24 @@ lists('are made anew when the health of a node changes', () => {
   assert.equal(readers().slice(0, 2), 'fb');
 });
 
+lists(
+  'the ring is not walked again when health changes, nor a list made when nearness does',
+  () => {
+    let walks = 0;
+    const newcomersOf = (): readonly NodeId[] => {
+      walks += 1;
+      return [];
+    };
+    const each = new PreferenceLists(nodeId('a'), { ...view, newcomersOf });
+    const healthy = new Map(NODES.map((node) => [node, 'healthy' as const]));
+    each.replaceHealth(healthy, new Set());
+    const list = each.listOf(PARTITION);
+    each.replaceHealth(healthy, new Set(NODES));
+    assert.equal(each.listOf(PARTITION), list);
+    each.replaceHealth(new Map(), new Set());
+    assert.notDeepEqual(each.listOf(PARTITION), list);
+    assert.equal(walks, 1);
+  },
+);
+
 lists.run();
