@@ -2,7 +2,8 @@
  * Compares two builds, with a cluster of each. The speed of a machine varies from one second to the
  * next by more than most changes gain. Asked *together*, both clusters meet the same machine, and a
  * few hundredths of CPU show. Asked *in turns*, each has the machine to itself, so that its rate and
- * latency mean something. One start of a cluster differs from the next, too: start several.
+ * latency mean something. One start of a cluster differs from the next, too: start several, an
+ * even number, since the builds take turns at being started, filled and asked first.
  *
  *   npm run bench:cluster -- --against ../other-checkout [--together] [--starts 6] [--only put]
  */
@@ -48,6 +49,8 @@ export type AgainstOptions = {
 /** CPU of all servers per operation; `ofOther`: this build's as a multiple of the other's. */
 export type AgainstRow = {
   readonly operation: string;
+  /** Whose cluster was started first. */
+  readonly first: Whose;
   readonly microseconds: number;
   readonly otherMicroseconds: number;
   /** Geometric mean and quartiles of the pairs. */
@@ -70,7 +73,8 @@ export type OverallRow = {
   readonly error: number | undefined;
 };
 
-type Side = { readonly nodes: Nodes; readonly generator: LoadGenerator };
+type Whose = 'ours' | 'other';
+type Side = { readonly whose: Whose; readonly nodes: Nodes; readonly generator: LoadGenerator };
 type Turn = {
   readonly micro: number;
   readonly clientSeconds: number;
@@ -84,7 +88,10 @@ export const against = async (
   options: AgainstOptions,
 ): Promise<{ readonly rows: readonly AgainstRow[]; readonly overall: readonly OverallRow[] }> => {
   const rows: AgainstRow[] = [];
-  for (let start = 0; start < options.starts; start++) rows.push(...(await inOneStart(options)));
+  for (let start = 0; start < options.starts; start++) {
+    const order: readonly Whose[] = start % 2 === 0 ? ['ours', 'other'] : ['other', 'ours'];
+    rows.push(...(await inOneStart(options, order)));
+  }
   const overall = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
     const ratios = rows.filter((row) => row.operation === operation).map(({ ofOther }) => ofOther);
     const { mean, error } = geometricMean(ratios);
@@ -93,18 +100,21 @@ export const against = async (
   return { rows, overall };
 };
 
-const inOneStart = async (options: AgainstOptions): Promise<readonly AgainstRow[]> => {
+const inOneStart = async (
+  options: AgainstOptions,
+  order: readonly Whose[],
+): Promise<readonly AgainstRow[]> => {
   const cases = chosen(CASES, ({ name }) => name, options.only);
   const program = resolve(options.dir, PROGRAM);
   if (!existsSync(program))
     throw new RangeError(`${program} is not there: build that checkout first`);
   const sides: Side[] = [];
   try {
-    for (const other of [{}, { program }]) {
-      const isOwn = 'program' in other && options.clients === 'of each';
+    for (const whose of order) {
+      const isOwn = whose === 'other' && options.clients === 'of each';
       const generator = new LoadGenerator(isOwn ? { path: resolve(options.dir, GENERATOR) } : {});
-      const nodes = await Nodes.start({ nodes: 3, ...other });
-      sides.push({ nodes, generator });
+      const nodes = await Nodes.start({ nodes: 3, ...(whose === 'other' ? { program } : {}) });
+      sides.push({ whose, nodes, generator });
       await generator.open(nodes.addresses, options.connections);
       await generator.fill(options.keys, options.valueBytes);
     }
@@ -122,14 +132,15 @@ const inOneStart = async (options: AgainstOptions): Promise<readonly AgainstRow[
 const compared = async (
   { name, workload, dw }: (typeof CASES)[number],
   { inFlight, keys, valueBytes, seconds, warmSeconds, rounds, asked }: AgainstOptions,
-  [ours, other]: readonly [Side, Side],
+  [first, second]: readonly [Side, Side],
 ): Promise<AgainstRow> => {
   const job: Job = {
     ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
     ...YCSB[workload]!,
     ...{ keys, valueBytes, timeoutMs: 5000, seed: 1, dw },
   };
-  for (const { generator } of [ours, other]) await generator.run({ ...job, seconds: warmSeconds });
+  for (const { generator } of [first, second])
+    await generator.run({ ...job, seconds: warmSeconds });
   const turn = async ({ nodes, generator }: Side, seed: number): Promise<Turn> => {
     const spent = (): number => cpuSoFar([generator.pid]).seconds;
     let before = 0;
@@ -139,16 +150,18 @@ const compared = async (
     const [p50Ms, p99Ms] = [percentileMs(run.fromStart, 50), percentileMs(run.fromStart, 99)];
     return { micro: run.serverMicroseconds, clientSeconds, perSecond: run.perSecond, p50Ms, p99Ms };
   };
+  const both = async (round: number): Promise<readonly [Turn, Turn]> => {
+    if (asked === 'together') return Promise.all([turn(first, round), turn(second, round)]);
+    // They take turns at going first, which finds the machine as the other left it.
+    if (round % 2 === 0) return [await turn(first, round), await turn(second, round)];
+    const early = await turn(second, round);
+    return [await turn(first, round), early];
+  };
+  /** Ours, and the other's. */
   const pairs: (readonly [Turn, Turn])[] = [];
   for (let round = 0; round < rounds; round++) {
-    if (asked === 'together') {
-      pairs.push(await Promise.all([turn(ours, round), turn(other, round)]));
-      continue;
-    }
-    // They take turns at going first, which finds the machine as the other left it.
-    const first = round % 2 === 0 ? await turn(ours, round) : undefined;
-    const second = await turn(other, round);
-    pairs.push([first ?? (await turn(ours, round)), second]);
+    const [a, b] = await both(round);
+    pairs.push(first.whose === 'ours' ? [a, b] : [b, a]);
   }
   const of = (value: (pair: readonly [Turn, Turn]) => number, digits: number): number =>
     rounded(median(pairs.map(value)), digits);
@@ -156,6 +169,7 @@ const compared = async (
   const quarter = (share: number): string => ratios[Math.floor(share * rounds)]!.toFixed(2);
   return {
     operation: name,
+    first: first.whose,
     microseconds: of(([a]) => a.micro, 0),
     otherMicroseconds: of(([, b]) => b.micro, 0),
     ofOther: rounded(geometricMean(ratios).mean, 3),
