@@ -137,25 +137,25 @@ const compared = async (
   const job: Job = {
     ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
     ...YCSB[workload]!,
-    ...{ keys, valueBytes, timeoutMs: 5000, seed: 1, dw },
+    ...{ keys, valueBytes, timeoutMs: 5000, dw },
   };
   for (const { generator } of [first, second])
     await generator.run({ ...job, seconds: warmSeconds });
-  const turn = async ({ nodes, generator }: Side, seed: number): Promise<Turn> => {
+  const turn = async ({ nodes, generator }: Side): Promise<Turn> => {
     const spent = (): number => cpuSoFar([generator.pid]).seconds;
     let before = 0;
     const begun = (): void => void (before = spent());
-    const run = await measured(generator, () => nodes.cpu, { ...job, seed }, begun);
+    const run = await measured(generator, () => nodes.cpu, job, begun);
     const clientSeconds = (spent() - before) / run.operations;
     const [p50Ms, p99Ms] = [percentileMs(run.fromStart, 50), percentileMs(run.fromStart, 99)];
     return { micro: run.serverMicroseconds, clientSeconds, perSecond: run.perSecond, p50Ms, p99Ms };
   };
   const both = async (round: number): Promise<readonly [Turn, Turn]> => {
-    if (asked === 'together') return Promise.all([turn(first, round), turn(second, round)]);
+    if (asked === 'together') return Promise.all([turn(first), turn(second)]);
     // They take turns at going first, which finds the machine as the other left it.
-    if (round % 2 === 0) return [await turn(first, round), await turn(second, round)];
-    const early = await turn(second, round);
-    return [await turn(first, round), early];
+    if (round % 2 === 0) return [await turn(first), await turn(second)];
+    const early = await turn(second);
+    return [await turn(first), early];
   };
   /** Ours, and the other's. */
   const pairs: (readonly [Turn, Turn])[] = [];

@@ -8,7 +8,16 @@ import { CoterieError, connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { chooserOf, exponential, seeded } from '../support/random.ts';
 import { OPERATIONS, PERCENTILES, keyOf } from './jobs.ts';
-import type { Coordination, Job, JobResult, Latencies, Operation, Order, Second } from './jobs.ts';
+import type {
+  Coordination,
+  Job,
+  JobResult,
+  Latencies,
+  Operation,
+  Order,
+  Second,
+  SeededJob,
+} from './jobs.ts';
 
 /** Latencies in whole microseconds. */
 class Meter {
@@ -40,7 +49,6 @@ class Meter {
 }
 
 const READY_SECONDS = { open: 0.5, closed: 0.2 };
-const READY_SEED = 0x5eed;
 /** How often the delay of the generator's event loop is sampled. */
 const LOOK_MS = 5;
 
@@ -98,14 +106,12 @@ class Generator {
    * as well, and while the generator runs slowly, the requests of an open loop pile up and go out
    * all at once.
    */
-  async ready(job: Job): Promise<void> {
+  async ready(job: SeededJob): Promise<void> {
     globalThis.gc?.();
-    // Other keys than in the job, or the job would find them where this left them.
-    const seed = job.seed ^ READY_SEED;
-    await this.run({ ...job, seed, seconds: READY_SECONDS[job.pace.type] });
+    await this.run({ ...job, seconds: READY_SECONDS[job.pace.type] });
   }
 
-  async run(job: Job): Promise<JobResult> {
+  async run(job: SeededJob): Promise<JobResult> {
     const run = new Run(job);
     this.#keys = Math.max(this.#keys, job.keys);
     this.#written = Math.max(this.#written, job.keys);

@@ -31,12 +31,14 @@ export type Job = {
   readonly choice: KeyChoice;
   readonly keys: number;
   readonly valueBytes: number;
-  readonly seed: number;
   readonly timeoutMs: number;
   readonly r?: number | undefined;
   readonly w?: number | undefined;
   readonly dw?: number | undefined;
 };
+
+/** A job as the generator gets it. */
+export type SeededJob = Job & { readonly seed: number };
 
 /** The key of an index, the same for filling a cluster and for asking it. */
 export const keyOf = (index: number): string => `user${index}`;
@@ -61,8 +63,8 @@ export type Order =
       readonly inFlight: number;
     }
   /** Makes the generator's process ready for a job. */
-  | { readonly type: 'ready'; readonly job: Job }
-  | Job;
+  | { readonly type: 'ready'; readonly job: SeededJob }
+  | SeededJob;
 
 /** Latencies in ms; percentiles in the order of `PERCENTILES`. */
 export type Latencies = {

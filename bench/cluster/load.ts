@@ -5,7 +5,7 @@ import { setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { ended } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
-import type { Coordination, Job, JobResult, Order } from './jobs.ts';
+import type { Coordination, Job, JobResult, Order, SeededJob } from './jobs.ts';
 
 /**
  * Keeps the generator's garbage collector out of the measurement: below a heap of 1 GiB there is no
@@ -31,6 +31,7 @@ export type GeneratorOptions = {
 
 export class LoadGenerator {
   readonly #child: ChildProcess;
+  #jobs = 0;
 
   constructor({ path = GENERATOR, youngMiB = 4 }: GeneratorOptions = {}) {
     const execArgv = [`--max-semi-space-size=${youngMiB}`, ...GENERATOR_FLAGS];
@@ -66,18 +67,23 @@ export class LoadGenerator {
 
   /** Plays `job` once the generator is ready for it; `begun` is called then. */
   async run(job: Job, begun: () => unknown = () => undefined): Promise<JobResult> {
-    await this.#ask({ type: 'ready', job });
+    await this.#ask({ type: 'ready', job: this.#seeded(job) });
     await begun();
     return this.runAtOnce(job);
   }
 
   /** Plays without preparation, to measure the very beginning, the generator's own included. */
   runAtOnce(job: Job): Promise<JobResult> {
-    return this.#ask(job) as Promise<JobResult>;
+    return this.#ask(this.#seeded(job)) as Promise<JobResult>;
   }
 
   close(): Promise<void> {
     return ended(this.#child);
+  }
+
+  /** Each job has a seed of its own: one that replayed the keys of another would find them cached. */
+  #seeded(job: Job): SeededJob {
+    return { ...job, seed: ++this.#jobs };
   }
 
   #ask(order: Order): Promise<unknown> {

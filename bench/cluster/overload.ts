@@ -91,7 +91,7 @@ const job: Job = {
   // Zipf's favourite keys would be hot ones; those have a measurement of their own.
   choice: 'uniform',
   ...{ keys: flags.keys, valueBytes: flags.valueBytes, dw: flags.dw },
-  ...{ timeoutMs: TIMEOUT_MS, seed: 1 },
+  timeoutMs: TIMEOUT_MS,
 };
 
 const open = (perSecond: number): Job['pace'] => openLoop(perSecond, 50_000);
@@ -195,8 +195,8 @@ const runCounted = async (
 
 const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   const rows: Row[] = [];
-  for (const [i, share] of SHARES.entries()) {
-    const order = { ...job, pace: open(most * share), seed: 2 + i };
+  for (const share of SHARES) {
+    const order = { ...job, pace: open(most * share) };
     const { result, spent } = await runCounted(nodes, generator, order);
     rows.push(rowOf(share, result, spent, nodes.pids));
     process.stderr.write(
@@ -205,7 +205,7 @@ const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   }
   // Straight after three times the knee.
   const seconds = RECOVERY_SECONDS;
-  const order = { ...job, pace: open(most * 0.5), seconds, seed: 99 };
+  const order = { ...job, pace: open(most * 0.5), seconds };
   const after = await generator.runAtOnce(order);
   const recovery = after.timeline.map(({ second, operations, errors, p99Ms }) => ({
     ...{ second, operations, errors, p99Ms: rounded(p99Ms, 1) },
@@ -218,7 +218,7 @@ const returning = async (nodes: Nodes, generator: LoadGenerator, most: number) =
   await generator.open(nodes.addresses, CONNECTIONS, 'server');
   const rows = [];
   for (const of of RETURNING_SHARES) {
-    const order = { ...job, pace: open(most * of), seed: 50 };
+    const order = { ...job, pace: open(most * of) };
     const { result, spent } = await runCounted(nodes, generator, order);
     const { accepted, p50Ms, p99Ms, offered, ...own } = rowOf(of, result, spent, nodes.pids);
     const { generatorLateMs, generatorCores, serverCores } = own;
@@ -253,7 +253,7 @@ const hotKey = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
     const total = most * 0.5;
     const others = { ...job, pace: open(total * 0.1) };
     const before = memory();
-    const hot = (keys: number): Job => ({ ...job, keys, pace: open(total * 0.9), seed: 7 });
+    const hot = (keys: number): Job => ({ ...job, keys, pace: open(total * 0.9) });
     // The same load twice: once over all keys, once nine tenths of it on one.
     const result: Record<string, object> = {};
     for (const [name, keys] of [

@@ -102,13 +102,13 @@ const compared = async (
     seconds: workload === 'put' ? PUT_ROUNDS * seconds : seconds,
     pace: { type: 'closed', inFlight: IN_FLIGHT },
     ...YCSB[workload]!,
-    ...{ keys, valueBytes: bytes, timeoutMs: 5000, seed: 1, dw },
+    ...{ keys, valueBytes: bytes, timeoutMs: 5000, dw },
   };
-  await generator.run({ ...job, seconds: warmSeconds, seed: 2 });
+  await generator.run({ ...job, seconds: warmSeconds });
   const rounds: (Measured & { readonly echo: number })[] = [];
   let before = await echo.microseconds(ECHO_SECONDS);
   for (let round = 0; round < ROUNDS; round++) {
-    const run = await measured(generator, spent, { ...job, seed: 3 + round });
+    const run = await measured(generator, spent, job);
     const after = await echo.microseconds(ECHO_SECONDS);
     rounds.push({ ...run, echo: (before + after) / 2 });
     before = after;

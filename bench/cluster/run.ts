@@ -54,7 +54,7 @@ export const runWorkload = async (options: RunOptions): Promise<RunResult> => {
     const job: Job = {
       ...{ type: 'run', seconds: options.seconds, pace: options.pace },
       ...YCSB[options.workload]!,
-      ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 5000, seed: 1 },
+      ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 5000 },
       ...options.quorum,
     };
     const closed = { type: 'closed', inFlight: 64 } as const;
@@ -68,7 +68,7 @@ export const runWorkload = async (options: RunOptions): Promise<RunResult> => {
     const echoes: number[] = [await echo.microseconds(1)];
     for (const [name, pace] of pacesOf(options, most)) {
       const timers: NodeJS.Timeout[] = [];
-      const step = { ...job, pace, seed: 2 + steps.length };
+      const step = { ...job, pace };
       const run = await measured(
         generator,
         () => nodes.cpu,

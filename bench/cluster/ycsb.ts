@@ -60,12 +60,12 @@ export const ycsb = async (options: YcsbOptions): Promise<readonly YcsbRow[]> =>
         const job: Job = {
           ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
           ...YCSB[workload]!,
-          ...{ keys, valueBytes, timeoutMs: 5000, seed: 1 + rows.length },
+          ...{ keys, valueBytes, timeoutMs: 5000 },
         };
         await generator.run({ ...job, seconds: warmSeconds });
         const most = await measured(generator, () => nodes.cpu, job);
         const pace = openLoop(most.perSecond * HALF);
-        const half = await generator.run({ ...job, pace, seed: 100 + rows.length });
+        const half = await generator.run({ ...job, pace });
         const at = (percent: 50 | 99 | 99.9): number =>
           rounded(percentileMs(half.fromIntended, percent), 1);
         rows.push({

@@ -73,9 +73,9 @@ class Page {
 type Cluster = { readonly nodes: Nodes; readonly generator: LoadGenerator };
 type Case = { readonly name: string; readonly on: Cluster; readonly sampleEvery?: number };
 
-const jobOf = (operation: (typeof OPERATIONS)[number], seconds: number, seed: number): Job => ({
+const jobOf = (operation: (typeof OPERATIONS)[number], seconds: number): Job => ({
   ...{ type: 'run', seconds, pace: { type: 'closed', inFlight: 64 }, ...YCSB[operation]! },
-  ...{ keys: KEYS, valueBytes: VALUE_BYTES, dw: 0, timeoutMs: 5000, seed },
+  ...{ keys: KEYS, valueBytes: VALUE_BYTES, dw: 0, timeoutMs: 5000 },
 });
 
 const main = async (): Promise<void> => {
@@ -88,7 +88,7 @@ const main = async (): Promise<void> => {
       await generator.open(nodes.addresses, nodes.addresses.length);
       await generator.fill(KEYS, VALUE_BYTES);
       for (const operation of [...OPERATIONS].reverse()) {
-        await generator.run(jobOf(operation, WARM_SECONDS, 0));
+        await generator.run(jobOf(operation, WARM_SECONDS));
       }
     }
     const [bare, watched] = clusters as [Cluster, Cluster];
@@ -106,7 +106,7 @@ const main = async (): Promise<void> => {
           sampleEvery === undefined ? undefined : await Page.open(on.nodes.inspector, sampleEvery);
         for (const operation of OPERATIONS) {
           const id = `${operation} | ${name}`;
-          const job = jobOf(operation, Number(flags.seconds), 1 + round);
+          const job = jobOf(operation, Number(flags.seconds));
           const run = await measured(on.generator, () => on.nodes.cpu, job);
           found.set(id, [...(found.get(id) ?? []), run]);
         }

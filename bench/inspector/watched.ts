@@ -49,7 +49,7 @@ const MIB = 1024 * 1024;
 const job: Job = {
   ...{ type: 'run', seconds: options.seconds, pace: { type: 'closed', inFlight: 64 } },
   ...{ mix: YCSB['a']!.mix, choice: 'uniform', keys: KEYS, valueBytes: 100 },
-  ...{ timeoutMs: 10_000, seed: 1, dw: 0 },
+  ...{ timeoutMs: 10_000, dw: 0 },
 };
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -105,7 +105,7 @@ const measure = async (nodes: Nodes, page: Page, generator: LoadGenerator) => {
   const anonymous = [before.anonymousMb];
   const sampling = setInterval(() => anonymous.push(nodes.pids.map(anonymousMb)), SAMPLE_MS);
   const run = await generator
-    .run({ ...job, pace: openLoop(size.perSecond), seed: 99 }, () => page.evaluate(COUNT_FRAMES))
+    .run({ ...job, pace: openLoop(size.perSecond) }, () => page.evaluate(COUNT_FRAMES))
     .finally(() => clearInterval(sampling));
   const frames = ((await page.evaluate('window.frames_')) as number[]).sort((a, b) => a - b);
   const after = { heapMib: await heapMib(session), ...memoryOf(nodes) };

@@ -70,7 +70,7 @@ const job: Job = {
   ...{ type: 'run', seconds: RUN_SECONDS, pace: openLoop(1), ...YCSB['a']! },
   // Any key may be moving, and Zipf would write the same few again and again.
   ...{ choice: 'uniform', keys: options.keys, valueBytes: options.valueBytes },
-  ...{ timeoutMs: 10_000, seed: 0 },
+  timeoutMs: 10_000,
 };
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
@@ -98,9 +98,8 @@ const phaseOf = async (
     .finally(() => (isOver = true));
   const runs: JobResult[] = [];
   do {
-    const seed = Math.floor(beganMs) + runs.length;
     // Without a pause or preparation between two runs, in which failures would go unseen.
-    const run = await generator.runAtOnce({ ...job, mix, pace: openLoop(perSecond), seed });
+    const run = await generator.runAtOnce({ ...job, mix, pace: openLoop(perSecond) });
     runs.push(run);
     say(
       `${phase}, ${seconds()} s: p99 ${p99MsOf(run).toFixed(0)} ms, ${failuresIn(run)} failed; ` +

@@ -16,10 +16,10 @@ export type LiveOptions = {
   readonly patience: number;
 };
 
-const jobOf = (workload: string, perSecond: number, seconds: number, seed: number): Job => ({
+const jobOf = (workload: string, perSecond: number, seconds: number): Job => ({
   ...{ type: 'run', seconds, ...YCSB[workload]! },
   pace: openLoop(perSecond),
-  ...{ keys: KEYS, valueBytes: VALUE_BYTES, timeoutMs: 5000, seed },
+  ...{ keys: KEYS, valueBytes: VALUE_BYTES, timeoutMs: 5000 },
 });
 
 const withCluster = async <T>(
@@ -41,9 +41,9 @@ const withCluster = async <T>(
 
 /** What a closed loop reaches now, from which lower rates are chosen. */
 const capacityOf = async (generator: LoadGenerator): Promise<number> => {
-  const job = { ...jobOf('a', 1, 4, 1), pace: { type: 'closed', inFlight: 64 } as const };
+  const job = { ...jobOf('a', 1, 4), pace: { type: 'closed', inFlight: 64 } as const };
   await generator.run(job);
-  return (await generator.run({ ...job, seed: 2 })).perSecond;
+  return (await generator.run(job)).perSecond;
 };
 
 export type Fig4Hour = {
@@ -60,7 +60,7 @@ export const figure4 = ({ patience }: LiveOptions): Promise<readonly Fig4Hour[]>
     const hours: Fig4Hour[] = [];
     for (let hour = 0; hour < 24; hour++) {
       const share = 0.6 - 0.4 * Math.cos(((hour - 5) / 24) * 2 * Math.PI);
-      const job = jobOf('a', Math.max(20, peak * share), Math.max(1, 6 * patience), hour);
+      const job = jobOf('a', Math.max(20, peak * share), Math.max(1, 6 * patience));
       const { perSecond, byOperation } = await generator.run({ ...job, w: 2, r: 2 });
       const of = (latencies: Latencies | undefined) => ({
         meanMs: latencies?.meanMs ?? NaN,
@@ -92,10 +92,10 @@ const FIG5_SHARES = [0.1, 0.2, 0.4] as const;
 /** Rounds of the three modes in turn, at rates that the slowest of them can bear. */
 export const figure5 = ({ patience }: LiveOptions): Promise<readonly Fig5Row[]> =>
   withCluster({ nodes: 3 }, async (_, generator) => {
-    const slowest = { ...jobOf('put', 1, 4, 1), dw: 3 };
+    const slowest = { ...jobOf('put', 1, 4), dw: 3 };
     const closed = { ...slowest, pace: { type: 'closed', inFlight: 64 } as const };
     await generator.run(closed);
-    const most = (await generator.run({ ...closed, seed: 2 })).perSecond;
+    const most = (await generator.run(closed)).perSecond;
     const seconds = Math.max(1, 12 * patience);
     const rows: Fig5Row[] = [];
     for (const share of FIG5_SHARES) {
@@ -103,7 +103,7 @@ export const figure5 = ({ patience }: LiveOptions): Promise<readonly Fig5Row[]> 
       const runs = new Map<string, JobResult[]>(MODES.map(({ mode }) => [mode, []]));
       for (let round = 0; round < 3; round++) {
         for (const { mode, disks } of MODES) {
-          const job = { ...jobOf('put', perSecond, seconds, 3 + round), dw: disks };
+          const job = { ...jobOf('put', perSecond, seconds), dw: disks };
           runs.get(mode)!.push(await generator.run(job));
         }
       }
@@ -134,9 +134,9 @@ export const table2 = ({ patience }: LiveOptions): Promise<readonly Table2Row[]>
     for (let round = 0; round < 3; round++) {
       for (const coordination of ways) {
         await generator.open(nodes.addresses, CONNECTIONS, coordination);
-        await generator.run(jobOf('a', perSecond, 2, 90 + round));
+        await generator.run(jobOf('a', perSecond, 2));
         const seconds = Math.max(1, 12 * patience);
-        runs[coordination].push(await generator.run(jobOf('a', perSecond, seconds, round)));
+        runs[coordination].push(await generator.run(jobOf('a', perSecond, seconds)));
       }
     }
     return ways.map((coordination) => {

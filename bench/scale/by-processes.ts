@@ -68,7 +68,7 @@ const atProcesses = async (
       const pids = [nodes.pids, [generator.pid]];
       const spent = () => pids.map((some) => cpuSoFar(some).seconds);
       let before = spent();
-      const run = await generator.run(jobOf(bench, each, 2 + round), () => (before = spent()));
+      const run = await generator.run(jobOf(bench, each), () => (before = spent()));
       const cores = spent().map((seconds, i) => (seconds - before[i]!) / run.seconds);
       found.push({
         ...{ processes, round, name: each.name, perSecond: Math.round(run.perSecond) },

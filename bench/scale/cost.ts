@@ -56,8 +56,8 @@ const MIXES: Readonly<Record<Case['workload'], Pick<Job, 'mix' | 'choice'>>> = {
   },
 };
 
-export const jobOf = (bench: Bench, { workload, dw, pace }: Case, seed: number): Job => ({
-  ...{ type: 'run', seconds: bench.seconds, seed, timeoutMs: 10_000, dw },
+export const jobOf = (bench: Bench, { workload, dw, pace }: Case): Job => ({
+  ...{ type: 'run', seconds: bench.seconds, timeoutMs: 10_000, dw },
   ...{ keys: bench.keys, valueBytes: bench.valueBytes, ...MIXES[workload] },
   pace:
     pace === 'closed'
@@ -69,7 +69,7 @@ export const jobOf = (bench: Bench, { workload, dw, pace }: Case, seed: number):
 export const warmedUp = async (bench: Bench, wanted: Case, operations: number): Promise<void> => {
   const deadlineMs = performance.now() + WARM_MS_MAX;
   for (let left = operations; left > 0 && performance.now() < deadlineMs;) {
-    const job = jobOf({ ...bench, seconds: 1 }, { ...wanted, pace: 'closed' }, 1000 + left);
+    const job = jobOf({ ...bench, seconds: 1 }, { ...wanted, pace: 'closed' });
     left -= (await bench.generator.run(job)).operations;
   }
 };
@@ -85,10 +85,10 @@ export type Cluster = {
 /** How much longer the neighbours' load lasts, which surrounds the measurement. */
 const BESIDE_SECONDS = 0.5;
 
-const askedBeside = ({ neighbours = [] }: Cluster, wanted: Case, seed: number) =>
+const askedBeside = ({ neighbours = [] }: Cluster, wanted: Case) =>
   neighbours.map(({ bench }) => {
     const seconds = bench.seconds + BESIDE_SECONDS;
-    return bench.generator.run(jobOf({ ...bench, seconds }, wanted, seed));
+    return bench.generator.run(jobOf({ ...bench, seconds }, wanted));
   });
 
 /**
@@ -107,9 +107,9 @@ export const inTurns = async <T extends Cluster>(
     const order = round % 2 === 0 ? clusters : [...clusters].reverse();
     for (const wanted of cases) {
       for (const cluster of order) {
-        const job = jobOf(cluster.bench, wanted, 2 + round);
+        const job = jobOf(cluster.bench, wanted);
         const spent = (): Cpu => cpuSoFar(cluster.pids());
-        const beside = askedBeside(cluster, wanted, 2 + round);
+        const beside = askedBeside(cluster, wanted);
         const run = await measured(cluster.bench.generator, spent, job);
         await Promise.all(beside);
         const after = await echo.microseconds(ECHO_SECONDS);

@@ -46,10 +46,10 @@ export const starts = async (
     try {
       await bench.generator.open(nodes.addresses.slice(1), CONNECTIONS);
       for (let round = 0; round < rounds; round++) {
-        await written(bench, round);
+        await written(bench);
         await nodes.end(0);
         found.push({ keys, after: 'a clean stop', ...(await started(nodes, file)) });
-        const writing = written(bench, rounds + round);
+        const writing = written(bench);
         setTimeout(() => nodes.kill(0), (WRITING_SECONDS * 1000) / 2);
         await writing;
         found.push({ keys, after: 'kill -9', ...(await started(nodes, file)) });
@@ -64,9 +64,9 @@ export const starts = async (
 };
 
 /** Writes keys everywhere through the other two nodes, which pass on to the first its share. */
-const written = async (bench: Bench, seed: number): Promise<void> => {
+const written = async (bench: Bench): Promise<void> => {
   const put = { name: 'put', workload: 'put', pace: 'closed' } as const;
-  await bench.generator.run({ ...jobOf(bench, put, seed), seconds: WRITING_SECONDS });
+  await bench.generator.run({ ...jobOf(bench, put), seconds: WRITING_SECONDS });
 };
 
 const started = async (nodes: Nodes, file: string): Promise<Omit<Start, 'keys' | 'after'>> => {

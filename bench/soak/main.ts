@@ -57,7 +57,7 @@ const options = new Command('bench:soak')
 const job: Job = {
   ...{ type: 'run', seconds: WARM_SECONDS, pace: { type: 'closed', inFlight: 64 } },
   ...YCSB[options.workload]!,
-  ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 10_000, seed: 0 },
+  ...{ keys: options.keys, valueBytes: options.valueBytes, timeoutMs: 10_000 },
 };
 
 const rowCacheMb = async (address: string): Promise<number> => {
@@ -102,7 +102,7 @@ try {
   await generator.open(nodes.addresses, 8);
   await generator.fill(options.keys, options.valueBytes);
   await generator.run(job);
-  const { perSecond: most } = await generator.run({ ...job, seed: 1 });
+  const { perSecond: most } = await generator.run(job);
   const perSecond = Math.max(1, Math.round(most * SHARE));
   process.stdout.write(
     `${JSON.stringify({ ...settingNow(), most: Math.round(most), perSecond })}\n`,
@@ -119,7 +119,6 @@ try {
     const result = await generator.runAtOnce({
       ...job,
       seconds: SLICE_SECONDS,
-      seed: 1 + minute,
       pace: openLoop(perSecond),
     });
     minutes.push(await minuteOf(minute, result, nodes));
