@@ -22,35 +22,40 @@ export type Chooser = (keys: number) => number;
 /** YCSB's constant: 0 is uniform, 1 cannot be computed this way. */
 const THETA = 0.99;
 
+/**
+ * YCSB's "zipfian" ranks so many items, however few keys there are, and scatters them over the keys.
+ * So the most popular key gets 3.8 % of the requests, and all keys get some.
+ */
+const RANKS = 1e10;
+/** Their zeta, the sum of 1 / rank ** THETA, which would take minutes to add up. */
+const ZETA_OF_RANKS = 26.469028;
+
 export const chooserOf = (choice: KeyChoice, chance: Chance): Chooser => {
   if (choice === 'uniform') return (keys) => Math.floor(chance() * keys);
-  const rank = zipfianRank(chance);
-  // The popular keys lie anywhere among the others, not side by side.
-  if (choice === 'zipfian') return (keys) => scrambled(rank(keys)) % keys;
-  return (keys) => keys - 1 - rank(keys);
-};
-
-/** Rank 0 is the most popular (Gray et al., "Quickly generating billion-record databases", § 3.2). */
-const zipfianRank = (chance: Chance): Chooser => {
+  if (choice === 'zipfian')
+    return (keys) => scrambled(rankOf(chance(), RANKS, ZETA_OF_RANKS)) % keys;
   let counted = 0;
   let zeta = 0;
-  const zeta2 = 1 + 0.5 ** THETA;
-  const alpha = 1 / (1 - THETA);
   return (keys) => {
     for (; counted < keys; counted++) zeta += 1 / (counted + 1) ** THETA;
-    const eta = (1 - (2 / keys) ** (1 - THETA)) / (1 - zeta2 / zeta);
-    const u = chance();
-    if (u * zeta < 1) return 0;
-    if (u * zeta < zeta2) return Math.min(1, keys - 1);
-    return Math.min(keys - 1, Math.floor(keys * (eta * u - eta + 1) ** alpha));
+    return keys - 1 - rankOf(chance(), keys, zeta);
   };
 };
 
-/** FNV-1a over the four bytes of a number. */
-const scrambled = (value: number): number => {
+/** Rank 0 is the most popular (Gray et al., "Quickly generating billion-record databases", § 3.2). */
+const rankOf = (fraction: number, ranks: number, zeta: number): number => {
+  const zeta2 = 1 + 0.5 ** THETA;
+  if (fraction * zeta < 1) return 0;
+  if (fraction * zeta < zeta2) return Math.min(1, ranks - 1);
+  const eta = (1 - (2 / ranks) ** (1 - THETA)) / (1 - zeta2 / zeta);
+  return Math.min(ranks - 1, Math.floor(ranks * (eta * fraction - eta + 1) ** (1 / (1 - THETA))));
+};
+
+/** FNV-1a over the five bytes of a rank. */
+const scrambled = (rank: number): number => {
   let hash = 0x811c9dc5;
-  for (let shift = 0; shift < 32; shift += 8) {
-    hash = Math.imul(hash ^ ((value >>> shift) & 0xff), 0x01000193);
+  for (let unit = 1; unit < RANKS; unit *= 256) {
+    hash = Math.imul(hash ^ ((rank / unit) & 0xff), 0x01000193);
   }
   return hash >>> 0;
 };
