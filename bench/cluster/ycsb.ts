@@ -41,13 +41,15 @@ export type YcsbRow = {
 
 /** D is last, as YCSB has it, since it adds keys. */
 const ORDER = ['a', 'b', 'c', 'f', 'd'] as const;
-const COORDINATIONS: readonly Coordination[] = ['server', 'client'];
+const COORDINATIONS = ['server', 'client'] as const;
 const HALF = 0.5;
 
 export const ycsb = async (options: YcsbOptions): Promise<readonly YcsbRow[]> => {
   const { keys, valueBytes, inFlight, seconds, warmSeconds, connections, tell } = options;
   const nodes = await Nodes.start({ nodes: options.nodes });
   const generator = new LoadGenerator();
+  // A client that coordinates connects to every node, and more sockets mean more system calls.
+  const clients = { server: connections, client: Math.ceil(connections / options.nodes) };
   const rows: YcsbRow[] = [];
   try {
     tell(`writing ${keys} keys of ${valueBytes} bytes`);
@@ -56,7 +58,7 @@ export const ycsb = async (options: YcsbOptions): Promise<readonly YcsbRow[]> =>
     for (const workload of ORDER) {
       for (const coordination of COORDINATIONS) {
         // Only the connections are new: the generator keeps its contexts and its count of keys.
-        await generator.open(nodes.addresses, connections, coordination);
+        await generator.open(nodes.addresses, clients[coordination], coordination);
         const job: Job = {
           ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
           ...YCSB[workload]!,

@@ -1,12 +1,14 @@
 /** The same load on three nodes with 10,000, 100,000, … keys, chosen uniformly at random. */
+import { createReadStream } from 'node:fs';
+import { finished } from 'node:stream/promises';
 import type { Echo } from '../cluster/echo.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import type { Nodes } from '../cluster/nodes.ts';
-import { rounded } from '../support/numbers.ts';
+import { median, rounded } from '../support/numbers.ts';
 import { diskReads } from '../support/processes.ts';
-import { CONNECTIONS, inTurns, middle, warmedUp } from './cost.ts';
+import { CONNECTIONS, echoesOf, growthOf, inTurns, warmedUp } from './cost.ts';
 import type { Bench, Case, Cluster, Sample } from './cost.ts';
-import { cluster } from './directories.ts';
+import { cluster, dataFiles } from './directories.ts';
 import type { Filled } from './directories.ts';
 
 export type AtKeys = {
@@ -41,6 +43,7 @@ export const byKeys = async (
       const bench = { ...common, keys: of.keys, generator: new LoadGenerator() };
       clusters.push({ bench, pids: () => nodes.pids, nodes, of, samples: [] });
       await bench.generator.open(nodes.addresses, CONNECTIONS);
+      await intoPageCache(of);
       await warmedUp(bench, GET, warmOperations);
       await warmedUp(bench, BOTH, warmOperations);
       common.tell(`${of.keys} keys are warm`);
@@ -61,21 +64,23 @@ export const byKeys = async (
   }
 };
 
-export const rowsByKeys = (found: readonly AtKeys[]): object[] => {
-  const costs = found.map(({ samples, ...at }) => {
-    const echoes = (wanted: Case): number =>
-      middle(
-        samples.filter(({ name }) => name === wanted.name),
-        (each) => each.echoes,
-      );
-    return { ...at, get: echoes(GET), put: echoes(BOTH) - echoes(GET) };
-  });
-  const [least] = costs;
-  return costs.map(({ keys, fileMb, get, put, pagesRead }) => ({
-    ...{ keys, 'MB of a node': fileMb, 'get, echoes': rounded(get, 1) },
-    'of the first': rounded(get / least!.get, 2),
-    'put, echoes': rounded(put, 1),
-    'of the first ': rounded(put / least!.put, 2),
+/** Reads the files once, since a system may drop from its cache what nobody asked for in minutes. */
+const intoPageCache = async ({ dir }: Filled): Promise<void> => {
+  for (const file of dataFiles(dir)) await finished(createReadStream(file).resume());
+};
+
+/** The cost of a put is not told by itself: the difference of two measurements has both errors. */
+export const rowsByKeys = (found: readonly AtKeys[]): object[] =>
+  found.map(({ keys, fileMb, pagesRead, samples }) => ({
+    ...{ keys, 'MB of a node': fileMb },
+    ...Object.fromEntries(
+      [GET, BOTH].flatMap(({ name }) => [
+        [`${name}, echoes`, rounded(median(echoesOf(samples, name)), 1)],
+        [
+          `${name}, of the first`,
+          growthOf(echoesOf(found[0]!.samples, name), echoesOf(samples, name)),
+        ],
+      ]),
+    ),
     'pages read from disk': pagesRead,
   }));
-};

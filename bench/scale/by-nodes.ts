@@ -1,15 +1,22 @@
 /**
- * The same keys on 3, 5, 7 and 9 processes, with the same number of requests for each process: with
- * a fixed total, more nodes would mean fewer requests to share a turn and a frame. Nodes also talk
- * at rest, which at low rates would count as part of an operation's cost; so that is measured by
- * itself, and the cost of an operation is reported with and without it.
+ * Clusters of 3, 5, 7 and 9 processes, with as many keys, sockets and requests for each process:
+ * with fixed totals, more nodes would mean longer histories, and fewer requests to share a turn.
+ * What nodes spend at rest is measured by itself, but not subtracted: busy peers need fewer pings.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Echo } from '../cluster/echo.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { LoadGenerator } from '../cluster/load.ts';
-import { rounded } from '../support/numbers.ts';
-import { CONNECTIONS, IN_FLIGHT, inTurns, middle, restCosts, warmedUp } from './cost.ts';
+import { median, rounded } from '../support/numbers.ts';
+import {
+  CONNECTIONS,
+  IN_FLIGHT,
+  echoesOf,
+  growthOf,
+  inTurns,
+  restCosts,
+  warmedUp,
+} from './cost.ts';
 import type { Bench, Case, Cluster, Sample } from './cost.ts';
 
 export type NodesOptions = {
@@ -48,8 +55,11 @@ const BY_AN_OWNER: readonly Case[] = [
   { name: 'get by an owner, closed', workload: 'get', pace: 'closed' },
   { name: 'put dw=0 by an owner, closed', workload: 'put', dw: 0, pace: 'closed' },
 ];
-/** Each connects to every node, which gives a node as many sockets as in the other cases. */
-const CLIENTS_OF_OWNERS = CONNECTIONS / 3;
+/**
+ * So many clients give a node as many sockets as in the other cases. Each connects to every node,
+ * unless all of them own every key.
+ */
+const clientsOfOwners = (nodes: number): number => (nodes > 3 ? CONNECTIONS / 3 : CONNECTIONS);
 
 type Sized = Cluster & {
   readonly nodes: Nodes;
@@ -124,9 +134,10 @@ const sideBySide = async (
 const opened = async (common: Omit<Bench, 'generator'>, size: number): Promise<Sized> => {
   const nodes = await Nodes.start({ nodes: size });
   const inFlight = (IN_FLIGHT * size) / 3;
-  const bench = { ...common, inFlight, generator: new LoadGenerator() };
+  const keys = Math.round((common.keys * size) / 3);
+  const bench = { ...common, keys, inFlight, generator: new LoadGenerator() };
   await bench.generator.open(nodes.addresses, (CONNECTIONS * size) / 3);
-  await bench.generator.fill(common.keys, common.valueBytes);
+  await bench.generator.fill(keys, common.valueBytes);
   const layout = { nodes: size, clusters: 1 };
   return { bench, pids: () => nodes.pids, nodes, layout, neighbours: [], samples: [] };
 };
@@ -144,7 +155,7 @@ const askOwners = async (
   { bench, nodes, layout }: Sized,
   { warmOperations }: NodesOptions,
 ): Promise<void> => {
-  await bench.generator.open(nodes.addresses, CLIENTS_OF_OWNERS, 'owner');
+  await bench.generator.open(nodes.addresses, clientsOfOwners(layout.nodes), 'owner');
   const operations = (warmOperations * layout.nodes) / 3 / 4;
   for (const each of BY_AN_OWNER) await warmedUp(bench, each, operations);
 };
@@ -159,23 +170,15 @@ export const rowsByNodes = (found: readonly AtSize[]): object[] => {
   if (first === undefined || last === undefined) return [];
   const names = [...new Set(first.samples.map(({ name }) => name))];
   return names.map((name) => {
-    const of = ({ samples }: AtSize) => samples.filter((sample) => sample.name === name);
-    const whole = (at: AtSize): number => middle(of(at), ({ echoes }) => echoes, 1);
-    const own = (at: AtSize): number =>
-      middle(of(at), (each) => each.echoes - restEchoes(each, at), 1);
+    const echoes = ({ samples }: AtSize): readonly number[] => echoesOf(samples, name);
     return {
       operation: name,
-      ...Object.fromEntries(found.map((at) => [nameOf(at), own(at)])),
-      growth: rounded(own(last) / own(first), 2),
-      'with rest': rounded(whole(last) / whole(first), 2),
-      'of as many processes': crowded === undefined ? '' : rounded(own(last) / own(crowded), 2),
+      ...Object.fromEntries(found.map((at) => [nameOf(at), rounded(median(echoes(at)), 1)])),
+      growth: growthOf(echoes(first), echoes(last)),
+      'of as many processes': crowded === undefined ? '' : growthOf(echoes(crowded), echoes(last)),
     };
   });
 };
-
-/** What the nodes would have spent at rest in the same time, per operation. */
-const restEchoes = ({ perSecond, echoMicroseconds }: Sample, { nodes, restMs }: AtSize): number =>
-  (restMs * 1000 * nodes) / perSecond / echoMicroseconds;
 
 export const restRows = (found: readonly AtSize[]): object[] =>
   found.map(({ nodes, clusters, restMs }) => ({

@@ -12,7 +12,7 @@ import { failuresIn } from '../cluster/jobs.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { median, rounded } from '../support/numbers.ts';
 import { cpuSoFar, loadAverage } from '../support/processes.ts';
-import { CONNECTIONS, jobOf, warmedUp } from './cost.ts';
+import { CONNECTIONS, IN_FLIGHT, jobOf, warmedUp } from './cost.ts';
 import type { Bench, Case } from './cost.ts';
 
 export type AtProcesses = {
@@ -57,7 +57,8 @@ const atProcesses = async (
   const zones = Array.from({ length: processes }, () => 'this-host');
   const nodes = await Nodes.start({ nodes: processes, zones, settings: { COTERIE_N: '1' } });
   const generator = new LoadGenerator();
-  const bench = { ...common, generator };
+  // As many for each process, or the second would halve the requests that share a turn.
+  const bench = { ...common, generator, inFlight: IN_FLIGHT * processes };
   const found: AtProcesses[] = [];
   try {
     // The client knows the owner of a key: no request crosses from one process to the other.

@@ -1,6 +1,6 @@
 /** The cost of one operation to all servers, in echoes measured around it, and that of rest. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { median, rounded } from '../support/numbers.ts';
+import { geometricMean, median, rounded } from '../support/numbers.ts';
 import { cpuSoFar } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
 import type { Echo } from '../cluster/echo.ts';
@@ -144,6 +144,19 @@ export const restCosts = async (
   return spent().map((now, i) =>
     rounded(((now - before[i]!) * 1000) / lasted / clusters[i]!.pids().length, 2),
   );
+};
+
+/** What the case of this name cost in each round. */
+export const echoesOf = (samples: readonly Sample[], name: string): readonly number[] =>
+  samples.filter((sample) => sample.name === name).map(({ echoes }) => echoes);
+
+/**
+ * The second cost as a multiple of the first, and its standard error. Round by round, since the
+ * machine's speed differs more from one round to the next than within one.
+ */
+export const growthOf = (first: readonly number[], second: readonly number[]): string => {
+  const { mean, error } = geometricMean(second.map((cost, round) => cost / first[round]!));
+  return mean.toFixed(2) + (error === undefined ? '' : ` ± ${error.toFixed(2)}`);
 };
 
 /** The median of what was measured more than once. */

@@ -31,6 +31,9 @@ const LOOKING_MS_MAX = 120_000;
 
 export const cluster = (dir: string): Promise<Nodes> => Nodes.start({ nodes: IDS.length, dir });
 
+export const dataFiles = (dir: string): readonly string[] =>
+  IDS.map((id) => join(dir, id, DATA_FILE));
+
 /** Throws Error if the directories are not as nodes would leave them. */
 export const filled = async (root: string, keys: number, valueBytes: number): Promise<Filled> => {
   const dir = join(root, String(keys));
@@ -47,7 +50,7 @@ export const filled = async (root: string, keys: number, valueBytes: number): Pr
   } finally {
     await nodes.stop();
   }
-  const fileMb = Math.round(statSync(join(dirs[0]!, DATA_FILE)).size / 2 ** 20);
+  const fileMb = Math.round(statSync(dataFiles(dir)[0]!).size / 2 ** 20);
   return { keys, dir, fillSeconds, verifySeconds, fileMb };
 };
 
