@@ -13,6 +13,8 @@ import { clientOver } from '../../src/client/direct-transport.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { DEFAULT_CONFIG as CONFIG } from '../../src/node/config.ts';
 import type { Node } from '../../src/node/node.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { counting, startHere, until } from '../support/node-here.ts';
@@ -22,7 +24,7 @@ import { rounded } from '../support/numbers.ts';
 export type Frames = {
   readonly nodes: number;
   readonly operation: 'get' | 'put';
-  /** Only between nodes, without what they send at rest. */
+  /** Only those between nodes that carry a part of it. */
   readonly frames: number;
   readonly bytes: number;
   /** Per second, of all nodes at rest. */
@@ -35,11 +37,17 @@ const OPERATIONS = 1200;
 const REST_MS = 4000;
 const COPIES = 3;
 const VALUE = new Uint8Array(100);
+/** The messages of gets and puts. Subtracting the traffic at rest would not do: busy peers ping less. */
+const OF_REQUESTS: ReadonlySet<PeerMessage['type']> = new Set([
+  ...(['read', 'answer', 'write', 'written', 'sync', 'refused', 'forward', 'forwarded'] as const),
+]);
+
+type Counts = { readonly requests: Traffic; readonly other: Traffic };
 
 export const framesOf = async (size: number): Promise<readonly Frames[]> => {
   const folder = temporaryFolder('frames');
   const founders = Array.from({ length: size }, (_, i) => nodeId(`n${i + 1}`));
-  const traffic: Traffic = { frames: 0, bytes: 0 };
+  const counts: Counts = { requests: { frames: 0, bytes: 0 }, other: { frames: 0, bytes: 0 } };
   const here: NodeHere[] = [];
   try {
     for (const self of founders) {
@@ -49,12 +57,15 @@ export const framesOf = async (size: number): Promise<readonly Frames[]> => {
       here.push(
         await startHere({
           ...{ dir, self, founders, partitions: PARTITIONS, n: COPIES, seeds, config: CONFIG },
-          send: counting(traffic),
+          send: (frame, connection) => {
+            const isOfRequest = decodePeerFrame(frame).some(({ type }) => OF_REQUESTS.has(type));
+            counting(isOfRequest ? counts.requests : counts.other)(frame, connection);
+          },
         }),
       );
     }
     await until('all are healthy and whole', () => here.every(({ node }) => isWhole(node)));
-    return await counted(here, traffic);
+    return await counted(here, counts);
   } finally {
     await Promise.all(here.map(({ node }) => new Promise<void>((done) => node.stop(done))));
     folder.remove();
@@ -66,7 +77,7 @@ const isWhole = (node: Node): boolean => {
   return incomplete === 0 && nodes.every(({ health }) => health === 'healthy');
 };
 
-const counted = async (here: readonly NodeHere[], traffic: Traffic): Promise<readonly Frames[]> => {
+const counted = async (here: readonly NodeHere[], counts: Counts): Promise<readonly Frames[]> => {
   const ports = { clock: systemClock, random: systemRandom };
   // In the same process, without a socket: all that is counted is between nodes.
   const clients = here.map(({ node }) => clientOver(node.handler, ports));
@@ -76,21 +87,23 @@ const counted = async (here: readonly NodeHere[], traffic: Traffic): Promise<rea
       await operate(clients[i % clients.length]!, keyOf((i * 7) % KEYS));
     }
   };
-  const put = (client: Client, key: string) => client.put(key, VALUE, { lastWriteWins: true });
+  // With a context, as usual: a put whose last writer wins would read the key first.
+  const contexts = new Map<string, Uint8Array>();
+  const put = async (client: Client, key: string): Promise<void> => {
+    contexts.set(key, (await client.put(key, VALUE, { context: contexts.get(key) })).context);
+  };
   await each(put);
-  const rest = await spent(traffic, () => pause(REST_MS));
+  const rest = await spent(counts.other, () => pause(REST_MS));
   const restFrames = rounded((rest.frames * 1000) / rest.ms, 1);
   const found: Frames[] = [];
   for (const operation of ['get', 'put'] as const) {
-    const took = await spent(traffic, () =>
+    const took = await spent(counts.requests, () =>
       each(operation === 'get' ? (client, key) => client.get(key) : put),
     );
-    const own = (all: number, atRest: number): number =>
-      rounded((all - (atRest * took.ms) / rest.ms) / OPERATIONS, 2);
     found.push({
       ...{ nodes: here.length, operation, restFrames },
-      frames: own(took.frames, rest.frames),
-      bytes: Math.round(own(took.bytes, rest.bytes)),
+      frames: rounded(took.frames / OPERATIONS, 2),
+      bytes: Math.round(took.bytes / OPERATIONS),
     });
   }
   for (const client of clients) await client.close();
