@@ -69,7 +69,7 @@ export type AgainstRow = {
 export type OverallRow = {
   readonly operation: string;
   readonly ofOther: number;
-  /** Its standard error; undefined with one start. A difference below twice this is none. */
+  /** Its standard error; undefined below four starts. A difference below twice this is none. */
   readonly error: number | undefined;
 };
 
@@ -87,6 +87,11 @@ type Turn = {
 export const against = async (
   options: AgainstOptions,
 ): Promise<{ readonly rows: readonly AgainstRow[]; readonly overall: readonly OverallRow[] }> => {
+  if (options.starts > 1 && options.starts % 2 === 1) {
+    throw new RangeError(
+      'the number of starts must be even: each build goes first in half of them',
+    );
+  }
   const rows: AgainstRow[] = [];
   for (let start = 0; start < options.starts; start++) {
     const order: readonly Whose[] = start % 2 === 0 ? ['ours', 'other'] : ['other', 'ours'];
@@ -94,11 +99,15 @@ export const against = async (
   }
   const overall = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
     const ratios = rows.filter((row) => row.operation === operation).map(({ ofOther }) => ofOther);
-    const { mean, error } = geometricMean(ratios);
+    const { mean, error } = geometricMean(inPairs(ratios));
     return { operation, ofOther: rounded(mean, 3), error: error && rounded(error, 3) };
   });
   return { rows, overall };
 };
+
+/** The cluster started first takes some 4 % more, whichever it is: in two starts that cancels out. */
+const inPairs = (ratios: readonly number[]): readonly number[] =>
+  ratios.flatMap((_, at) => (at % 2 === 0 ? [geometricMean(ratios.slice(at, at + 2)).mean] : []));
 
 const inOneStart = async (
   options: AgainstOptions,

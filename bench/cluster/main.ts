@@ -92,7 +92,12 @@ const program = new Command('bench:cluster')
   .option('--together', 'against: ask both clusters at once, not in turns; for small differences')
   .option('--own-clients', 'against: each cluster is asked by the client library of its build')
   .option('--rounds <count>', 'against: pairs of turns of each operation', positive, 12)
-  .option('--starts <count>', 'against: starts of both clusters, for a standard error', positive, 1)
+  .option(
+    '--starts <count>',
+    'against: starts of both clusters, even, for a standard error',
+    positive,
+    1,
+  )
   .parse();
 const flags = program.opts<Flags>();
 
