@@ -15,6 +15,7 @@ import type {
   Latencies,
   Operation,
   Order,
+  ClientLimits,
   Second,
   SeededJob,
 } from './jobs.ts';
@@ -67,12 +68,12 @@ class Generator {
     addresses: readonly string[],
     connections: number,
     coordination: Coordination,
-    retriesMax: number | undefined,
+    limits: ClientLimits,
   ): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     // Each connection starts at another node, which tells it where to go should that node fail.
     this.#clients = Array.from({ length: connections }, (_, i) =>
-      connect(addresses[i % addresses.length]!, { coordination, retriesMax }),
+      connect(addresses[i % addresses.length]!, { coordination, ...limits }),
     );
   }
 
@@ -347,8 +348,8 @@ process.on('message', (order: Order) => {
   const answer = (value: unknown): void => void process.send!(value);
   const refuse = (error: unknown): void => answer({ failed: String(error) });
   if (order.type === 'open') {
-    const { addresses, connections, coordination, retriesMax } = order;
-    generator.open(addresses, connections, coordination, retriesMax).then(() => answer({}), refuse);
+    const { type: _, addresses, connections, coordination, ...limits } = order;
+    generator.open(addresses, connections, coordination, limits).then(() => answer({}), refuse);
   } else if (order.type === 'fill') {
     const { keys, valueBytes, inFlight } = order;
     generator.fill(keys, valueBytes, inFlight).then(() => answer({}), refuse);

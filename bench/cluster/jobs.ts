@@ -46,15 +46,16 @@ export const keyOf = (index: number): string => `user${index}`;
 /** Who coordinates reads, and finds an owner for writes. */
 export type Coordination = 'server' | 'owner' | 'client';
 
+/** How long each client of the generator bears with busy nodes; absent: as by default. */
+export type ClientLimits = { readonly retriesMax?: number; readonly queueMax?: number };
+
 export type Order =
-  | {
+  | ({
       readonly type: 'open';
       readonly addresses: readonly string[];
       readonly connections: number;
       readonly coordination: Coordination;
-      /** Of the clients; absent: their default. */
-      readonly retriesMax?: number | undefined;
-    }
+    } & ClientLimits)
   /** Writes every key once. */
   | {
       readonly type: 'fill';

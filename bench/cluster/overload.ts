@@ -22,7 +22,15 @@ import { openLoop } from './sizing.ts';
 const SHARES = [0.25, 0.5, 0.75, 1, 1.5, 2, 3];
 const CONNECTIONS = 48;
 const RECOVERY_SECONDS = 12;
-const RETURNING_SHARES = [1, 1.5, 3];
+const NO_RETRIES = { retriesMax: 0 };
+/**
+ * Loads for clients that retry, and how many requests may wait in each of them: first as many in
+ * all as one client lets wait by default, since they share one process; last so many in each.
+ */
+const RETURNING = [
+  ...[1, 1.5, 3].map((of) => ({ of, queueMax: Math.round(10_000 / CONNECTIONS) })),
+  { of: 3, queueMax: 10_000 },
+];
 /** Of two closed loops, whose better rate is the knee; three nodes always admit that many. */
 const IN_FLIGHT = [64, 96];
 /** If more is accepted in any step, the knee was found too low. */
@@ -215,20 +223,20 @@ const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
 
 /** The overload once more, from clients that retry as they do by default. */
 const returning = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
-  await generator.open(nodes.addresses, CONNECTIONS, 'server');
   const rows = [];
-  for (const of of RETURNING_SHARES) {
+  for (const { of, queueMax } of RETURNING) {
+    await generator.open(nodes.addresses, CONNECTIONS, 'server', { queueMax });
     const order = { ...job, pace: open(most * of) };
     const { result, spent } = await runCounted(nodes, generator, order);
     const { accepted, p50Ms, p99Ms, offered, ...own } = rowOf(of, result, spent, nodes.pids);
     const { generatorLateMs, generatorCores, serverCores } = own;
     const failed = failuresIn(result);
     rows.push({
-      ...{ of, offered, accepted, failed, p50Ms, p99Ms },
+      ...{ of, queueMax, offered, accepted, failed, p50Ms, p99Ms },
       ...{ generatorLateMs, generatorCores, serverCores },
     });
   }
-  await generator.open(nodes.addresses, CONNECTIONS, 'server', 0);
+  await generator.open(nodes.addresses, CONNECTIONS, 'server', NO_RETRIES);
   return rows;
 };
 
@@ -249,7 +257,7 @@ const hotKey = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   if (cpus !== undefined) pin(second.pid, cpus.generator);
   const memory = (): number => Math.max(...nodes.pids.map((pid) => anonymousMb(pid)));
   try {
-    await second.open(nodes.addresses, 8, 'server', 0);
+    await second.open(nodes.addresses, 8, 'server', NO_RETRIES);
     const total = most * 0.5;
     const others = { ...job, pace: open(total * 0.1) };
     const before = memory();
@@ -324,7 +332,7 @@ try {
     pin(generator.pid, cpus.generator);
     for (const pid of nodes.pids) pin(pid, cpus.servers);
   }
-  await generator.open(nodes.addresses, CONNECTIONS, 'server', 0);
+  await generator.open(nodes.addresses, CONNECTIONS, 'server', NO_RETRIES);
   await generator.fill(flags.keys, flags.valueBytes);
   await generator.run({ ...job, seconds: flags.warm });
   let most = 0;
