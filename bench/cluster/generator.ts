@@ -9,13 +9,13 @@ import type { Client } from '../../src/client/index.ts';
 import { chooserOf, exponential, seeded } from '../support/random.ts';
 import { OPERATIONS, PERCENTILES, keyOf } from './jobs.ts';
 import type {
+  ClientLimits,
   Coordination,
   Job,
   JobResult,
   Latencies,
   Operation,
   Order,
-  ClientLimits,
   Second,
   SeededJob,
 } from './jobs.ts';

@@ -5,7 +5,7 @@ import { setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { ended } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
-import type { Coordination, Job, JobResult, Order, ClientLimits, SeededJob } from './jobs.ts';
+import type { ClientLimits, Coordination, Job, JobResult, Order, SeededJob } from './jobs.ts';
 
 /**
  * Keeps the generator's garbage collector out of the measurement: below a heap of 1 GiB there is no

@@ -221,7 +221,7 @@ const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   return { rows, recovery };
 };
 
-/** The overload once more, from clients that retry as they do by default. */
+/** The overload once more, from clients that retry. */
 const returning = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   const rows = [];
   for (const { of, queueMax } of RETURNING) {

@@ -38,8 +38,15 @@ const REST_MS = 4000;
 const COPIES = 3;
 const VALUE = new Uint8Array(100);
 /** The messages of gets and puts. Subtracting the traffic at rest would not do: busy peers ping less. */
-const OF_REQUESTS: ReadonlySet<PeerMessage['type']> = new Set([
-  ...(['read', 'answer', 'write', 'written', 'sync', 'refused', 'forward', 'forwarded'] as const),
+const OF_REQUESTS = new Set<PeerMessage['type']>([
+  'read',
+  'answer',
+  'write',
+  'written',
+  'sync',
+  'refused',
+  'forward',
+  'forwarded',
 ]);
 
 type Counts = { readonly requests: Traffic; readonly other: Traffic };
