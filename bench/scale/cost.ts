@@ -1,6 +1,6 @@
 /** The cost of one operation to all servers, in echoes measured around it, and that of rest. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { geometricMean, median, rounded } from '../support/numbers.ts';
+import { geometricMean, rounded } from '../support/numbers.ts';
 import { cpuSoFar } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
 import type { Echo } from '../cluster/echo.ts';
@@ -158,7 +158,3 @@ export const growthOf = (first: readonly number[], second: readonly number[]): s
   const { mean, error } = geometricMean(second.map((cost, round) => cost / first[round]!));
   return mean.toFixed(2) + (error === undefined ? '' : ` ± ${error.toFixed(2)}`);
 };
-
-/** The median of what was measured more than once. */
-export const middle = <T>(of: readonly T[], value: (each: T) => number, digits = 2): number =>
-  of.length === 0 ? NaN : rounded(median(of.map(value)), digits);

@@ -52,7 +52,7 @@ const options = new Command('bench:scale')
   }>();
 
 const KEYS = [10_000, 100_000, 1_000_000, 10_000_000];
-/** For every number of nodes: few enough to be written in seconds. */
+/** For every three nodes, and for one or two processes: few enough to be written in seconds. */
 const KEYS_OF_NODES = 20_000;
 const VALUE_BYTES = 100;
 /** As small as a session's or a flag's: ten million of them, three times, fit into memory. */

@@ -7,9 +7,9 @@ import { connect } from '../../src/client/index.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import type { Nodes } from '../cluster/nodes.ts';
-import { rounded } from '../support/numbers.ts';
+import { median, rounded } from '../support/numbers.ts';
 import { cpuSoFar, diskReads, loadAverage, mappedMb } from '../support/processes.ts';
-import { CONNECTIONS, jobOf, middle } from './cost.ts';
+import { CONNECTIONS, jobOf } from './cost.ts';
 import type { Bench } from './cost.ts';
 import { DATA_FILE, cluster } from './directories.ts';
 import type { Filled } from './directories.ts';
@@ -116,3 +116,7 @@ export const startRows = (found: readonly Start[], directories: readonly Filled[
       };
     }),
   );
+
+/** The median of what was measured more than once. */
+const middle = <T>(of: readonly T[], value: (each: T) => number, digits: number): number =>
+  of.length === 0 ? NaN : rounded(median(of.map(value)), digits);
