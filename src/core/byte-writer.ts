@@ -146,9 +146,8 @@ export class ByteWriter {
     return this.#scratch.first(this.#length);
   }
 
-  /** `blocks`: where to allocate the result, if not among the others. */
-  take(blocks = RESULTS): Uint8Array {
-    const copy = blocks.room(this.#length);
+  /** `copy`: room for the result, of its length, if it is not to lie among the others. */
+  take(copy = RESULTS.room(this.#length)): Uint8Array {
     copy.set(this.view());
     this.#end();
     return copy;

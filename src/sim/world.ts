@@ -79,6 +79,7 @@ export const HASTY_LOG: WriteLogLimits = {
   logRows: 12,
   sliceRows: 2,
   rowBytesMax: 300,
+  blockBytes: 512,
 };
 
 const CLIENT_DELAY_MS = 0.3;

@@ -102,6 +102,7 @@ const HASTY: WriteLogLimits = {
   logRows: 20,
   sliceRows: 3,
   rowBytesMax: 1000,
+  blockBytes: 256,
 };
 
 const hasty = (storage: Storage): Storage => withWriteLog(storage, nodeDigest, HASTY);

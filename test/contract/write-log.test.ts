@@ -12,7 +12,14 @@ import { suite } from '../suite.ts';
 
 const logs = suite('the write log');
 
-const LIMITS = { heldRows: 10, heldBytes: 2000, logRows: 16, sliceRows: 3, rowBytesMax: 100 };
+const LIMITS = {
+  heldRows: 10,
+  heldBytes: 2000,
+  logRows: 16,
+  sliceRows: 3,
+  rowBytesMax: 100,
+  blockBytes: 64,
+};
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 const shown = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
@@ -201,6 +208,32 @@ logs('nor while the second of two that go to their places at once is under way',
   put('a slice of the pass', 1, ['c', 'd']);
   world.advance(100);
   assert.equal(shown(log.get('records', text('a'))!), large('last'));
+});
+
+logs('takes no new memory for rows in a long run, though a commit is always under way', () => {
+  const world = new WorldClock();
+  const base = new SimDisk().open(new LifeClock(world), randomStream(1, 'disk'));
+  const blocks = new Set<ArrayBufferLike>();
+  const commit: Storage['commit'] = (ops, done) => {
+    for (const each of ops) {
+      if (each.table === LOG_TABLE && each.type === 'put') blocks.add(each.value.buffer);
+    }
+    base.commit(ops, done);
+  };
+  const log = withWriteLog({ ...base, commit }, nodeDigest, LIMITS);
+  const newest = new Map<string, string>();
+  let begun = 0;
+  const next = (): void => {
+    if (begun === 2000) return;
+    const [key, value] = [`k${(begun += 1) % 40}`, `${begun}`.padStart(40, '.')];
+    newest.set(key, value);
+    log.commit([{ type: 'put', table: 'records', key: text(key), value: text(value) }], next);
+  };
+  for (let underWay = 0; underWay < 3; underWay++) next();
+  world.advance(10_000);
+  assert.equal(begun, 2000);
+  for (const [key, value] of newest) assert.equal(shown(log.get('records', text(key))!), value);
+  assert.ok(blocks.size < 100, `${blocks.size} blocks for 2,000 rows of a block each`);
 });
 
 logs('a log does not grow beyond what is held and what came since', () => {

@@ -7,12 +7,12 @@
  * that record, as it would in its place. One in the frame before the values could cost all of them:
  * such a log is refused.
  */
-import { Blocks } from '../../core/blocks.ts';
 import { ByteReader } from '../../core/byte-reader.ts';
 import { ByteWriter } from '../../core/byte-writer.ts';
 import { kept, uint32At } from '../../core/bytes.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
+import type { LogMemory } from './log-memory.ts';
 import { POSITION_AT } from './stored.ts';
 
 /**
@@ -25,8 +25,6 @@ const LOG_ROW_BYTES = 4096 - 24;
 const ROW_FRAME_BYTES = 6;
 /** Of a record at most, besides its key and value: its kind, and the lengths of both. */
 const RECORD_FRAME_BYTES = 5;
-/** Rows live until a pass has placed their records, so they share blocks with nothing else. */
-const ROWS = new Blocks(65_536, 4096);
 /** `placed`: the value went straight to its place and is not in the log. */
 const KIND = { removed: 0, put: 1, placed: 2 } as const;
 type Kind = (typeof KIND)[keyof typeof KIND];
@@ -103,12 +101,17 @@ export class LogWriter {
   /** The records in `rows`, in order. */
   readonly entries: LogEntry[] = [];
   readonly #digest: Digest;
+  readonly #memory: LogMemory;
+  readonly #first: number;
   #ops: StorageOp[] = [];
   #kinds: Kind[] = [];
   #bytes = ROW_FRAME_BYTES;
 
-  constructor(digest: Digest) {
+  /** `first`: the sequence number of its first row. */
+  constructor(digest: Digest, memory: LogMemory, first: number) {
     this.#digest = digest;
+    this.#memory = memory;
+    this.#first = first;
   }
 
   add(op: StorageOp, how: 'logged' | 'placed'): void {
@@ -141,7 +144,7 @@ export class LogWriter {
     ops.forEach((op, i) => {
       if (op.type === 'put' && kinds[i] === KIND.put) writer.raw(op.value);
     });
-    const row = writer.take(ROWS);
+    const row = writer.take(this.#memory.room(writer.length, this.#first + this.rows.length));
     this.rows.push(row);
     for (const entry of entriesOf(row, frames, valuesAt)) this.entries.push(entry);
     this.#ops = [];

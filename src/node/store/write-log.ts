@@ -27,6 +27,7 @@ import type {
   StorageTable,
 } from '../../ports/storage.ts';
 import { HeldRows } from './held-rows.ts';
+import { LogMemory } from './log-memory.ts';
 import { LogWriter, decodeLogRow, logKey, sequenceOf } from './log-rows.ts';
 import type { LogEntry } from './log-rows.ts';
 import { eachEntry } from './stored.ts';
@@ -45,6 +46,8 @@ export type WriteLogLimits = {
    * writing them twice costs more.
    */
   readonly rowBytesMax: number;
+  /** Log rows lie in blocks of memory of this size. */
+  readonly blockBytes: number;
 };
 
 const WRITE_LOG_LIMITS: WriteLogLimits = {
@@ -53,6 +56,7 @@ const WRITE_LOG_LIMITS: WriteLogLimits = {
   logRows: 12_288,
   sliceRows: 512,
   rowBytesMax: 1800,
+  blockBytes: 65_536,
 };
 
 /** Held records that a pass writes for each new one; above 1, so that it ends. */
@@ -110,6 +114,7 @@ class WriteLog {
   readonly #digest: Digest;
   readonly #limits: WriteLogLimits;
   readonly #held = new HeldRows();
+  readonly #memory: LogMemory;
   /**
    * Records that commits under way write straight to their places, and how many do. No pass may
    * write an older value after them.
@@ -123,6 +128,8 @@ class WriteLog {
   #placed = 0;
   #durable = 0;
   #begun = 0;
+  /** The last log row of a pass whose last slice is durable: no record up to it is held. */
+  #forgotten = 0;
   /** The check under way: the last row it has checked, and the last one it will. */
   #check: { at: number; readonly upTo: number } | undefined;
 
@@ -130,6 +137,8 @@ class WriteLog {
     this.#base = base;
     this.#digest = digest;
     this.#limits = limits;
+    // A pass frees more than was held when it began: overwritten records, and the frames of rows.
+    this.#memory = new LogMemory(limits.blockBytes, 2 * limits.heldBytes);
     this.#replay();
   }
 
@@ -178,7 +187,7 @@ class WriteLog {
 
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void {
     const direct: StorageOp[] = [];
-    const writer = new LogWriter(this.#digest);
+    const writer = new LogWriter(this.#digest, this.#memory, this.#begun + 1);
     for (const op of ops) {
       checkStorageKey(op.key);
       if (op.table !== 'records') {
@@ -201,12 +210,16 @@ class WriteLog {
     const upTo = this.#begun;
     const slice = this.#slice(entries.length);
     const trimmed = this.#trimmed(logged.length);
+    const [forgotten, obsolete] = [this.#forgotten, this.#placed];
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
       if (result.type === 'durable') {
         this.#durable = upTo;
         this.#learnAll(entries);
         this.#held.forgetAll(slice);
+        this.#forgotten = obsolete;
+        // Not yet `obsolete`: commits under way may carry views of what was held when they began.
+        this.#memory.release(forgotten);
       }
       done(result);
     });
