@@ -296,8 +296,8 @@ try {
     ...workload.counts,
     updates: { ...tallies.counts, errors: Object.fromEntries(tallies.errors) },
     errors: Object.fromEntries(workload.errors),
-    p50Ms: Math.round(workload.percentileMs(0.5) * 10) / 10,
-    p99Ms: Math.round(workload.percentileMs(0.99) * 10) / 10,
+    p50Ms: Math.round(workload.percentileMs(50) * 10) / 10,
+    p99Ms: Math.round(workload.percentileMs(99) * 10) / 10,
     lost: 0,
     residentMiB: {
       before: before.map((f) => f.residentMiB),

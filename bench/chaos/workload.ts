@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CoterieError } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
+import { percentile } from '../support/numbers.ts';
 import type { FinalValues, WriteFate } from './oracle.ts';
 
 const KEYS = 48;
@@ -70,9 +71,8 @@ export class Workload {
     return this.counts.reads + this.counts.applied;
   }
 
-  percentileMs(part: number): number {
-    const sorted = [...this.#latenciesMs].sort((a, b) => a - b);
-    return sorted[Math.floor(sorted.length * part)] ?? 0;
+  percentileMs(percent: number): number {
+    return percentile(this.#latenciesMs, percent);
   }
 
   #heard({ code }: CoterieError): void {

@@ -6,6 +6,7 @@ import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { RecordableHistogram } from 'node:perf_hooks';
 import { CoterieError, connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
+import { stolenSeconds } from '../support/processes.ts';
 import { chooserOf, exponential, seeded } from '../support/random.ts';
 import { OPERATIONS, PERCENTILES, keyOf } from './jobs.ts';
 import type {
@@ -205,6 +206,7 @@ const valueOf = (bytes: number): Uint8Array => {
 
 /** The counts and latencies of one job. */
 class Run {
+  readonly #stolenBefore = stolenSeconds();
   readonly startMs = performance.now();
   readonly endMs: number;
   readonly #job: Job;
@@ -212,6 +214,7 @@ class Run {
   readonly #fromStart = new Meter();
   readonly #startedLate = new Meter();
   readonly #byOperation = new Map<Operation, Meter>();
+  readonly #eachMs: number[] = [];
   readonly #errors: Record<string, number> = {};
   readonly #seconds: { meter: Meter; operations: number; errors: number }[] = [];
   #operations = 0;
@@ -259,6 +262,7 @@ class Run {
     second.operations += 1;
     second.meter.record(endMs - intendedMs);
     this.#fromIntended.record(endMs - intendedMs);
+    if (this.#job.tellsEach === true) this.#eachMs.push(endMs - intendedMs);
     this.#fromStart.record(endMs - startMs);
     const meter = this.#byOperation.get(operation) ?? new Meter();
     this.#byOperation.set(operation, meter);
@@ -276,6 +280,8 @@ class Run {
       fromStart: this.#fromStart.latencies,
       startedLate: this.#startedLate.latencies,
       heldBack: this.heldBack,
+      stolenShare: (stolenSeconds() - this.#stolenBefore) / seconds,
+      eachMs: this.#eachMs,
       byOperation: Object.fromEntries(
         [...this.#byOperation].map(([operation, meter]) => [operation, meter.latencies]),
       ),

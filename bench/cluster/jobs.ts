@@ -35,6 +35,8 @@ export type Job = {
   readonly r?: number | undefined;
   readonly w?: number | undefined;
   readonly dw?: number | undefined;
+  /** Whether the result has `eachMs`: percentiles of several runs cannot be added up. */
+  readonly tellsEach?: boolean;
 };
 
 /** A job as the generator gets it. */
@@ -114,6 +116,10 @@ export type JobResult = {
   /** Delay of the generator's own event loop, ms: if this is large, it measured itself. */
   readonly ownDelayMs: { readonly p50: number; readonly p99: number; readonly max: number };
   readonly siblingsMax: number;
+  /** The share of the processors' time that the host of a virtual machine gave to others. */
+  readonly stolenShare: number;
+  /** Every latency of `fromIntended`, if the job asked for them. */
+  readonly eachMs: readonly number[];
 };
 
 /** YCSB's core workloads (Cooper et al., 2010, table 2), without E, which scans key ranges. */

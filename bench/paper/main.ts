@@ -7,9 +7,11 @@ import { Command } from 'commander';
 import { pageHtml } from '../support/page.ts';
 import type { Section } from '../support/page.ts';
 import { settingNow, writeJson } from '../support/table.ts';
+import { figure4, figure4Section } from './figure4.ts';
+import { figure5, figure5Section } from './figure5.ts';
 import { figure6, figure6Section } from './figure6.ts';
 import { figure8, figure8Section } from './figure8.ts';
-import { figure4, figure4Section, figure5, figure5Section, table2, table2Section } from './live.ts';
+import { table2, table2Section } from './table2.ts';
 import { versions, versionsSection } from './versions.ts';
 
 type Flags = {

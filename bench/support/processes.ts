@@ -2,7 +2,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { constants, loadavg } from 'node:os';
+import { constants, cpus, loadavg } from 'node:os';
 import { sum } from './numbers.ts';
 
 /** Clock ticks a second in /proc/PID/stat: 100 on every Linux of today. */
@@ -83,6 +83,12 @@ export const processors = (): readonly number[] | undefined => {
 export const pin = (pid: number, cpus: readonly number[]): void => {
   const { status, stderr } = spawnSync('taskset', ['-acp', cpus.join(','), String(pid)]);
   if (status !== 0) throw new Error(`taskset: ${stderr}`);
+};
+
+/** How long the host of this virtual machine has withheld the mean processor since it started. */
+export const stolenSeconds = (): number => {
+  const [, ...ticks] = readFileSync('/proc/stat', 'utf8').split('\n', 1)[0]!.split(/ +/);
+  return Number(ticks[7]) / TICKS / cpus().length;
 };
 
 /** Runnable processes, averaged over the last minute. */
