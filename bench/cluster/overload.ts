@@ -31,8 +31,11 @@ const RETURNING = [
   ...[1, 1.5, 3].map((of) => ({ of, queueMax: Math.round(10_000 / CONNECTIONS) })),
   { of: 3, queueMax: 10_000 },
 ];
-/** Of two closed loops, whose better rate is the knee; three nodes always admit that many. */
-const IN_FLIGHT = [64, 96];
+/**
+ * Shares of the most accepted so far that are offered in search of the knee. A closed loop stays
+ * below it: with longer queues more requests share a frame and a commit.
+ */
+const KNEE_PROBES = [1.5, 1.25];
 /** If more is accepted in any step, the knee was found too low. */
 const ABOVE_KNEE_MAX = 1.25;
 /** If more of the load at `AIM.over` is accepted, it was no such overload. */
@@ -70,7 +73,7 @@ type Row = {
 
 const program = new Command('bench:overload')
   .option('--seconds <count>', 'each step', Number, 10)
-  .option('--warm <count>', 'closed loops before, three times', Number, 15)
+  .option('--warm <count>', 'closed loops before, twice', Number, 15)
   .option('--keys <count>', 'written before', Number, 20_000)
   .option('--value-bytes <count>', 'of each', Number, 1024)
   .option('--dw <count>', 'disks that a write waits for', Number, 1)
@@ -199,6 +202,19 @@ const runCounted = async (
       servers: after.servers - before.servers,
     },
   };
+};
+
+/** The most that the cluster accepts, a second. */
+const knee = async (generator: LoadGenerator): Promise<number> => {
+  const closed = { ...job, seconds: flags.warm };
+  await generator.run(closed);
+  let most = (await generator.run(closed)).perSecond;
+  process.stdout.write(`a closed loop reaches ${Math.round(most)} a second\n`);
+  for (const share of KNEE_PROBES) {
+    most = Math.max(most, (await generator.run({ ...job, pace: open(most * share) })).perSecond);
+  }
+  process.stdout.write(`the knee, the most that was accepted: ${Math.round(most)} a second\n`);
+  return most;
 };
 
 const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
@@ -334,13 +350,7 @@ try {
   }
   await generator.open(nodes.addresses, CONNECTIONS, 'server', NO_RETRIES);
   await generator.fill(flags.keys, flags.valueBytes);
-  await generator.run({ ...job, seconds: flags.warm });
-  let most = 0;
-  for (const inFlight of IN_FLIGHT) {
-    const pace = { type: 'closed', inFlight } as const;
-    most = Math.max(most, (await generator.run({ ...job, pace, seconds: flags.warm })).perSecond);
-  }
-  process.stdout.write(`a closed loop reaches ${Math.round(most)} a second\n`);
+  const most = await knee(generator);
   const whole = flags.part === 'all' ? await overloaded(nodes, generator, most) : undefined;
   const hot = await hotKey(nodes, generator, most);
   process.stdout.write(`one hot key, ${hot.perSecond} a second in all:\n`);
