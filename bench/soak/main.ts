@@ -32,6 +32,10 @@ type Minute = {
   readonly failed: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
+  /** p99 of how long after it was due a request left the generator. */
+  readonly startedLateMs: number;
+  /** Of the processors' time, withheld by the host of the machine. */
+  readonly stolenPercent: number;
   /** Of each node, at the end of the minute. */
   readonly memoryMb: readonly number[];
   /** The part of it that cached rows have taken. */
@@ -81,6 +85,8 @@ const minuteOf = async (
     perSecond: Math.round(result.perSecond),
     failed: failuresIn(result),
     ...{ p99Ms: at(99), p999Ms: at(99.9) },
+    startedLateMs: rounded(percentileMs(result.startedLate, 99), 1),
+    stolenPercent: rounded(100 * result.stolenShare, 1),
     memoryMb: pids.map(anonymousMb),
     handles: pids.map(handles),
     rowCacheMb: await Promise.all(addresses.map(rowCacheMb)),
@@ -116,7 +122,8 @@ try {
   );
   const minutes: Minute[] = [];
   for (let minute = 1; minute <= options.minutes; minute++) {
-    const result = await generator.runAtOnce({
+    // With a pause in which the generator collects: within a minute that would stall all requests.
+    const result = await generator.run({
       ...job,
       seconds: SLICE_SECONDS,
       pace: openLoop(perSecond),
