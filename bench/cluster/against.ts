@@ -106,7 +106,7 @@ export const against = async (
 };
 
 /** The cluster started first takes some 4 % more, whichever it is: in two starts that cancels out. */
-const inPairs = (ratios: readonly number[]): readonly number[] =>
+export const inPairs = (ratios: readonly number[]): readonly number[] =>
   ratios.flatMap((_, at) => (at % 2 === 0 ? [geometricMean(ratios.slice(at, at + 2)).mean] : []));
 
 const inOneStart = async (
