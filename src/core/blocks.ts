@@ -3,8 +3,8 @@ const BYTES_WITHOUT_BUFFER_MAX = 64;
 
 /**
  * Allocates small byte arrays as parts of shared blocks, because an array buffer costs more than
- * all else about a small result. One kept result keeps its whole block, so results that live long
- * should have blocks of their own. Larger ones get their own buffer, and the smallest need none.
+ * all else about a small result. One kept result keeps its whole block, so this is not for results
+ * that live long. Larger ones get their own buffer, and the smallest need none.
  */
 export class Blocks {
   readonly #blockBytes: number;
