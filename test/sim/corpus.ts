@@ -49,4 +49,8 @@ export const CORPUS: readonly { readonly seed: number; readonly found: string }[
     found: 'the judge took a value for lost that had expired, and that a late put had dropped',
   },
   { seed: 200239, found: 'N was lowered to 1, and nobody removed the dead owner of a key' },
+  {
+    seed: 153146027,
+    found: 'a node that had slept let an older last-write-wins put drop a newer one',
+  },
 ];

@@ -42,11 +42,16 @@ export const timeRefusal = (
   return undefined;
 };
 
-/** A8: no right clock has dated a put later than this; Infinity while nodes disagree about the time. */
+/**
+ * A8: no right clock has dated a put later than this; Infinity while nodes disagree about the time.
+ * Never before a date that `timeRefusal` lets in: after a sleep, what this node has heard of other
+ * clocks is behind, and only its own is right.
+ */
 export const latestDate = (
   clocks: Pick<PeerClocks, 'agreedMs'>,
+  ownMs: number,
   { writtenAtAheadMs }: ReplicaLimits,
-): number => (clocks.agreedMs() ?? Infinity) + writtenAtAheadMs;
+): number => Math.max(ownMs, clocks.agreedMs() ?? Infinity) + writtenAtAheadMs;
 
 /** A10: caps refuse here only; a merge never refuses. */
 export const siblingRefusal = (

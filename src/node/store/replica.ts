@@ -117,7 +117,7 @@ export class Replica {
     const { value, putId, writtenAt, mode } = put;
     const expiresAt = value === 'tombstone' ? undefined : put.expiresAt;
     const isRetry = put.attempt > 1;
-    const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, limits);
+    const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
     const result = write(record, context, mint, limits.record);
     if (result.type === 'reused') {
