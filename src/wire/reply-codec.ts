@@ -4,7 +4,7 @@
  */
 import { CoterieError, isErrorCode, marksOf, unreachable } from '../core/errors.ts';
 import type { ErrorDetails } from '../core/errors.ts';
-import { bytesOfKey, isNodeId, keyOfBytes } from '../core/ids.ts';
+import { bytesOfKey, isNodeId } from '../core/ids.ts';
 import type { KeyState } from '../core/record.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
@@ -208,7 +208,7 @@ const ringOf = (fields: Fields): RingReply => {
   const ringVersion = uintAt(fields, 2, 'the ring version');
   const options = optionsAt(fields, 7);
   const r = uintOf(options['r']);
-  const prefixes = bytesListAt([options['prefixes'] ?? []], 0, 'the prefixes').map(keyOfBytes);
+  const prefixes = bytesListAt([options['prefixes'] ?? []], 0, 'the prefixes').map(checkedKey);
   const ring = { ringVersion, partitions, n, nodes, owners, prefixes };
   return { type: 'ring-is', ...ring, ...(r === undefined ? {} : { r }) };
 };
