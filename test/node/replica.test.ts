@@ -4,6 +4,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText, nodeId, startId } from '../../src/core/ids.ts';
 import { encodeRecord } from '../../src/core/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config.ts';
+import { latestDate } from '../../src/node/store/mint-refusals.ts';
 import { Replica } from '../../src/node/store/replica.ts';
 import type { ReplicaParts } from '../../src/node/store/replica.ts';
 import type { ReplicaReply } from '../../src/wire/peer-messages.ts';
@@ -133,5 +134,14 @@ replicas(
     assert.deepEqual(answers, ['OVERLOADED', 'written']);
   },
 );
+
+replicas('takes a date for wrong only if both its own clock and most others say so', () => {
+  const limits = { ...DEFAULT_CONFIG.replica, writtenAtAheadMs: 10 };
+  const latest = (ownMs: number, agreedMs: number | undefined): number =>
+    latestDate({ agreedMs: () => agreedMs }, ownMs, limits);
+  assert.equal(latest(500, 100), 510, 'it has slept since it heard the others');
+  assert.equal(latest(100, 500), 510, 'its own clock is behind');
+  assert.equal(latest(500, undefined), Infinity);
+});
 
 replicas.run();
