@@ -30,6 +30,8 @@ const among = (skewMs: number, ...peersMs: readonly number[]) => {
   return { own, peers, world, hear, now, passed, agreed, ahead: () => seen.aheadMs };
 };
 
+type Among = ReturnType<typeof among>;
+
 clocks('a clock that is far from most others does not count, and no other', () => {
   for (const off of [HOUR_MS, -HOUR_MS]) {
     assert.equal(among(off, 0, 0).now(), 0);
@@ -96,6 +98,35 @@ clocks('a machine that slept does not take its own clock for one ahead of the ot
   assert.equal(now(), 8 * HOUR_MS);
   hear(2);
   assert.deepEqual([now(), passed()], [8 * HOUR_MS, 8 * HOUR_MS], 'the first answer tells');
+});
+
+clocks('after a sleep, older answers do not outvote one that cannot be compared', () => {
+  const firstAnswers = {
+    'of a peer not heard before': ({ own, peers, world }: Among) =>
+      peers.push(new LifeClock(world, own.skewMs)) - 1,
+    'of a peer whose clock was set meanwhile': ({ peers }: Among) => {
+      peers[0]!.skewMs += HOUR_MS;
+      return 0;
+    },
+  };
+  for (const [name, whoAnswers] of Object.entries(firstAnswers)) {
+    const cluster = among(0, 0, 0, 0, 0);
+    const { own, peers, hear, now, agreed } = cluster;
+    for (const clock of [own, ...peers]) clock.skewMs = 8 * HOUR_MS;
+    hear(whoAnswers(cluster));
+    assert.equal(now(), 8 * HOUR_MS, name);
+    hear(1);
+    assert.deepEqual([now(), agreed()], [8 * HOUR_MS, 8 * HOUR_MS], name);
+  }
+});
+
+clocks('one that is set ahead drops nothing, though a newcomer is as far ahead', () => {
+  const { own, peers, world, hear, now, passed } = among(0, 0, 0, 0, 0);
+  own.skewMs = 5 * HOUR_MS;
+  hear(peers.push(new LifeClock(world, own.skewMs)) - 1);
+  assert.equal(passed(), 0);
+  [0, 1, 2].forEach(hear);
+  assert.deepEqual([now(), passed()], [0, 0]);
 });
 
 clocks('once all were ahead and are set right, the first answer tells', () => {

@@ -8,7 +8,13 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Heartbeat } from '../../wire/peer-messages.ts';
 
 /** An origin is what a wall clock showed when our monotonic one was at 0. */
-type Heard = { readonly originMs: number; readonly ownOriginMs: number; readonly atMs: number };
+type Heard = {
+  readonly originMs: number;
+  readonly ownOriginMs: number;
+  readonly atMs: number;
+  /** The machine may have slept since, and the origin is then behind by as long. */
+  mayBeBehind: boolean;
+};
 
 export class PeerClocks {
   readonly #clock: Clock;
@@ -32,9 +38,8 @@ export class PeerClocks {
    */
   nowMs(): number {
     const [wallMs, monotonicMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()];
-    const { fromMs, toMs, ownOriginMs, atMs } = this.#most;
-    const mayHaveSlept = wallMs - monotonicMs - ownOriginMs > NEAR_MS;
-    if (mayHaveSlept || monotonicMs > atMs + LATELY_MS) return wallMs;
+    const { fromMs, toMs, atMs } = this.#most;
+    if (this.#mayHaveSlept(wallMs - monotonicMs) || monotonicMs > atMs + LATELY_MS) return wallMs;
     if (wallMs > toMs + monotonicMs + NEAR_MS) return Math.floor(toMs + monotonicMs);
     if (wallMs < fromMs + monotonicMs - NEAR_MS) return Math.floor(fromMs + monotonicMs);
     return wallMs;
@@ -53,7 +58,7 @@ export class PeerClocks {
   agreedMs(): number | undefined {
     const nowMs = this.nowMs();
     const originMs = nowMs - this.#clock.monotonicMs();
-    const origins = [...this.#heard.values()].map((heard) => heard.originMs);
+    const origins = this.#origins('current');
     if (origins.length === 0) return this.#isAlone() ? nowMs : undefined;
     origins.push(this.#clock.wallMs() - this.#clock.monotonicMs());
     const agree = origins.filter((each) => Math.abs(each - originMs) <= NEAR_MS);
@@ -97,30 +102,54 @@ export class PeerClocks {
     if (tookMs < 0 || tookMs > ROUND_TRIP_MS_MAX) return;
     const atMs = this.#clock.monotonicMs();
     const [originMs, ownOriginMs] = [wallMs + tookMs / 2 - atMs, nowMs - atMs];
-    if (this.#haveJumped(this.#heard.get(from), originMs, ownOriginMs)) this.#heard.clear();
-    this.#heard.set(from, { originMs, ownOriginMs, atMs });
+    const before = this.#heard.get(from);
+    if (haveJumped(before, originMs, ownOriginMs)) this.#heard.clear();
+    // Only an origin that has stayed shows that our monotonic clock ran on, and our wall clock was set.
+    const hasStayed = before !== undefined && Math.abs(originMs - before.originMs) <= NEAR_MS;
+    if (this.#mayHaveSlept(ownOriginMs) && !hasStayed) {
+      for (const heard of this.#heard.values()) heard.mayBeBehind = true;
+    }
+    this.#heard.set(from, { originMs, ownOriginMs, atMs, mayBeBehind: false });
     for (const [node, heard] of this.#heard) {
       if (heard.atMs < atMs - REMEMBERED_MS) this.#heard.delete(node);
     }
-    const origins = [...this.#heard.values()].map((heard) => heard.originMs).sort((a, b) => a - b);
-    // Ours counts as one of them, so that neither of two clocks outvotes the other.
-    const middle = Math.floor((origins.length + 1) / 2);
-    const fromMs = origins[origins.length - middle - 1] ?? -Infinity;
-    this.#most = { fromMs, toMs: origins[middle] ?? Infinity, ownOriginMs, atMs };
-    this.#passedOriginMs = origins[Math.min(middle, origins.length - 1)];
+    this.#most = { ownOriginMs, atMs, ...rangeOfMost(this.#origins('current')) };
+    // An origin that is behind drops nothing too early, so for this all of them count.
+    const all = this.#origins('all');
+    this.#passedOriginMs = Math.min(rangeOfMost(all).toMs, all.at(-1)!);
   }
 
-  /**
-   * If its clock and ours jumped alike, all origins are old: our monotonic one stood still, or all
-   * clocks were wrong and were set.
-   */
-  #haveJumped(before: Heard | undefined, originMs: number, ownOriginMs: number): boolean {
-    if (before === undefined) return false;
-    const movedMs = originMs - before.originMs;
-    const ownMs = ownOriginMs - before.ownOriginMs;
-    return Math.abs(movedMs) > NEAR_MS && Math.abs(movedMs - ownMs) <= NEAR_MS;
+  /** Whether our wall clock has jumped ahead since a peer was last heard. */
+  #mayHaveSlept(ownOriginMs: number): boolean {
+    return ownOriginMs - this.#most.ownOriginMs > NEAR_MS;
+  }
+
+  /** Of the peers, earliest first. */
+  #origins(which: 'all' | 'current'): number[] {
+    const counted = [...this.#heard.values()].filter(
+      (each) => which === 'all' || !each.mayBeBehind,
+    );
+    return counted.map(({ originMs }) => originMs).sort((a, b) => a - b);
   }
 }
+
+/** Our clock counts beside the sorted `origins`, so that neither of two clocks outvotes the other. */
+const rangeOfMost = (origins: readonly number[]) => {
+  const middle = Math.floor((origins.length + 1) / 2);
+  const fromMs = origins[origins.length - middle - 1] ?? -Infinity;
+  return { fromMs, toMs: origins[middle] ?? Infinity };
+};
+
+/**
+ * If a peer's clock and ours jumped alike, all origins are old: our monotonic one stood still, or all
+ * clocks were wrong and were set.
+ */
+const haveJumped = (before: Heard | undefined, originMs: number, ownOriginMs: number): boolean => {
+  if (before === undefined) return false;
+  const movedMs = originMs - before.originMs;
+  const ownMs = ownOriginMs - before.ownOriginMs;
+  return Math.abs(movedMs) > NEAR_MS && Math.abs(movedMs - ownMs) <= NEAR_MS;
+};
 
 const NEAR_MS = 1000;
 const ROUND_TRIP_MS_MAX = 2000;

@@ -44,8 +44,8 @@ export const timeRefusal = (
 
 /**
  * A8: no right clock has dated a put later than this; Infinity while nodes disagree about the time.
- * Never before a date that `timeRefusal` lets in: after a sleep, what this node has heard of other
- * clocks is behind, and only its own is right.
+ * Never before a date that `timeRefusal` lets in: what this node has heard of other clocks may be
+ * out of date, and only its own right.
  */
 export const latestDate = (
   clocks: Pick<PeerClocks, 'agreedMs'>,
