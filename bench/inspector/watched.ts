@@ -14,7 +14,7 @@ import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop, p99MsOf, sized } from '../cluster/sizing.ts';
 import { launchChromium } from '../support/chromium.ts';
-import { rounded } from '../support/numbers.ts';
+import { percentile, rounded } from '../support/numbers.ts';
 import { anonymousMb, residentMb } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 
@@ -107,11 +107,10 @@ const measure = async (nodes: Nodes, page: Page, generator: LoadGenerator) => {
   const run = await generator
     .run({ ...job, pace: openLoop(size.perSecond) }, () => page.evaluate(COUNT_FRAMES))
     .finally(() => clearInterval(sampling));
-  const frames = ((await page.evaluate('window.frames_')) as number[]).sort((a, b) => a - b);
+  const frames = (await page.evaluate('window.frames_')) as number[];
   const after = { heapMib: await heapMib(session), ...memoryOf(nodes) };
   if ((await requestsShown(page)) === shown) throw new Error('the page has stopped drawing');
-  const frameMs = (share: number): number =>
-    Math.round(frames[Math.min(frames.length - 1, Math.floor(frames.length * share))] ?? NaN);
+  const frameMs = (percent: number): number => Math.round(percentile(frames, percent));
   return {
     ...size,
     operations: run.operations,
@@ -120,7 +119,7 @@ const measure = async (nodes: Nodes, page: Page, generator: LoadGenerator) => {
     p99Ms: rounded(p99MsOf(run), 1),
     generatorLateMs: rounded(run.ownDelayMs.p99, 1),
     framesPerSecond: Math.round(frames.length / run.seconds),
-    frameMs: { p50: frameMs(0.5), p99: frameMs(0.99), longest: frameMs(1) },
+    frameMs: { p50: frameMs(50), p99: frameMs(99), longest: frameMs(100) },
     ...{ before, after },
     /** Of each node, every ten seconds. */
     anonymousMb: anonymous,

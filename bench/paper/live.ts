@@ -53,7 +53,10 @@ export const STOLEN_SHARE_MAX = 0.02;
 const TRIES_MAX = 3;
 
 /** Plays `job` again while the host disturbs it. Latencies have no say in which run counts. */
-export const undisturbed = async (generator: LoadGenerator, job: Job): Promise<JobResult> => {
+export const undisturbed = async (
+  generator: Pick<LoadGenerator, 'run'>,
+  job: Job,
+): Promise<JobResult> => {
   let calmest = await generator.run(job);
   for (let tries = 1; tries < TRIES_MAX && calmest.stolenShare > STOLEN_SHARE_MAX; tries++) {
     const run = await generator.run(job);
