@@ -1,6 +1,7 @@
 /** `npm run bench:cluster`: real clusters under load; `-- --help` lists the options. */
 import { writeFileSync } from 'node:fs';
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
+import { wakefulCommand } from '../support/awake.ts';
 import { pageHtml } from '../support/page.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 import type { Coordination } from './jobs.ts';
@@ -60,7 +61,7 @@ const faultsOf = (text: string): readonly Fault[] =>
     return { what: what as Fault['what'], atSeconds: Number(at) };
   });
 
-const program = new Command('bench:cluster')
+const program = wakefulCommand('bench:cluster')
   .description('Without --workload or --ycsb: --quick, the headline ratios in under two minutes.')
   .option('--quick', 'CPU of all servers per operation, in echoes')
   .option('--ycsb', 'YCSB A, B, C, F and D, coordinated by servers and client, in one table')

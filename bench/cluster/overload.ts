@@ -8,7 +8,8 @@
  * Takes three minutes.
  */
 import { writeFileSync } from 'node:fs';
-import { Command, Option } from 'commander';
+import { Option } from 'commander';
+import { wakefulCommand } from '../support/awake.ts';
 import { plotSvg } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';
 import { anonymousMb, cpuSoFar, pin, processors } from '../support/processes.ts';
@@ -71,7 +72,7 @@ type Row = {
   readonly serverCores: number;
 };
 
-const program = new Command('bench:overload')
+const program = wakefulCommand('bench:overload')
   .option('--seconds <count>', 'each step', Number, 10)
   .option('--warm <count>', 'closed loops before, twice', Number, 15)
   .option('--keys <count>', 'written before', Number, 20_000)

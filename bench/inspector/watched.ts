@@ -6,19 +6,19 @@
  *
  *   npm run bench:watched -- [--seconds 60] [--rate N] [--sample 100] [--history 125] [--json FILE]
  */
-import { Command } from 'commander';
 import type { CDPSession, Page } from 'playwright-core';
 import { YCSB, failuresIn } from '../cluster/jobs.ts';
 import type { Job } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop, p99MsOf, sized } from '../cluster/sizing.ts';
+import { wakefulCommand } from '../support/awake.ts';
 import { launchChromium } from '../support/chromium.ts';
 import { percentile, rounded } from '../support/numbers.ts';
 import { anonymousMb, residentMb } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 
-const options = new Command('bench:watched')
+const options = wakefulCommand('bench:watched')
   .option('--seconds <count>', 'how long it is measured', Number, 60)
   .option('--rate <per second>', 'in place of 80 % of what a closed loop reaches', Number)
   .option('--sample <count>', 'one request in so many is recorded', '100')

@@ -5,7 +5,7 @@
  * is still there. After `--minutes` it gives up and says what was still moving. Exit 1 if a request
  * failed while no node was killed, anything is missing, or time was up.
  */
-import { Command, Option } from 'commander';
+import { Option } from 'commander';
 import { connect } from '../../src/client/index.ts';
 import { integer } from '../../src/cli/exit.ts';
 import { randomStream } from '../../src/sim/random.ts';
@@ -16,12 +16,13 @@ import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop, p99MsOf, sized } from '../cluster/sizing.ts';
+import { wakefulCommand } from '../support/awake.ts';
 import { median, rounded, sum } from '../support/numbers.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 import { Moves } from './moves.ts';
 import type { Killed, Load, Moved } from './moves.ts';
 
-const options = new Command('bench:moves')
+const options = wakefulCommand('bench:moves')
   .option('--keys <count>', 'keys before the first change', integer, 100_000)
   .option('--value-bytes <count>', 'of each value', integer, 1024)
   .option('--rate <per second>', 'half of them puts; else 20 % of a closed loop', integer)

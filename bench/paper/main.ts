@@ -3,7 +3,7 @@
  * and Table 2. `-- --only 8,6.3` makes some of them, `-- --patience 0.2` hurries the live ones.
  */
 import { writeFileSync } from 'node:fs';
-import { Command } from 'commander';
+import { wakefulCommand } from '../support/awake.ts';
 import { pageHtml } from '../support/page.ts';
 import type { Section } from '../support/page.ts';
 import { settingNow, writeJson } from '../support/table.ts';
@@ -30,7 +30,7 @@ const FIGURES: Readonly<Record<string, (patience: number) => Promise<Section> | 
   table2: async (patience) => table2Section(await table2({ patience })),
 };
 
-const program = new Command('bench:paper')
+const program = wakefulCommand('bench:paper')
   .option('--only <names>', `some of ${Object.keys(FIGURES).join(', ')}, by commas`)
   .option('--html <file>', 'where the page goes', 'bench-paper.html')
   .option('--json <file>', 'also write the tables and points there')

@@ -2,9 +2,10 @@
  * `npm run bench:scale`: how the cost of an operation, of rest and of a start grows with nodes and
  * with keys, and what several processes on one machine reach. `-- --help` lists what it can do.
  */
-import { Command, Option } from 'commander';
+import { Option } from 'commander';
 import { integer } from '../../src/cli/exit.ts';
 import { openEcho } from '../cluster/echo.ts';
+import { wakefulCommand } from '../support/awake.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { loadAverage } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
@@ -21,7 +22,7 @@ const PARTS = ['frames', 'nodes', 'hosts', 'keys', 'start'] as const;
 type Part = (typeof PARTS)[number];
 const NODES = ['3', '5', '7', '9'];
 
-const options = new Command('bench:scale')
+const options = wakefulCommand('bench:scale')
   .addOption(new Option('--part <which...>', 'only these').choices(PARTS))
   .addOption(
     new Option('--nodes <counts...>', 'frames, nodes: of these').choices(NODES).default(NODES),

@@ -5,7 +5,6 @@
  * checked clients read, modify, write and delete; at the end the oracle of `npm run chaos` looks
  * for lost writes. Exit 1 if there are any.
  */
-import { Command } from 'commander';
 import { connect } from '../../src/client/index.ts';
 import { integer } from '../../src/cli/exit.ts';
 import type { Status } from '../../src/node/operators/status.ts';
@@ -17,6 +16,7 @@ import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
+import { wakefulCommand } from '../support/awake.ts';
 import { rounded, sum } from '../support/numbers.ts';
 import { anonymousMb, handles } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
@@ -43,7 +43,7 @@ type Minute = {
   readonly handles: readonly number[];
 };
 
-const options = new Command('bench:soak')
+const options = wakefulCommand('bench:soak')
   .option('--minutes <count>', 'how long', integer, 20)
   .option('--keys <count>', 'written before', integer, 100_000)
   .option('--value-bytes <count>', 'of each value', integer, 100)

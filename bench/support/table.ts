@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { arch, cpus, totalmem } from 'node:os';
+import { isKeptAwake } from './awake.ts';
 import { rounded } from './numbers.ts';
 
 /** Where a result comes from, without which a number means nothing. */
@@ -22,11 +23,12 @@ export const settingNow = (): Setting => {
   };
   const changed = git('status', '--porcelain', '--untracked-files=no') === '' ? '' : ' and changes';
   const { length } = cpus();
+  const awake = isKeptAwake() ? ', kept awake' : '';
   return {
     commit: `${git('rev-parse', '--short', 'HEAD').trim() || 'unknown'}${changed}`,
     date: new Date().toISOString(),
     node: process.version,
-    machine: `${length} × ${cpus()[0]?.model.trim() ?? 'unknown'} (${arch()}), ${rounded(totalmem() / 2 ** 30, 0)} GiB`,
+    machine: `${length} × ${cpus()[0]?.model.trim() ?? 'unknown'} (${arch()}), ${rounded(totalmem() / 2 ** 30, 0)} GiB${awake}`,
   };
 };
 

@@ -1,0 +1,51 @@
+/** The loops that keep processors awake must not outlive their benchmark. */
+import * as assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { processors } from '../../bench/support/processes.ts';
+import { suite } from '../suite.ts';
+
+const awake = suite('processors kept awake');
+const PATIENCE_MS = 20_000;
+const MODULE = new URL('../../bench/support/awake.js', import.meta.url);
+const BENCHMARK = `
+  const { keepAwake } = await import('${MODULE.href}');
+  console.log(JSON.stringify(keepAwake()));
+  process.stdin.resume();`;
+
+/** Not yet while it is still taskset or chrt, and no longer as a zombie. */
+const isLoop = (pid: number): boolean => {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').startsWith('sh\0');
+  } catch {
+    return false;
+  }
+};
+
+const until = async (isMet: () => boolean): Promise<void> => {
+  const deadlineMs = Date.now() + PATIENCE_MS;
+  while (!isMet()) {
+    assert.ok(Date.now() < deadlineMs, `never: ${isMet}`);
+    await sleep(20);
+  }
+};
+
+(processors() === undefined ? awake.skip : awake)(
+  'there is a loop for each, until the benchmark is killed',
+  async () => {
+    const benchmark = spawn(process.execPath, ['--input-type=module', '-e', BENCHMARK]);
+    let pids: number[];
+    try {
+      pids = JSON.parse(String(await once(benchmark.stdout, 'data'))) as number[];
+      assert.equal(pids.length, processors()!.length);
+      await until(() => pids.every(isLoop));
+    } finally {
+      benchmark.kill('SIGKILL');
+    }
+    await until(() => !pids.some(isLoop));
+  },
+);
+
+awake.run();
