@@ -3,7 +3,7 @@ import { percentileMs } from '../cluster/jobs.ts';
 import type { Latencies } from '../cluster/jobs.ts';
 import { median, rounded } from '../support/numbers.ts';
 import type { Section } from '../support/page.ts';
-import { capacityOf, jobOf, withCluster } from './live.ts';
+import { capacityOf, doubtOf, jobOf, withCluster } from './live.ts';
 import type { LiveOptions } from './live.ts';
 
 export type Fig4Hour = {
@@ -11,6 +11,7 @@ export type Fig4Hour = {
   readonly perSecond: number;
   readonly read: { readonly meanMs: number; readonly p999Ms: number };
   readonly write: { readonly meanMs: number; readonly p999Ms: number };
+  readonly stolenShare: number;
 };
 
 /** A day of traffic, each hour in some seconds: lowest at 5:00, highest at 17:00. */
@@ -21,12 +22,13 @@ export const figure4 = ({ patience }: LiveOptions): Promise<readonly Fig4Hour[]>
     for (let hour = 0; hour < 24; hour++) {
       const share = 0.6 - 0.4 * Math.cos(((hour - 5) / 24) * 2 * Math.PI);
       const job = jobOf('a', Math.max(20, peak * share), Math.max(1, 6 * patience));
-      const { perSecond, byOperation } = await generator.run({ ...job, w: 2, r: 2 });
+      const { perSecond, byOperation, stolenShare } = await generator.run({ ...job, w: 2, r: 2 });
       const of = (latencies: Latencies | undefined) => ({
         meanMs: latencies?.meanMs ?? NaN,
         p999Ms: percentileMs(latencies, 99.9),
       });
-      hours.push({ hour, perSecond, read: of(byOperation.read), write: of(byOperation.update) });
+      const [read, write] = [of(byOperation.read), of(byOperation.update)];
+      hours.push({ hour, perSecond, read, write, stolenShare });
     }
     return hours;
   });
@@ -45,7 +47,8 @@ export const figure4Section = (hours: readonly Fig4Hour[]): Section => {
       'through the day, and writes are slower than reads, for they always reach a disk.\n\n' +
       'Ours: a day in which an hour lasts some seconds, half reads and half updates of 1 KiB, arrivals at random (Poisson) ' +
       'at rates from a tenth to a half of what this machine can do; three server processes and the generator share it. ' +
-      `Here p99.9 is ${rounded(ratio('read'), 1)} times the mean of reads and ${rounded(ratio('write'), 1)} times that of writes (medians over the hours).`,
+      `Here p99.9 is ${rounded(ratio('read'), 1)} times the mean of reads and ${rounded(ratio('write'), 1)} times that of writes (medians over the hours).` +
+      doubtOf(hours),
     plots: [
       {
         title: 'Latency from the moment an operation was due, ms',

@@ -3,7 +3,7 @@ import { failuresIn } from '../cluster/jobs.ts';
 import type { JobResult } from '../cluster/jobs.ts';
 import { percentile, rounded, sum } from '../support/numbers.ts';
 import type { Section } from '../support/page.ts';
-import { STOLEN_SHARE_MAX, capacityOf, jobOf, undisturbed, withCluster } from './live.ts';
+import { capacityOf, doubtOf, jobOf, undisturbed, withCluster } from './live.ts';
 import type { LiveOptions } from './live.ts';
 
 export type Fig5Row = {
@@ -69,12 +69,6 @@ export const figure5Section = (rows: readonly Fig5Row[]): Section => {
     const factor = at(2, share).p999Ms / at(0, share).p999Ms;
     return `${rounded(factor, 1)} at ${Math.round(at(0, share).perSecond)} a second`;
   });
-  const stolen = Math.max(...rows.map(({ stolenShare }) => stolenShare));
-  const doubt =
-    stolen > STOLEN_SHARE_MAX
-      ? `But the machine's host withheld up to ${Math.round(100 * stolen)} % of the processors in a round, ` +
-        'even when it was repeated: the slowest puts may have waited for that. '
-      : '';
   return {
     title: 'Fig. 5: buffered against durable writes',
     text:
@@ -82,8 +76,8 @@ export const figure5Section = (rows: readonly Fig5Row[]): Section => {
       'shows 2 to 3 (about 190 ms against 60 to 90).\n\n' +
       'Ours, on one disk, puts of 1 KiB at a tenth, a fifth and two fifths of what the slowest mode can do, ' +
       `${ROUNDS} rounds in turns, counted together: all durable over buffered at p99.9 is ${factors.join(', ')}. ` +
-      doubt +
-      'The paper waits for no disk and may lose such a write in a power cut; here dw says how many disks to wait for.',
+      'The paper waits for no disk and may lose such a write in a power cut; here dw says how many disks to wait for.' +
+      doubtOf(rows),
     plots: [
       {
         title: 'p99.9 of puts, ms (dashed: the figure of the paper at peak)',

@@ -4,6 +4,7 @@ import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
+import { isKeptAwake } from '../support/awake.ts';
 
 export const CONNECTIONS = 8;
 const KEYS = 20_000;
@@ -49,7 +50,7 @@ export const capacityOf = async (
 };
 
 /** If the host of a virtual machine withholds more of the processors, the slowest requests are its. */
-export const STOLEN_SHARE_MAX = 0.02;
+const STOLEN_SHARE_MAX = 0.02;
 const TRIES_MAX = 3;
 
 /** Plays `job` again while the host disturbs it. Latencies have no say in which run counts. */
@@ -63,4 +64,15 @@ export const undisturbed = async (
     if (run.stolenShare < calmest.stolenShare) calmest = run;
   }
   return calmest;
+};
+
+/** What a reader must be told of the runs behind a figure; nothing if the host left them alone. */
+export const doubtOf = (runs: readonly { readonly stolenShare: number }[]): string => {
+  const stolen = Math.max(...runs.map(({ stolenShare }) => stolenShare));
+  if (stolen <= STOLEN_SHARE_MAX) return '';
+  const advice = isKeptAwake() ? '' : ' Try --awake.';
+  return (
+    `\n\nThe machine's host withheld up to ${Math.round(100 * stolen)} % of the processors in a run ` +
+    `that counts: requests may have waited for that.${advice}`
+  );
 };

@@ -3,7 +3,7 @@ import { percentileMs } from '../cluster/jobs.ts';
 import type { JobResult } from '../cluster/jobs.ts';
 import { median, rounded } from '../support/numbers.ts';
 import type { Section } from '../support/page.ts';
-import { CONNECTIONS, capacityOf, jobOf, undisturbed, withCluster } from './live.ts';
+import { CONNECTIONS, capacityOf, doubtOf, jobOf, undisturbed, withCluster } from './live.ts';
 import type { LiveOptions } from './live.ts';
 
 export type Table2Row = {
@@ -12,6 +12,8 @@ export type Table2Row = {
   readonly writeMeanMs: number;
   readonly readP999Ms: number;
   readonly writeP999Ms: number;
+  /** The largest share of the processors that the machine's host withheld in a round. */
+  readonly stolenShare: number;
 };
 const DELAY_MS = 1;
 
@@ -38,6 +40,7 @@ export const table2 = ({ patience }: LiveOptions): Promise<readonly Table2Row[]>
         writeMeanMs: of(({ byOperation }) => byOperation.update?.meanMs ?? NaN),
         readP999Ms: of(({ byOperation }) => percentileMs(byOperation.read, 99.9)),
         writeP999Ms: of(({ byOperation }) => percentileMs(byOperation.update, 99.9)),
+        stolenShare: Math.max(...runs[coordination].map((run) => run.stolenShare)),
       };
     });
   });
@@ -51,7 +54,8 @@ export const table2Section = (rows: readonly Table2Row[]): Section => {
       'The paper: coordination by the client takes a hop away. Its text says that the mean improves by 3 to 4 ms; its table ' +
       'says 2.35 ms for reads and 2.12 ms for writes.\n\n' +
       `Ours: five nodes, every connection ${DELAY_MS} ms slower each way, half reads and half updates of 1 KiB at a fifth of ` +
-      `what this machine can do. The mean read of the client that coordinates is ${rounded(ratio, 2)} of the other's.`,
+      `what this machine can do. The mean read of the client that coordinates is ${rounded(ratio, 2)} of the other's.` +
+      doubtOf(rows),
     plots: [],
     tables: [
       {

@@ -1,7 +1,7 @@
 /** Which run counts on a machine whose host withholds its processors. */
 import * as assert from 'node:assert/strict';
 import type { JobResult } from '../../bench/cluster/jobs.ts';
-import { jobOf, undisturbed } from '../../bench/paper/live.ts';
+import { doubtOf, jobOf, undisturbed } from '../../bench/paper/live.ts';
 import { suite } from '../suite.ts';
 
 const runs = suite('runs that the host disturbs');
@@ -21,6 +21,11 @@ runs('the first calm one counts, though a later one might be calmer', async () =
 
 runs('of three disturbed ones the calmest counts', async () => {
   assert.deepEqual(await played(0.2, 0.05, 0.1, 0), { tries: 3, stolenShare: 0.05 });
+});
+
+runs('a single disturbed one among those that count is told', () => {
+  assert.equal(doubtOf([{ stolenShare: 0 }, { stolenShare: 0.02 }]), '');
+  assert.match(doubtOf([{ stolenShare: 0 }, { stolenShare: 0.05 }]), /withheld up to 5 %.*--awake/);
 });
 
 runs.run();
