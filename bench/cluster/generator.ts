@@ -51,6 +51,10 @@ class Meter {
 }
 
 const READY_SECONDS = { open: 0.5, closed: 0.2 };
+/** Fewer leave too little garbage for a collection to be worth the code that it discards. */
+const REQUESTS_BETWEEN_COLLECTIONS = 20_000;
+/** After a collection the compiler is busiest some 500 requests later, and done after about so many. */
+const RECOMPILED = { requests: 3000, secondsMax: 4 };
 /** How often the delay of the generator's event loop is sampled. */
 const LOOK_MS = 5;
 
@@ -62,7 +66,9 @@ class Generator {
   #written = 0;
   readonly #writtenAhead = new Set<number>();
   #valueBytes = 0;
+  /** Requests so far, and at the last collection. */
   #turn = 0;
+  #collectedAt = 0;
   #siblingsMax = 0;
 
   async open(
@@ -104,13 +110,20 @@ class Generator {
   }
 
   /**
-   * Collects garbage, then plays a moment that is not measured: the engine discards compiled code
-   * as well, and while the generator runs slowly, the requests of an open loop pile up and go out
-   * all at once.
+   * Collects garbage if there is much, then plays a while that is not measured. A collection discards
+   * compiled code as well: first the generator is slow, so that the requests of an open loop pile up,
+   * then its compiler takes the processors from the servers.
    */
   async ready(job: SeededJob): Promise<void> {
-    globalThis.gc?.();
-    await this.run({ ...job, seconds: READY_SECONDS[job.pace.type] });
+    const { pace } = job;
+    let seconds = READY_SECONDS[pace.type];
+    if (this.#turn - this.#collectedAt >= REQUESTS_BETWEEN_COLLECTIONS) {
+      globalThis.gc?.();
+      this.#collectedAt = this.#turn;
+      const recompiled = pace.type === 'open' ? RECOMPILED.requests / pace.perSecond : 0;
+      seconds = Math.max(seconds, Math.min(recompiled, RECOMPILED.secondsMax));
+    }
+    await this.run({ ...job, seconds });
   }
 
   async run(job: SeededJob): Promise<JobResult> {

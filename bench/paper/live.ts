@@ -5,6 +5,7 @@ import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
 import { isKeptAwake } from '../support/awake.ts';
+import { rounded } from '../support/numbers.ts';
 
 export const CONNECTIONS = 8;
 const KEYS = 20_000;
@@ -72,7 +73,7 @@ export const doubtOf = (runs: readonly { readonly stolenShare: number }[]): stri
   if (stolen <= STOLEN_SHARE_MAX) return '';
   const advice = isKeptAwake() ? '' : ' Try --awake.';
   return (
-    `\n\nThe machine's host withheld up to ${Math.round(100 * stolen)} % of the processors in a run ` +
+    `\n\nThe machine's host withheld up to ${rounded(100 * stolen, 1)} % of the processors in a run ` +
     `that counts: requests may have waited for that.${advice}`
   );
 };
