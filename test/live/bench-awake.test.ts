@@ -1,6 +1,6 @@
 /** The loops that keep processors awake must not outlive their benchmark. */
 import * as assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,8 +32,10 @@ const until = async (isMet: () => boolean): Promise<void> => {
   }
 };
 
-(processors() === undefined ? awake.skip : awake)(
-  'there is a loop for each, until the benchmark is killed',
+const canIdle = processors() !== undefined && spawnSync('chrt', ['-i', '0', 'true']).status === 0;
+
+(canIdle ? awake : awake.skip)(
+  'each has a loop that gives way to all, until the benchmark is killed',
   async () => {
     const benchmark = spawn(process.execPath, ['--input-type=module', '-e', BENCHMARK]);
     let pids: number[];
@@ -41,6 +43,13 @@ const until = async (isMet: () => boolean): Promise<void> => {
       pids = JSON.parse(String(await once(benchmark.stdout, 'data'))) as number[];
       assert.equal(pids.length, processors()!.length);
       await until(() => pids.every(isLoop));
+      pids.forEach((pid, i) => {
+        assert.match(String(spawnSync('chrt', ['-p', String(pid)]).stdout), /SCHED_IDLE/);
+        const allowed = /Cpus_allowed_list:\s+(.*)/.exec(
+          readFileSync(`/proc/${pid}/status`, 'utf8'),
+        );
+        assert.equal(allowed?.[1], String(processors()![i]));
+      });
     } finally {
       benchmark.kill('SIGKILL');
     }

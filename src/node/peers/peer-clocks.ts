@@ -116,7 +116,7 @@ export class PeerClocks {
     this.#most = { ownOriginMs, atMs, ...rangeOfMost(this.#origins('current')) };
     // An origin that is behind drops nothing too early, so for this all of them count.
     const all = this.#origins('all');
-    this.#passedOriginMs = Math.min(rangeOfMost(all).toMs, all.at(-1)!);
+    this.#passedOriginMs = Math.min(rangeOfMost(all).toMs, Math.max(...all));
   }
 
   /** Whether our wall clock has jumped ahead since a peer was last heard. */
@@ -124,20 +124,21 @@ export class PeerClocks {
     return ownOriginMs - this.#most.ownOriginMs > NEAR_MS;
   }
 
-  /** Of the peers, earliest first. */
+  /** Of the peers. */
   #origins(which: 'all' | 'current'): number[] {
     const counted = [...this.#heard.values()].filter(
       (each) => which === 'all' || !each.mayBeBehind,
     );
-    return counted.map(({ originMs }) => originMs).sort((a, b) => a - b);
+    return counted.map(({ originMs }) => originMs);
   }
 }
 
-/** Our clock counts beside the sorted `origins`, so that neither of two clocks outvotes the other. */
+/** Our clock counts beside `origins`, so that neither of two clocks outvotes the other. */
 const rangeOfMost = (origins: readonly number[]) => {
-  const middle = Math.floor((origins.length + 1) / 2);
-  const fromMs = origins[origins.length - middle - 1] ?? -Infinity;
-  return { fromMs, toMs: origins[middle] ?? Infinity };
+  const sorted = origins.toSorted((a, b) => a - b);
+  const middle = Math.floor((sorted.length + 1) / 2);
+  const fromMs = sorted[sorted.length - middle - 1] ?? -Infinity;
+  return { fromMs, toMs: sorted[middle] ?? Infinity };
 };
 
 /**
