@@ -75,7 +75,7 @@ const ROW_CACHE_BYTES = 2048;
 /** So small that a handful of records passes through every stage of the log. */
 export const HASTY_LOG: WriteLogLimits = {
   heldRows: 4,
-  heldBytes: 8000,
+  logBytes: 8000,
   logRows: 12,
   sliceRows: 2,
   rowBytesMax: 300,

@@ -98,7 +98,7 @@ const onSimulatedDisk = (over: Over = plain): StorageHarness => {
 /** So small that every few commits begin a pass. */
 const HASTY: WriteLogLimits = {
   heldRows: 8,
-  heldBytes: 9999,
+  logBytes: 9999,
   logRows: 20,
   sliceRows: 3,
   rowBytesMax: 1000,

@@ -14,7 +14,7 @@ const logs = suite('the write log');
 
 const LIMITS = {
   heldRows: 10,
-  heldBytes: 2000,
+  logBytes: 2000,
   logRows: 16,
   sliceRows: 3,
   rowBytesMax: 100,
@@ -246,6 +246,24 @@ logs('nor where every record goes to its place at once', () => {
   const { longest, placed } = afterMany(LIMITS.rowBytesMax + 1);
   assert.ok(longest < 40, `${longest} log rows`);
   assert.equal(placed, 40);
+});
+
+logs('nor beyond its bytes, though a single record is held; not in the next life either', () => {
+  const world = new WorldClock();
+  const base = new SimDisk().open(new LifeClock(world), randomStream(1, 'disk'));
+  const limits = { ...LIMITS, logRows: Infinity };
+  const value = text('.'.repeat(LIMITS.rowBytesMax));
+  let log = withWriteLog(base, nodeDigest, limits);
+  const sizes = Array.from({ length: 200 }, (_, i) => {
+    if (i > 100 && i % 10 === 0) log = withWriteLog(base, nodeDigest, limits);
+    log.commit([{ type: 'put', table: 'records', key: text('hot'), value }], () => undefined);
+    world.advance(10);
+    return base.range(LOG_TABLE, { limit: 1000 }).reduce((sum, row) => sum + row.value.length, 0);
+  });
+  for (const some of [sizes.slice(50, 100), sizes.slice(100)]) {
+    const most = Math.max(...some);
+    assert.ok(most >= LIMITS.logBytes && most < 1.5 * LIMITS.logBytes, `${most} bytes at most`);
+  }
 });
 
 logs('of a record that is written again and again only the last goes to its place', () => {

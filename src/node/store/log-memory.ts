@@ -6,13 +6,16 @@
  *   free ──room──▶ in use, oldest first ──release──▶ free
  */
 
-type Block = { readonly bytes: ArrayBuffer; used: number; lastRow: number };
+/** A row lies in `bytes` from `at` on. */
+export type Room = { readonly bytes: Uint8Array; readonly at: number };
+
+type Block = { readonly bytes: Uint8Array; used: number; lastRow: number };
 
 export class LogMemory {
   readonly #blockBytes: number;
   readonly #freeBytesMax: number;
   readonly #inUse: Block[] = [];
-  readonly #free: ArrayBuffer[] = [];
+  readonly #free: Uint8Array[] = [];
 
   /** Free blocks beyond `freeBytesMax` are left to the collector. */
   constructor(blockBytes: number, freeBytesMax: number) {
@@ -21,14 +24,14 @@ export class LogMemory {
   }
 
   /** Room for the log row numbered `sequence`, until that is released. It is not cleared. */
-  room(bytes: number, sequence: number): Uint8Array {
-    if (bytes > this.#blockBytes) return new Uint8Array(bytes);
+  room(bytes: number, sequence: number): Room {
+    if (bytes > this.#blockBytes) return { bytes: new Uint8Array(bytes), at: 0 };
     let block = this.#inUse.at(-1);
     if (block === undefined || block.used + bytes > this.#blockBytes) {
-      block = { bytes: this.#free.pop() ?? new ArrayBuffer(this.#blockBytes), used: 0, lastRow: 0 };
+      block = { bytes: this.#free.pop() ?? new Uint8Array(this.#blockBytes), used: 0, lastRow: 0 };
       this.#inUse.push(block);
     }
-    const room = new Uint8Array(block.bytes, block.used, bytes);
+    const room = { bytes: block.bytes, at: block.used };
     block.used += bytes;
     block.lastRow = sequence;
     return room;

@@ -9,11 +9,10 @@
  */
 import { ByteReader } from '../../core/byte-reader.ts';
 import { ByteWriter } from '../../core/byte-writer.ts';
-import { kept, uint32At } from '../../core/bytes.ts';
+import { kept } from '../../core/bytes.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
-import type { LogMemory } from './log-memory.ts';
-import { POSITION_AT } from './stored.ts';
+import type { LogMemory, Room } from './log-memory.ts';
 
 /**
  * Bytes of a log row, unless a single record is larger: what fits into one page of LMDB beside its
@@ -29,35 +28,24 @@ const RECORD_FRAME_BYTES = 5;
 const KIND = { removed: 0, put: 1, placed: 2 } as const;
 type Kind = (typeof KIND)[keyof typeof KIND];
 
-/**
- * One record of a log row. Thousands are held for seconds, and the garbage collector moves them
- * about: so each is one small object with offsets instead of views.
- */
-export class LogEntry {
-  readonly row: Uint8Array;
-  readonly kind: Kind;
-  readonly keyAt: number;
-  readonly keyEnd: number;
-  readonly valueAt: number;
-  readonly valueEnd: number;
-  /** The key's first 31 bits after the partition: enough to sort most records of one. */
-  readonly order: number;
-  /** Until a newer row replaces it or it has reached its place. */
-  isHeld = false;
-  /** Of its key, for held-rows.ts, which thus forgets it without a look at `row`. */
-  hash = 0;
-  group = 0;
-  /** The next held row with the same hash, for held-rows.ts. */
-  nextOfHash: LogEntry | undefined = undefined;
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-  constructor(row: Uint8Array, frame: Frame, valueAt: number) {
-    this.row = row;
-    this.kind = frame.kind;
-    this.keyAt = frame.keyAt;
-    this.keyEnd = frame.keyEnd;
-    this.valueAt = valueAt;
-    this.valueEnd = valueAt + frame.valueBytes;
-    this.order = orderIn(row, frame.keyAt + POSITION_AT, frame.keyEnd);
+/** One record of a log row, as offsets into `bytes`, which other rows may share: views cost more. */
+export class LogEntry {
+  bytes = NO_BYTES;
+  kind: Kind = KIND.removed;
+  keyAt = 0;
+  keyEnd = 0;
+  valueAt = 0;
+  valueEnd = 0;
+
+  become(other: LogEntry): void {
+    this.bytes = other.bytes;
+    this.kind = other.kind;
+    this.keyAt = other.keyAt;
+    this.keyEnd = other.keyEnd;
+    this.valueAt = other.valueAt;
+    this.valueEnd = other.valueEnd;
   }
 
   get isPlaced(): boolean {
@@ -66,26 +54,18 @@ export class LogEntry {
 
   /** A view. */
   get key(): Uint8Array {
-    return this.row.subarray(this.keyAt, this.keyEnd);
+    return this.bytes.subarray(this.keyAt, this.keyEnd);
   }
 
   /** A view; undefined if the log has no value. */
   get value(): Uint8Array | undefined {
-    return this.kind === KIND.put ? this.row.subarray(this.valueAt, this.valueEnd) : undefined;
+    return this.kind === KIND.put ? this.bytes.subarray(this.valueAt, this.valueEnd) : undefined;
   }
 
   copyOfValue(): Uint8Array | undefined {
-    return this.kind === KIND.put ? kept(this.row, this.valueAt, this.valueEnd) : undefined;
+    return this.kind === KIND.put ? kept(this.bytes, this.valueAt, this.valueEnd) : undefined;
   }
 }
-
-/** 31 bits, which V8 stores without an object; missing bytes count as zeros. */
-const orderIn = (bytes: Uint8Array, from: number, end: number): number => {
-  if (from + 4 <= end) return uint32At(bytes, from) >>> 1;
-  let order = 0;
-  for (let at = from; at < from + 4; at++) order = (order << 8) | (at < end ? bytes[at]! : 0);
-  return order >>> 1;
-};
 
 /** What the front of a row says of one record. */
 type Frame = {
@@ -144,9 +124,9 @@ export class LogWriter {
     ops.forEach((op, i) => {
       if (op.type === 'put' && kinds[i] === KIND.put) writer.raw(op.value);
     });
-    const row = writer.take(this.#memory.room(writer.length, this.#first + this.rows.length));
-    this.rows.push(row);
-    for (const entry of entriesOf(row, frames, valuesAt)) this.entries.push(entry);
+    const room = this.#memory.room(writer.length, this.#first + this.rows.length);
+    this.rows.push(writer.take(room.bytes.subarray(room.at, room.at + writer.length)));
+    for (const entry of entriesOf(room, frames, valuesAt)) this.entries.push(entry);
     this.#ops = [];
     this.#kinds = [];
     this.#bytes = ROW_FRAME_BYTES;
@@ -154,14 +134,19 @@ export class LogWriter {
 }
 
 const entriesOf = (
-  row: Uint8Array,
+  { bytes, at }: Room,
   frames: readonly Frame[],
   valuesAt: number,
 ): readonly LogEntry[] => {
-  let valueAt = valuesAt;
-  return frames.map((frame) => {
-    const entry = new LogEntry(row, frame, valueAt);
-    valueAt = entry.valueEnd;
+  let valueAt = at + valuesAt;
+  return frames.map(({ kind, keyAt, keyEnd, valueBytes }) => {
+    const entry = new LogEntry();
+    entry.bytes = bytes;
+    entry.kind = kind;
+    entry.keyAt = at + keyAt;
+    entry.keyEnd = at + keyEnd;
+    entry.valueAt = valueAt;
+    entry.valueEnd = valueAt += valueBytes;
     return entry;
   });
 };
@@ -189,7 +174,7 @@ export const decodeLogRow = (digest: Digest, row: Uint8Array): readonly LogEntry
   if (!isWhole || row.length !== reader.offset + valueBytesInAll) {
     throw new RangeError('a row of the write log is damaged');
   }
-  return entriesOf(row, frames, reader.offset);
+  return entriesOf({ bytes: row, at: 0 }, frames, reader.offset);
 };
 
 export const logKey = (sequence: number): Uint8Array => {

@@ -27,17 +27,21 @@ import type {
   StorageTable,
 } from '../../ports/storage.ts';
 import { HeldRows } from './held-rows.ts';
+import type { HeldRow } from './held-rows.ts';
 import { LogMemory } from './log-memory.ts';
 import { LogWriter, decodeLogRow, logKey, sequenceOf } from './log-rows.ts';
 import type { LogEntry } from './log-rows.ts';
 import { eachEntry } from './stored.ts';
 
 export type WriteLogLimits = {
-  /** A pass begins when this many records are held: the more, the more of them are neighbours. */
+  /**
+   * A pass begins when this many bytes were logged since the last: the more, the more records are
+   * neighbours. Overwritten ones count, for they take memory, too; half as much comes during a pass.
+   */
+  readonly logBytes: number;
+  /** … or when this many records are held, which are small ones then … */
   readonly heldRows: number;
-  /** … or this many bytes of them … */
-  readonly heldBytes: number;
-  /** … or when the log has this many rows, since records that are never held add rows, too. */
+  /** … or when the log has this many rows, each of which a start has to read. */
   readonly logRows: number;
   /** The fewest records in a slice: each slice costs its commit pages. */
   readonly sliceRows: number;
@@ -51,9 +55,9 @@ export type WriteLogLimits = {
 };
 
 const WRITE_LOG_LIMITS: WriteLogLimits = {
-  heldRows: 32_768,
-  heldBytes: 32 * 2 ** 20,
-  logRows: 12_288,
+  logBytes: 40 * 2 ** 20,
+  heldRows: 65_536,
+  logRows: 32_768,
   sliceRows: 512,
   rowBytesMax: 1800,
   blockBytes: 65_536,
@@ -70,7 +74,7 @@ type Pass = {
   /** Groups still to be written, of those held when the pass began. */
   readonly groups: number[];
   /** Rows still to be written of the current group. */
-  rows: readonly LogEntry[];
+  rows: readonly HeldRow[];
 };
 
 /** Storage to read only, such as what a power cut would leave. */
@@ -123,6 +127,8 @@ class WriteLog {
   #pass: Pass | undefined;
   /** Held records that the pass is due to write. */
   #owed = 0;
+  /** Of the durable log rows that the last pass to begin does not make obsolete. */
+  #loggedBytes = 0;
   /** Numbers of log rows: the first one left; the last one obsolete, durable, and begun. */
   #first = 1;
   #placed = 0;
@@ -137,8 +143,7 @@ class WriteLog {
     this.#base = base;
     this.#digest = digest;
     this.#limits = limits;
-    // A pass frees more than was held when it began: overwritten records, and the frames of rows.
-    this.#memory = new LogMemory(limits.blockBytes, 2 * limits.heldBytes);
+    this.#memory = new LogMemory(limits.blockBytes, 2 * limits.logBytes);
     this.#replay();
   }
 
@@ -209,14 +214,15 @@ class WriteLog {
     for (const name of placed) this.#countPlaced(name, 1);
     const upTo = this.#begun;
     const slice = this.#slice(entries.length);
+    const forgetSlice = this.#held.forgetLater(slice);
     const trimmed = this.#trimmed(logged.length);
     const [forgotten, obsolete] = [this.#forgotten, this.#placed];
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
       if (result.type === 'durable') {
         this.#durable = upTo;
-        this.#learnAll(entries);
-        this.#held.forgetAll(slice);
+        this.#learnAll(entries, writer.rows);
+        forgetSlice();
         this.#forgotten = obsolete;
         // Not yet `obsolete`: commits under way may carry views of what was held when they began.
         this.#memory.release(forgotten);
@@ -260,23 +266,25 @@ class WriteLog {
     const held = this.#held.groups().flatMap((group) => this.#held.inGroup(group));
     const rows = this.#withoutPlacedUnderWay(held);
     const ops = rows.map(opOf);
+    const forgetRows = this.#held.forgetLater(rows);
     for (; this.#first <= upTo; this.#first++) {
       ops.push({ type: 'remove', table: LOG_TABLE, key: logKey(this.#first) });
     }
     // If this fails, so does every later commit, and the node learns of it.
     this.#base.commit(ops, (result) => {
-      if (result.type === 'durable') this.#held.forgetAll(rows);
+      if (result.type === 'durable') forgetRows();
     });
   }
 
-  #learnAll(entries: readonly LogEntry[]): void {
+  #learnAll(entries: readonly LogEntry[], logRows: readonly Uint8Array[]): void {
+    for (const { length } of logRows) this.#loggedBytes += length;
     for (const entry of entries) {
       if (entry.isPlaced) this.#held.remove(entry.key);
       else this.#held.set(entry);
     }
   }
 
-  #withoutPlacedUnderWay(rows: readonly LogEntry[]): readonly LogEntry[] {
+  #withoutPlacedUnderWay(rows: readonly HeldRow[]): readonly HeldRow[] {
     if (this.#placedUnderWay.size === 0) return rows;
     return rows.filter((row) => !this.#placedUnderWay.has(nameOf(row.key)));
   }
@@ -288,7 +296,7 @@ class WriteLog {
   }
 
   /** The held records that the next commit writes to their places, if enough are due. */
-  #slice(incoming: number): readonly LogEntry[] {
+  #slice(incoming: number): readonly HeldRow[] {
     const pass = (this.#pass ??= this.#nextPass());
     if (pass === undefined) return [];
     this.#owed += PASS_PACE * incoming;
@@ -305,13 +313,13 @@ class WriteLog {
   }
 
   #nextPass(): Pass | undefined {
-    const { heldRows, heldBytes, logRows } = this.#limits;
+    const { logBytes, heldRows, logRows } = this.#limits;
     const isEnough =
+      this.#loggedBytes >= logBytes ||
       this.#held.size >= heldRows ||
-      this.#held.bytes >= heldBytes ||
       this.#durable - this.#placed >= logRows;
     if (!isEnough) return undefined;
-    this.#owed = 0;
+    this.#owed = this.#loggedBytes = 0;
     return { upTo: this.#durable, groups: this.#held.groups(), rows: [] };
   }
 
@@ -329,7 +337,7 @@ class WriteLog {
     for (const { key, value } of eachEntry(this.#base, LOG_TABLE, {})) {
       const sequence = sequenceOf(key);
       if (this.#begun === 0) this.#first = sequence;
-      this.#learnAll(decodeLogRow(this.#digest, value));
+      this.#learnAll(decodeLogRow(this.#digest, value), [value]);
       this.#begun = sequence;
     }
     this.#durable = this.#begun;
@@ -338,8 +346,8 @@ class WriteLog {
 }
 
 /** The next `count` held records of a pass, in order. */
-const takeFrom = (pass: Pass, held: HeldRows, count: number): readonly LogEntry[] => {
-  const taken: LogEntry[] = [];
+const takeFrom = (pass: Pass, held: HeldRows, count: number): readonly HeldRow[] => {
+  const taken: HeldRow[] = [];
   while (taken.length < count) {
     if (pass.rows.length === 0) {
       const group = pass.groups.shift();
@@ -348,7 +356,7 @@ const takeFrom = (pass: Pass, held: HeldRows, count: number): readonly LogEntry[
       continue;
     }
     const wanted = count - taken.length;
-    // Records overwritten meanwhile have newer log rows: the next pass writes them.
+    // Some may stand for newer records by now, even of other keys: those reach their places early.
     for (const row of pass.rows.slice(0, wanted)) if (row.isHeld) taken.push(row);
     pass.rows = pass.rows.slice(wanted);
   }
