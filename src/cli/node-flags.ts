@@ -21,11 +21,11 @@ export const NODE_FLAGS = ['--max-semi-space-size=32', '--no-memory-reducer'] as
  * generation. It judges by the first seconds, when many requests wait; later ones would then be
  * kept until a full collection. So this is off.
  *
- * V8 also starts a full collection when the old generation has grown by some MB: every other second
- * under steady writes. At three times what survived the last one, collections are rare
- * (bench/HISTORY.md has the savings).
+ * V8 also starts a full collection when the old generation has grown by some MB: every few seconds
+ * under steady writes. At twice what survived the last one, collections are rare (bench/HISTORY.md
+ * has the savings). With more, the process takes many minutes to reach its largest size.
  */
 export const tuneCollector = (): void => {
   setFlagsFromString('--no-allocation-site-pretenuring');
-  setFlagsFromString('--heap-growing-percent=200');
+  setFlagsFromString('--heap-growing-percent=100');
 };
