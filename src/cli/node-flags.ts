@@ -21,9 +21,9 @@ export const NODE_FLAGS = ['--max-semi-space-size=32', '--no-memory-reducer'] as
  * generation. It judges by the first seconds, when many requests wait; later ones would then be
  * kept until a full collection. So this is off.
  *
- * V8 also starts a full collection when the old generation has grown by some MB: every few seconds
- * under steady writes. At twice what survived the last one, collections are rare (bench/HISTORY.md
- * has the savings). With more, the process takes many minutes to reach its largest size.
+ * V8 also starts a full collection when the old generation has grown by some MB. At twice what
+ * survived the last one, collections are rare; at three times, the process takes many minutes to
+ * reach its largest size (bench/HISTORY.md).
  */
 export const tuneCollector = (): void => {
   setFlagsFromString('--no-allocation-site-pretenuring');

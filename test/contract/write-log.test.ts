@@ -185,6 +185,37 @@ logs(
   },
 );
 
+logs('nor is a record lost whose object the pass still knows as that of another', () => {
+  const world = new WorldClock();
+  const disk = new SimDisk();
+  const open = (): Storage => disk.open(new LifeClock(world), randomStream(1, 'disk'));
+  const base = open();
+  const log = withWriteLog(base, nodeDigest, LIMITS);
+  const newest = new Map<string, string>();
+  const put = (keys: readonly string[], value: string): void => {
+    for (const key of keys) newest.set(key, value);
+    const ops = keys.map((key): StorageOp => ({
+      ...{ type: 'put', table: 'records', key: text(key), value: text(value) },
+    }));
+    log.commit(ops, () => undefined);
+    world.advance(10);
+    // Reading in order makes the objects of forgotten rows spare.
+    stateOf(log);
+  };
+  const keys = Array.from({ length: 20 }, (_, i) => `k1${10 + i}`);
+  put(keys, 'old');
+  put(['a', 'b'], 'a slice of the pass');
+  put([keys.at(-1)!], 'new'.padEnd(150, '.'));
+  put(['z'], 'in the object of that one');
+  for (let i = 0; i < 8; i++) put(['a'], `the rest of it, ${i}`);
+  assert.ok(base.get('records', text('z')), 'the pass took it, though it came after its start');
+  disk.powerLoss();
+  assert.deepEqual(
+    stateOf(withWriteLog(open(), nodeDigest, LIMITS)),
+    [...newest].map(([key, value]) => `records ${key}=${value}`).sort(),
+  );
+});
+
 logs('nor while the second of two that go to their places at once is under way', () => {
   const world = new WorldClock();
   const disk = new SimDisk();

@@ -17,7 +17,7 @@ import { POSITION_AT } from './stored.ts';
 /** The newest entry of a key. After any change it may stand for a newer one, or for another key. */
 export class HeldRow extends LogEntry {
   isHeld = false;
-  /** Counts the entries ever set: it tells this one from those that the object stands for later. */
+  /** Of the last `set` that changed it; each has a higher one than all before. */
   serial = 0;
   /** The key's first 31 bits after the partition: enough to sort most records of one. */
   order = 0;
@@ -70,6 +70,7 @@ export class HeldRows {
     return () => this.#forgetAll(rows, serial);
   }
 
+  /** A method, since a full collection drops the compiled loop of a closure. */
   #forgetAll(rows: readonly HeldRow[], serialMax: number): void {
     for (const row of rows) if (row.isHeld && row.serial <= serialMax) this.#forget(row);
   }
