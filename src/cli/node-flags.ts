@@ -1,4 +1,6 @@
 /** The flags of Node.js for nodes of coterie. */
+import { PerformanceObserver, constants } from 'node:perf_hooks';
+import type { NodeGCPerformanceDetail, PerformanceEntry } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 
 /**
@@ -20,12 +22,32 @@ export const NODE_FLAGS = ['--max-semi-space-size=32', '--no-memory-reducer'] as
  * V8 learns which places in the code make long-lived objects, and makes those in the old
  * generation. It judges by the first seconds, when many requests wait; later ones would then be
  * kept until a full collection. So this is off.
- *
- * V8 also starts a full collection when the old generation has grown by some MB. At twice what
- * survived the last one, collections are rare; at three times, the process takes many minutes to
- * reach its largest size (bench/HISTORY.md).
  */
 export const tuneCollector = (): void => {
   setFlagsFromString('--no-allocation-site-pretenuring');
-  setFlagsFromString('--heap-growing-percent=100');
+  paceFullCollections();
 };
+
+/** By how much of what survived a full collection the heap may grow until the next, percent. */
+const GROWTH = { usual: 100, pressed: 300 } as const;
+/** A full collection this soon after another shows that the heap has too little room. */
+const SOON_MS = 10_000;
+
+/**
+ * With little room, a node reaches its largest size within minutes. But V8 counts young array
+ * buffers against that room, and up to 64 MiB of them come and go if values are large: one full
+ * collection would follow the other (bench/HISTORY.md). V8 reads the flag at the end of each.
+ */
+const paceFullCollections = (): void => {
+  const allow = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
+  allow(GROWTH.usual);
+  const calm = setTimeout(() => allow(GROWTH.usual), SOON_MS).unref();
+  new PerformanceObserver((collections) => {
+    if (!collections.getEntries().some(isFull)) return;
+    allow(GROWTH.pressed);
+    calm.refresh();
+  }).observe({ type: 'gc' });
+};
+
+const isFull = ({ detail }: PerformanceEntry & { detail?: NodeGCPerformanceDetail }): boolean =>
+  detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
