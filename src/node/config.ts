@@ -123,7 +123,7 @@ export const LIMITS = {
     oneKeyMax: live.count(
       8,
       [1, 1_000_000],
-      'Requests for one key that may wait while this node is late, or was within the last second; one more is OVERLOADED. Otherwise one hot key would shut out all others.',
+      'Requests for one key that may wait while this node is late, or was within the last second; one more is OVERLOADED. While a key keeps asking for more, the number doubles each second. Otherwise one hot key would shut out all others.',
     ),
     lateMs: live.ms(
       25,

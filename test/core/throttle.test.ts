@@ -186,9 +186,7 @@ throttle('lets fewer wait for one key, for a second after it was late', () => {
   assert.deepEqual([7, 8].map(refused), [false, true]);
   assert.match(one.refusal(8)!.message, /^8 requests for this key wait .* 100 ms late$/);
 
-  advance(980);
-  assert.ok(refused(8));
-  advance(20);
+  advance(1000);
   assert.ok(!refused(200));
 
   // Nobody asks for a while: what was seen before is forgotten at the next request.
@@ -199,6 +197,39 @@ throttle('lets fewer wait for one key, for a second after it was late', () => {
   advance(2000);
   assert.ok(!refused(8));
 });
+
+throttle(
+  'gives a key that keeps asking for more twice the room each second, not all at once',
+  () => {
+    const { one, state, advance } = world();
+    const roomOfKey = (): number => {
+      let alike = 0;
+      while (alike < 1000 && one.refusal(alike) === undefined) alike += 1;
+      return alike;
+    };
+    state.waiting = 20;
+    const beLate = (): void => {
+      state.lateBy = 100;
+      one.refusal(0);
+      advance(20);
+      state.lateBy = 0;
+      advance(120);
+    };
+    const roomsOf = (halfSeconds: number): number[] =>
+      Array.from({ length: halfSeconds }, () => {
+        const room = roomOfKey();
+        advance(500);
+        return room;
+      });
+    beLate();
+    assert.deepEqual(roomsOf(7), [8, 8, 16, 16, 32, 32, 64]);
+    beLate();
+    assert.deepEqual(roomsOf(3), [8, 8, 16]);
+    // A second in which it has had enough.
+    advance(500);
+    assert.equal(roomOfKey(), 1000);
+  },
+);
 
 throttle('leaves no timer behind once nobody waits', () => {
   const { one, state, advance, real } = world();

@@ -34,6 +34,8 @@ export class Throttle {
   #lookedMs = 0;
   /** When a look was last late. */
   #lateAtMs = Number.NEGATIVE_INFINITY;
+  /** When a request was last one too many for its key. */
+  #crowdedAtMs = Number.NEGATIVE_INFINITY;
   readonly #pace = new Pace();
 
   constructor(parts: ThrottleParts) {
@@ -51,6 +53,17 @@ export class Throttle {
   }
 
   /**
+   * Limited for a second after the node was late, and for as long as a key goes on asking for more.
+   * It then doubles each second: let in all at once, a crowd would make the node late again.
+   */
+  get #roomForOneKey(): number {
+    const isCalm = this.#lookedMs - Math.max(this.#lateAtMs, this.#crowdedAtMs) >= CALM_MS;
+    if (isCalm) return Infinity;
+    const punctualSeconds = Math.floor((this.#lookedMs - this.#lateAtMs) / CALM_MS);
+    return this.#parts.config.throttle.oneKeyMax * 2 ** punctualSeconds;
+  }
+
+  /**
    * The answer to a request that is one too many, at this node or for its key, for which `alike`
    * wait already: a single hot key would fill all the room of a node that is late.
    */
@@ -59,8 +72,8 @@ export class Throttle {
     if (waiting >= this.#peak) this.#peak = waiting + 1;
     if (!this.#isLooking) this.#wake();
     const isFull = waiting >= this.#room;
-    const wasLate = this.#lookedMs - this.#lateAtMs < CALM_MS;
-    const isCrowded = wasLate && alike >= this.#parts.config.throttle.oneKeyMax;
+    const isCrowded = alike >= this.#roomForOneKey;
+    if (isCrowded) this.#crowdedAtMs = this.#lookedMs;
     if (!isFull && !isCrowded) return undefined;
     const retryAfterMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 4 * this.#lateMs));
     const who = isFull ? `${waiting} requests wait` : `${alike} requests for this key wait`;
