@@ -52,6 +52,11 @@ export class MerkleTree {
     return this.#hashAt(leaf);
   }
 
+  /** Writes the eight bytes of a leaf's hash. */
+  writeLeaf(writer: ByteWriter, leaf: number): void {
+    writer.raw(this.#bytes, leaf * HASH_BYTES, (leaf + 1) * HASH_BYTES);
+  }
+
   leavesOf(branch: number): readonly bigint[] {
     return decodeHashes(this.encodeBranch(branch));
   }

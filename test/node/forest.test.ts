@@ -61,6 +61,24 @@ forests('read back after any commits are what they were, and go on from there', 
   );
 });
 
+forests('have every change when somebody looks, however many came unseen', () => {
+  const partition = partitionId(1);
+  for (const changes of [1, 255, 256, 257, 1000]) {
+    const changed = (storage = opened().storage): Forest => {
+      const forest = new Forest(storage);
+      for (let i = 0n; i < changes; i++) forest.replace(partition, 5, i, i + 1n);
+      return forest;
+    };
+    assert.equal(changed().tree(partition).root, BigInt(changes));
+    assert.deepEqual(changed().partitions(), [partition]);
+    const { storage, commit } = opened();
+    commit(changed(storage));
+    assert.equal(new Forest(storage).tree(partition).leafAt(5), BigInt(changes));
+    const sizes = storage.range('merkle', { limit: 10 }).map(({ value }) => value.length);
+    assert.deepEqual(sizes, [12], 'one note, of one leaf');
+  }
+});
+
 forests('notes do not pile up: each branch is written in its turn', () => {
   const { storage, commit } = opened();
   const forest = new Forest(storage);

@@ -71,6 +71,7 @@ type Lists = {
   nodes?: readonly NodeId[];
   coOwners?: readonly NodeId[];
   moving?: readonly PartitionId[];
+  isMoving?: readonly boolean[];
   owned?: readonly PartitionId[];
   arriving?: readonly PartitionId[];
   counts?: ReadonlyMap<NodeId, number>;
@@ -249,10 +250,11 @@ export class RingView {
   }
 
   isMoving(partition: PartitionId): boolean {
-    const owners = this.ownersIn(partition);
-    const wanted = this.targetOf(partition);
-    if (owners === wanted) return false;
-    return owners.length !== wanted.length || owners.some((owner) => !wanted.includes(owner));
+    this.#lists.isMoving ??= this.#ring.table.map((owners, each) => {
+      const wanted = this.targetOf(partitionId(each));
+      return owners.length !== wanted.length || owners.some((owner) => !wanted.includes(owner));
+    });
+    return this.#lists.isMoving[partition] === true;
   }
 
   /** Partitions this node owns. */

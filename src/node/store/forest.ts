@@ -27,11 +27,21 @@ const LEAF_BYTES = 12;
 const LEAVES_PER_WRITTEN_BRANCH = 8;
 /** … but up to this many neighbours at once, since they share a page of the file. */
 const SIDE_BY_SIDE = 16;
+/** Replacements that may wait to be made together. */
+const WAITING_MAX = 256;
+
+/** Of a hash in the leaf `at`, counted through all partitions. */
+type Replacement = { readonly at: number; readonly before: bigint; readonly after: bigint };
 
 export class Forest {
   readonly #trees = new Map<PartitionId, MerkleTree>();
-  /** Hashes of the leaves changed since the last commit, by partition × LEAVES. */
-  #changed = new Map<number, bigint>();
+  /**
+   * Made when somebody looks at a tree. Each waits for memory several times; made in one loop,
+   * they wait together.
+   */
+  #waiting: Replacement[] = [];
+  /** Leaves changed since the last commit. */
+  #changed = new Set<number>();
   /** Noted branches, oldest first, each with its first note. */
   readonly #noted = new Map<number, number>();
   #firstNote = 1;
@@ -50,13 +60,15 @@ export class Forest {
     }
   }
 
-  /** Has no hashes if the partition has no records. */
+  /** As it is now, so do not keep it. Has no hashes if the partition has no records. */
   tree(partition: PartitionId): MerkleTree {
+    this.#catchUp();
     return this.#trees.get(partition) ?? EMPTY_TREE;
   }
 
   /** Partitions with records. */
   partitions(): readonly PartitionId[] {
+    this.#catchUp();
     const held: PartitionId[] = [];
     for (const [partition, { root }] of this.#trees) if (root !== NO_HASH) held.push(partition);
     return held;
@@ -65,17 +77,27 @@ export class Forest {
   /** Replaces the hash of a record in `leaf`; NO_HASH stands for no record. */
   replace(partition: PartitionId, leaf: number, before: bigint, after: bigint): void {
     if (before === after) return;
-    const tree = this.#grow(partition);
-    tree.replace(leaf, before, after);
-    this.#changed.set(partition * LEAVES + leaf, tree.leafAt(leaf));
+    this.#waiting.push({ at: partition * LEAVES + leaf, before, after });
+    if (this.#waiting.length === WAITING_MAX) this.#catchUp();
+  }
+
+  #catchUp(): void {
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return;
+    this.#waiting = [];
+    for (const { at, before, after } of waiting) {
+      this.#grow(partitionAt(at)).replace(at % LEAVES, before, after);
+    }
+    for (const { at } of waiting) this.#changed.add(at);
   }
 
   /** Operations for the changes since the last call; they belong in the commit of the records. */
   takeOps(): readonly StorageOp[] {
+    this.#catchUp();
     if (this.#changed.size === 0) return [];
     const changed = [...this.#changed];
-    // Not cleared: V8 links each table that a map has outgrown to the next (core/number-map.ts).
-    this.#changed = new Map();
+    // Not cleared: V8 links each table that a set has outgrown to the next (core/number-map.ts).
+    this.#changed = new Set();
     const ops: StorageOp[] = [];
     for (let at = 0; at < changed.length; at += LEAVES_PER_NOTE) {
       ops.push(this.#note(changed.slice(at, at + LEAVES_PER_NOTE)));
@@ -101,15 +123,15 @@ export class Forest {
     }
   }
 
-  #note(changed: readonly (readonly [number, bigint])[]): StorageOp {
+  #note(changed: readonly number[]): StorageOp {
     this.#lastNote += 1;
     const value = new ByteWriter();
-    for (const [at, hash] of changed) {
-      const partition = partitionId(Math.floor(at / LEAVES));
+    for (const at of changed) {
+      const partition = partitionAt(at);
       const leaf = at % LEAVES;
       value.uint16(partition);
       value.uint16(leaf);
-      value.uint64(hash);
+      this.#grow(partition).writeLeaf(value, leaf);
       this.#remember(partition, leaf, this.#lastNote);
     }
     const key = noteKey(this.#lastNote);
@@ -155,6 +177,8 @@ export class Forest {
     return tree;
   }
 }
+
+const partitionAt = (leaf: number): PartitionId => partitionId(Math.floor(leaf / LEAVES));
 
 const noteKey = (sequence: number): Uint8Array => {
   const key = new ByteWriter();
