@@ -35,6 +35,8 @@ export type Minted = {
   readonly record: Uint8Array;
   /** The hash of the record it was made from, if known: a replica with that record need not merge. */
   readonly over?: bigint | undefined;
+  /** The hash of `record`, whenever `over` is known. */
+  readonly hash?: bigint | undefined;
   /** The context for the client: what the put had seen, and the put itself. */
   readonly context: Uint8Array;
 };

@@ -61,6 +61,8 @@ export type ReplicaRequest = Caused &
          * same one replaces it without merging (A1).
          */
         readonly over?: bigint;
+        /** The hash of `record`, which spares such a replica computing it. */
+        readonly hash?: bigint;
       }
     /** Asks a replica to make this put durable, and to answer when it is. */
     | {

@@ -41,6 +41,7 @@ export const write: Form<Message<'write'>> = {
     maybe(writer, uint64, message.over);
     maybe(writer, nodes, message.next);
     maybe(writer, nodes, message.owners);
+    maybe(writer, uint64, message.hash);
   },
   read: (reader) => {
     const message: Draft<'write'> = {
@@ -57,6 +58,7 @@ export const write: Form<Message<'write'>> = {
     if (isThere(reader)) message.over = reader.uint64();
     if (isThere(reader)) message.next = nodes.read(reader);
     if (isThere(reader)) message.owners = nodes.read(reader);
+    if (isThere(reader)) message.hash = reader.uint64();
     return message;
   },
 };

@@ -109,10 +109,10 @@ ports('a write names whom its replica stands in for, and how a strict put sees t
   } as unknown as CoordinatorPortsParts);
   const [record, hintFor] = [new Uint8Array(1), nodeId('n3')];
   const under = { register: 2, owners: [peer, hintFor], next: [peer, nodeId('n4')] };
-  const minted = { record, over: 7n, context: new Uint8Array(1) };
+  const minted = { record, over: 7n, hash: 8n, context: new Uint8Array(1) };
   made.put.write(1, { key } as PutCommand, minted, { node: peer, hintFor }, true, under);
   const message = { type: 'write', request: 1, key, record, durable: true, round: 3 } as const;
-  assert.deepEqual(sent, [{ ...message, hintFor, over: 7n, ...under }]);
+  assert.deepEqual(sent, [{ ...message, hintFor, over: 7n, hash: 8n, ...under }]);
 });
 
 ports('peers are told of each strict put once it is on this disk, and of no other put', () => {

@@ -7,6 +7,7 @@ import { DEFAULT_CONFIG } from '../../src/node/config.ts';
 import { latestDate } from '../../src/node/store/mint-refusals.ts';
 import { Replica } from '../../src/node/store/replica.ts';
 import type { ReplicaParts } from '../../src/node/store/replica.ts';
+import { hashOfRecord } from '../../src/node/store/stored.ts';
 import type { ReplicaReply } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 import { SELF, StoreBench, recordOf } from './store-bench.ts';
@@ -56,6 +57,35 @@ replicas('merges what was made of another record, or of nobody says what', () =>
   for (const over of [(ofHeld: bigint) => ofHeld ^ 1n, () => undefined, () => 0n]) {
     const { held } = afterWrite(over);
     assert.deepEqual(held.record, recordOf(2));
+  }
+});
+
+replicas('takes the hash that comes with a record only if it need not merge', () => {
+  for (const isMadeOfHeld of [true, false]) {
+    const bench = new StoreBench();
+    const { store } = bench;
+    const replica = replicaOf(bench);
+    bench.put(key, recordOf(1));
+    const before = store.hashOf(store.open(key));
+    const record = encodeRecord(recordOf(2), 'with-values');
+    const message = { type: 'write', request: 1, key, record, durable: false, round: 0 } as const;
+    replica.receive({ ...message, over: isMadeOfHeld ? before : 1n, hash: 7n }, () => {});
+    const computed = hashOfRecord(nodeDigest, key, replica.read(key)!);
+    assert.notEqual(computed, before);
+    assert.equal(store.hashOf(store.open(key)), isMadeOfHeld ? 7n : computed);
+  }
+});
+
+replicas('tells the hashes of what it has minted, and of what that was made from', () => {
+  const replica = replicaOf(new StoreBench());
+  let before = 0n;
+  for (const putId of ['00000000000000a1', '00000000000000a2']) {
+    const put = { key, contexts: [], value: new Uint8Array(1), putId, writtenAt: 0, attempt: 1 };
+    const minted = replica.mint({ ...put, mode: 'causal', strict: false, timeoutMs: 1 } as never);
+    assert.ok(minted.type === 'minted');
+    const hash = hashOfRecord(nodeDigest, key, replica.read(key)!);
+    assert.deepEqual([minted.over, minted.hash], [before, hash]);
+    before = hash;
   }
 });
 

@@ -183,9 +183,14 @@ frames('a kind of event keeps its number: nodes of another minor version know it
 frames('what a get and a put say keeps its bytes: nodes of another minor version read them', () => {
   const [request, key, n2, cause] = [300, keyOfText('k'), nodeId('n2'), 'n2.7'];
   const optional = { hintFor: n1, cause, register: 9, over: 258n, next: [n2], owners: [n1, n2] };
+  const write = { type: 'write', request, key, record: bytes, durable: true, round: 3 } as const;
+  const untilHash =
+    '03ac02016b04000102ff010301026e3101046e322e3701090100000000000001020101026e320102026e31026e32';
+  assert.deepEqual(decodePeerFrame(bytesOfHex(`0000002e${untilHash}`)), [
+    { ...write, ...optional },
+  ]);
   const known: Readonly<Record<string, PeerMessage>> = {
-    '0000002e03ac02016b04000102ff010301026e3101046e322e3701090100000000000001020101026e320102026e31026e32':
-      { type: 'write', request, key, record: bytes, durable: true, round: 3, ...optional },
+    [`00000037${untilHash}010000000000000103`]: { ...write, ...optional, hash: 259n },
     '0000000406ac0201': { type: 'written', request, durable: true },
     '0000000c05ac02016b0101046e322e37': { type: 'read', request, key, want: 'header', cause },
     '0000000b07ac0201030104000102ff': {

@@ -73,13 +73,13 @@ export class CoordinatorPorts {
         nursery.deliver(request, { type: 'mint.refused', failure });
         return;
       }
-      const { record, over, context } = minted;
-      nursery.deliver(request, { type: 'replica.minted', record, over, context });
+      const { record, over, hash, context } = minted;
+      nursery.deliver(request, { type: 'replica.minted', record, over, hash, context });
       if (durable === 'unawaited') return;
       const strict = put.strict ? put.key : undefined;
       store.whenDurable(put.key, this.#ackOf(request, strict), durable);
     },
-    write: (request, { key }, { record, over }, { node, hintFor }, durable, under) => {
+    write: (request, { key }, { record, over, hash }, { node, hintFor }, durable, under) => {
       const round = this.#parts.rounds.ofRequest(request);
       // Field by field, so that most messages, without hint or register, share a hidden class.
       const message: Draft<WriteRequest> = {
@@ -92,6 +92,7 @@ export class CoordinatorPorts {
       };
       if (hintFor !== undefined) message.hintFor = hintFor;
       if (over !== undefined) message.over = over;
+      if (hash !== undefined) message.hash = hash;
       if (under !== undefined) {
         message.register = under.register;
         message.next = under.next;

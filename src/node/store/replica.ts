@@ -48,6 +48,7 @@ import {
   timeRefusal,
 } from './mint-refusals.ts';
 import type { MintRefusal } from './mint-refusals.ts';
+import { hashOfForm } from './stored.ts';
 import type { StoredForm, StoredRecord } from './stored.ts';
 import type { RecordStore, Slot } from './record-store.ts';
 import type { RingView } from '../membership/ring-view.ts';
@@ -94,7 +95,7 @@ export class Replica {
    * `known` is what the coordinator has read of the key (A11).
    */
   mint(put: PutCommand, known = EMPTY_RECORD): MintReply {
-    const { clock, clocks, limits, self, ring, store } = this.#parts;
+    const { clock, clocks, digest, limits, self, ring, store } = this.#parts;
     const nowMs = clock.wallMs();
     const { refusal: diskRefusal } = store;
     if (diskRefusal !== undefined) return refuse(diskRefusal, DISK_REFUSALS[diskRefusal]);
@@ -132,6 +133,7 @@ export class Replica {
     const form = encodeForm(result.record, 'with-values');
     const isMadeOfHeld = result.type === 'minted' && known === EMPTY_RECORD;
     const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
+    const hash = isMadeOfHeld ? hashOfForm(digest, put.key, form) : undefined;
     // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
     if (result.type === 'minted' || !sameRecord(result.record, held.record)) {
       const owners = ring.ownersIn(slot.place.partition);
@@ -141,7 +143,7 @@ export class Replica {
       }
       const me = result.type === 'minted' ? { actor, n: result.dot.n } : held.me;
       store.change(() => {
-        store.put(slot, { form, me });
+        store.put(slot, { form, me, hash });
         for (const owner of others) store.hints.keep(owner, put.key, clocks.nowMs());
       });
     }
@@ -150,6 +152,7 @@ export class Replica {
       type: 'minted',
       record: form.bytes,
       over,
+      hash,
       context: sealContext(
         contextAfter(context, putId, time, limits.record),
         self,
@@ -167,8 +170,7 @@ export class Replica {
       case 'write': {
         // Read before the fence (A9): it might bring back what was forgotten since.
         if (message.round < rounds.floor) return;
-        const refusal =
-          store.refusal ?? this.#merge(key, message.record, message.hintFor, message.over);
+        const refusal = store.refusal ?? this.#merge(message);
         if (refusal !== undefined) {
           reply({ type: 'refused', request, code: refusal });
           return;
@@ -218,7 +220,7 @@ export class Replica {
     const { rounds, store } = this.#parts;
     // Take nothing without room: a batch cut short comes again, perhaps for ever.
     if (round < rounds.floor || store.refusal !== undefined) return false;
-    return entries.every(({ key, record }) => this.#merge(key, record, undefined) === undefined);
+    return entries.every(({ key, record }) => this.#merge({ key, record }) === undefined);
   }
 
   /** The record of `key`, buffered or stored. */
@@ -266,12 +268,7 @@ export class Replica {
     store.change(() => store.hints.keep(owner, key, clocks.nowMs()));
   }
 
-  #merge(
-    key: Key,
-    bytes: Uint8Array,
-    hintFor: NodeId | undefined,
-    over?: bigint,
-  ): ErrorCode | undefined {
+  #merge({ key, record: bytes, hintFor, over, hash }: Write): ErrorCode | undefined {
     const { ring, clocks, limits, store } = this.#parts;
     const slot = this.#open(key);
     // Rings may disagree: a record that is not ours and came without a hint is kept for its owners.
@@ -294,7 +291,7 @@ export class Replica {
     const merged =
       'record' in incoming
         ? mergedWith(stored, incoming, limits.record, endedMs)
-        : { form: incoming, me: stored.me };
+        : { form: incoming, me: stored.me, hash };
     store.change(() => {
       if (merged !== 'the same') store.put(slot, merged);
       for (const target of targets) store.hints.keep(target, key, clocks.nowMs());
@@ -354,6 +351,11 @@ export class Replica {
     };
   }
 }
+
+type Write = Pick<
+  Extract<ReplicaRequest, { readonly type: 'write' }>,
+  'key' | 'record' | 'hintFor' | 'over' | 'hash'
+>;
 
 type Decoded = ReturnType<typeof decodeForm>;
 /** An incoming record; only its form if it simply replaces the one stored here. */

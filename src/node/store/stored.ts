@@ -45,8 +45,11 @@ export type StoredRecord = {
   readonly me?: { readonly actor: ActorId; readonly n: number } | undefined;
 };
 
-/** The same, for a caller that has the record encoded with its values. */
-export type StoredForm = Pick<StoredRecord, 'me'> & { readonly form: RecordForm };
+/** The same, for a caller that has the record encoded with its values, and perhaps its hash. */
+export type StoredForm = Pick<StoredRecord, 'me'> & {
+  readonly form: RecordForm;
+  readonly hash?: bigint | undefined;
+};
 
 /** `target`, an owner of `key`, lacks its record. Each renewal of a hint changes its stamp. */
 export type Hint = {
@@ -150,19 +153,19 @@ export function* eachEntry(
 export const workOf = (row: Uint8Array): number => 1 + Math.floor(row.length / SMALL_ROW_BYTES);
 
 /** A record's hash in the Merkle tree: it covers the key and all causal facts, not the values. */
-const hashOf = (digest: Digest, key: Key, header: Uint8Array): bigint => {
+export const hashOfForm = (digest: Digest, key: Key, form: RecordForm): bigint => {
   const writer = new ByteWriter();
   writer.byte(key.length >> 8);
   writer.byte(key.length & 0xff);
   writer.byteString(key);
-  writer.raw(header);
+  writer.raw(headerOf(form));
   return uint64At(writer.shown(digest.md5), 0);
 };
 
 export const encodeStored = (digest: Digest, key: Key, stored: StoredRecord | StoredForm): Row => {
   const { me } = stored;
   const form = 'form' in stored ? stored.form : encodeForm(stored.record, 'with-values');
-  const hash = hashOf(digest, key, headerOf(form));
+  const hash = ('form' in stored ? stored.hash : undefined) ?? hashOfForm(digest, key, form);
   const writer = new ByteWriter();
   writer.varint(me === undefined ? 0 : me.n);
   if (me !== undefined) writer.hex(me.actor);
@@ -214,7 +217,7 @@ export const hashOfRow = (digest: Digest, row: Uint8Array): bigint | 'corrupt' =
 
 /** The hash that `record` has in the Merkle tree. */
 export const hashOfRecord = (digest: Digest, key: Key, record: RecordOfKey): bigint =>
-  hashOf(digest, key, headerOf(encodeForm(record, 'header')));
+  hashOfForm(digest, key, encodeForm(record, 'header'));
 
 const isWhole = (digest: Digest, row: Uint8Array): boolean => {
   const end = row.length - CHECKSUM_BYTES;
