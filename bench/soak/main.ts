@@ -11,7 +11,7 @@ import type { Status } from '../../src/node/operators/status.ts';
 import { randomStream } from '../../src/sim/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';
-import { YCSB, failuresIn, percentileMs } from '../cluster/jobs.ts';
+import { YCSB, percentileMs } from '../cluster/jobs.ts';
 import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
@@ -29,11 +29,16 @@ const CHECKED_CLIENTS = 2;
 type Minute = {
   readonly minute: number;
   readonly perSecond: number;
-  readonly failed: number;
+  /** Counts by code. */
+  readonly errors: JobResult['errors'];
   readonly p99Ms: number;
   readonly p999Ms: number;
   /** p99 of how long after it was due a request left the generator. */
   readonly startedLateMs: number;
+  /** The longest time that the generator stood still; a burst of requests follows it. */
+  readonly generatorStallMs: number;
+  /** CPU of all servers, the checked clients' share included, for each operation of the load. */
+  readonly serverMicroseconds: number;
   /** Of the processors' time, withheld by the host of the machine. */
   readonly stolenPercent: number;
   /** Of each node, at the end of the minute. */
@@ -45,6 +50,7 @@ type Minute = {
 
 const options = wakefulCommand('bench:soak')
   .option('--minutes <count>', 'how long', integer, 20)
+  .option('--rate <per second>', 'default: half of what a closed loop reaches', integer)
   .option('--keys <count>', 'written before', integer, 100_000)
   .option('--value-bytes <count>', 'of each value', integer, 100)
   .option('--workload <name>', 'a YCSB workload, or get, put', 'a')
@@ -52,6 +58,7 @@ const options = wakefulCommand('bench:soak')
   .parse()
   .opts<{
     readonly minutes: number;
+    readonly rate?: number;
     readonly keys: number;
     readonly valueBytes: number;
     readonly workload: string;
@@ -77,15 +84,18 @@ const rowCacheMb = async (address: string): Promise<number> => {
 const minuteOf = async (
   minute: number,
   result: JobResult,
+  cpuSeconds: number,
   { pids, addresses }: Nodes,
 ): Promise<Minute> => {
   const at = (percent: 99 | 99.9): number => rounded(percentileMs(result.fromIntended, percent), 1);
   return {
     minute,
     perSecond: Math.round(result.perSecond),
-    failed: failuresIn(result),
+    errors: result.errors,
     ...{ p99Ms: at(99), p999Ms: at(99.9) },
     startedLateMs: rounded(percentileMs(result.startedLate, 99), 1),
+    generatorStallMs: Math.round(result.ownDelayMs.max),
+    serverMicroseconds: Math.round((1e6 * cpuSeconds) / (result.perSecond * result.seconds)),
     stolenPercent: rounded(100 * result.stolenShare, 1),
     memoryMb: pids.map(anonymousMb),
     handles: pids.map(handles),
@@ -109,7 +119,7 @@ try {
   await generator.fill(options.keys, options.valueBytes);
   await generator.run(job);
   const { perSecond: most } = await generator.run(job);
-  const perSecond = Math.max(1, Math.round(most * SHARE));
+  const perSecond = options.rate ?? Math.max(1, Math.round(most * SHARE));
   process.stdout.write(
     `${JSON.stringify({ ...settingNow(), most: Math.round(most), perSecond })}\n`,
   );
@@ -123,12 +133,10 @@ try {
   const minutes: Minute[] = [];
   for (let minute = 1; minute <= options.minutes; minute++) {
     // With a pause in which the generator collects: within a minute that would stall all requests.
-    const result = await generator.run({
-      ...job,
-      seconds: SLICE_SECONDS,
-      pace: openLoop(perSecond),
-    });
-    minutes.push(await minuteOf(minute, result, nodes));
+    const slice = { ...job, seconds: SLICE_SECONDS, pace: openLoop(perSecond) };
+    let before = nodes.cpu;
+    const result = await generator.run(slice, () => (before = nodes.cpu));
+    minutes.push(await minuteOf(minute, result, nodes.cpu.seconds - before.seconds, nodes));
     process.stdout.write(`${JSON.stringify(minutes.at(-1))}\n`);
   }
   end.abort();
