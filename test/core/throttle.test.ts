@@ -186,6 +186,10 @@ throttle('lets fewer wait for one key, for a second after it was late', () => {
   assert.deepEqual([7, 8].map(refused), [false, true]);
   assert.match(one.refusal(8)!.message, /^8 requests for this key wait .* 100 ms late$/);
 
+  advance(980);
+  assert.ok(refused(8));
+  advance(20);
+  assert.deepEqual([15, 16].map(refused), [false, true]);
   advance(1000);
   assert.ok(!refused(200));
 
