@@ -30,6 +30,13 @@ timers('keep the same times as a clock of their own each would', () => {
     fc.record({ callOff: fc.nat(20) }),
     fc.record({ advance: fc.integer({ min: 1, max: 40 }) }),
   );
+  const tie = [
+    { wait: 50, again: false },
+    { advance: 1 },
+    { wait: 50, again: true },
+    { advance: 45 },
+    { wait: 5, again: true },
+  ] as const;
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const told = (['wheel', 'plain'] as const).map((kind) => {
@@ -38,13 +45,13 @@ timers('keep the same times as a clock of their own each would', () => {
         const clock = kind === 'wheel' ? new Timers(life) : life;
         const set: (object | number)[] = [];
         const rang: string[] = [];
-        const wait = (delayMs: number, again: boolean): void => {
-          const number = set.length;
+        // A second wait keeps the number of the first: a new one would depend on the order of ties.
+        const wait = (delayMs: number, again: boolean, number = set.length): void => {
           const ring = (): void => {
             rang.push(`${world.nowMs} ${number}`);
-            if (again) wait(delayMs, false);
+            if (again) wait(delayMs, false, number);
           };
-          set.push(clock.setTimeout(ring, delayMs));
+          set[number] = clock.setTimeout(ring, delayMs);
         };
         for (const each of steps) {
           if ('wait' in each) wait(each.wait, each.again);
@@ -58,6 +65,7 @@ timers('keep the same times as a clock of their own each would', () => {
       });
       assert.deepEqual(told[0], told[1]);
     }),
+    { examples: [[[...tie]]] },
   );
 });
 
