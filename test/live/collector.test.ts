@@ -6,11 +6,20 @@ import { suite } from '../suite.ts';
 
 const collector = suite('the collector of a node');
 
+const TUNED = `
+  import { tuneCollector } from '${new URL('../../src/cli/node-flags.js', import.meta.url).href}';
+  import { setImmediate } from 'node:timers/promises';
+`;
+
+/** Runs a module with the flags of a node, and returns the JSON that it prints. */
+const printed = (module: string): unknown => {
+  const args = [...NODE_FLAGS, '--expose-gc', '--input-type=module', '--eval', TUNED + module];
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8', timeout: 60_000 }));
+};
+
 /** Keeps a small heap, and drops a gigabyte of array buffers. Prints the kinds of collections. */
 const LARGE_VALUES = `
-  import { setImmediate } from 'node:timers/promises';
   import { GCProfiler } from 'node:v8';
-  import { tuneCollector } from '${new URL('../../src/cli/node-flags.js', import.meta.url).href}';
   tuneCollector();
   globalThis.kept = Array.from({ length: 300_000 }, (_, i) => ({ i }));
   const profiler = new GCProfiler();
@@ -23,11 +32,31 @@ const LARGE_VALUES = `
 `;
 
 collector('leaves large values that die young to collections of the young generation', () => {
-  const args = [...NODE_FLAGS, '--input-type=module', '--eval', LARGE_VALUES];
-  const kinds = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as string[];
+  const kinds = printed(LARGE_VALUES) as string[];
   const count = (kind: string): number => kinds.filter((each) => each === kind).length;
   const [full, young] = [count('MarkSweepCompact'), count('Scavenge')];
   assert.ok(4 * full < young, `${full} full collections, ${young} of the young generation`);
+});
+
+/** Prints the growth that V8 is told to allow, twice through a full collection and the calm after it. */
+const TWO_COLLECTIONS = `
+  import { syncBuiltinESMExports } from 'node:module';
+  import v8 from 'node:v8';
+  const told = [];
+  v8.setFlagsFromString = (flag) => told.push(...(/growing-percent=(.*)/.exec(flag)?.slice(1) ?? []));
+  syncBuiltinESMExports();
+  const { setTimeout } = globalThis;
+  globalThis.setTimeout = (task, ms) => setTimeout(task, ms / 100);
+  tuneCollector();
+  for (const count of [3, 5]) {
+    gc();
+    while (told.length < count) await setImmediate();
+  }
+  console.log(JSON.stringify(told));
+`;
+
+collector('gives the heap more room after a full collection, but only for a while', () => {
+  assert.deepEqual(printed(TWO_COLLECTIONS), ['100', '300', '100', '300', '100']);
 });
 
 collector.run();
