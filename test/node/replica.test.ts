@@ -1,8 +1,9 @@
 /** One replica on a simulated disk: what it makes of a write of what it holds already. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { keyOfText, nodeId, startId } from '../../src/core/ids.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
+import { keyOfText, nodeId, putId as putIdOf, startId } from '../../src/core/ids.ts';
+import { decodeRecord, encodeRecord } from '../../src/core/record-bytes.ts';
+import type { RecordOfKey } from '../../src/core/record.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config.ts';
 import { latestDate } from '../../src/node/store/mint-refusals.ts';
 import { Replica } from '../../src/node/store/replica.ts';
@@ -22,6 +23,7 @@ const replicaOf = ({ store, ring }: StoreBench): Replica =>
     clocks: { nowMs: () => 0, passedMs: () => 0, agreedMs: () => 0 },
     contextSecret: () => new Uint8Array(16),
     rounds: { floor: 0, current: 0 },
+    completeness: { isComplete: () => true },
     limits: DEFAULT_CONFIG.replica,
   } as unknown as ReplicaParts);
 
@@ -52,6 +54,40 @@ replicas('takes over what was made of the very record it holds, without looking 
     assert.deepEqual(store.roots(), store.rebuiltRoots());
   }
 });
+
+replicas(
+  'leaves alone what it has read, answered or minted, when it overwrites the cached row',
+  () => {
+    const bench = new StoreBench();
+    const replica = replicaOf(bench);
+    const mint = (n: number, contexts: readonly Uint8Array[]) => {
+      const putId = putIdOf(`${n}`.repeat(16));
+      const value = new Uint8Array(100).fill(n);
+      const put = { key, value, contexts, putId, writtenAt: 0, attempt: 1, mode: 'causal' };
+      const minted = replica.mint(put as never);
+      assert.ok(minted.type === 'minted');
+      bench.commit();
+      return minted;
+    };
+    const valuesIn = ({ siblings }: RecordOfKey) =>
+      siblings.map(({ value }) => [...new Set(value as Uint8Array)].join());
+    const first = mint(1, []);
+    const second = mint(2, [first.context]);
+    const third = mint(3, []);
+    const read = replica.read(key)!;
+    const answers = (['with-values', 'header'] as const).map((want) => {
+      const answer = replica.answerOf(key, want);
+      assert.ok(answer !== 'not-ready');
+      return { want, bytes: answer.record };
+    });
+    const fourth = mint(4, [second.context]);
+    mint(5, [third.context]);
+    assert.deepEqual(valuesIn(read), ['2', '3']);
+    for (const { want, bytes } of answers) assert.deepEqual(bytes, encodeRecord(read, want));
+    assert.deepEqual(valuesIn(decodeRecord(fourth.record)), ['3', '4']);
+    assert.deepEqual(valuesIn(replica.read(key)!), ['4', '5']);
+  },
+);
 
 replicas('merges what was made of another record, or of nobody says what', () => {
   for (const over of [(ofHeld: bigint) => ofHeld ^ 1n, () => undefined, () => 0n]) {

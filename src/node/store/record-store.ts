@@ -63,6 +63,12 @@ export type Slot = {
   readonly held: Row | 'nothing' | 'corrupt';
 };
 
+/**
+ * `lent` spares a copy: a row's bytes, and so the values and seen puts of its record, may be the
+ * cache's own, which the next `put` or `encoded` overwrites. `put` takes what it needs first.
+ */
+export type Handed = 'kept' | 'lent';
+
 type EncodedRecord = {
   readonly partition: PartitionId;
   readonly bytes: Uint8Array | 'nothing' | 'corrupt';
@@ -136,7 +142,7 @@ export class RecordStore {
     this.#rows.clear();
   }
 
-  open(key: Key): Slot {
+  open(key: Key, how: Handed = 'kept'): Slot {
     const change = this.#memtable.record(key);
     if (change !== undefined) {
       const { place, row } = change;
@@ -145,7 +151,8 @@ export class RecordStore {
     const cached = this.#rows.find(key);
     if (cached !== undefined) {
       const place = placeOf(this.#rows.nameIn(cached), this.#parts.ring.inForce.partitions);
-      return { key, place, held: new Row(kept(this.#rows.rowIn(cached))) };
+      const bytes = this.#rows.rowIn(cached);
+      return { key, place, held: new Row(how === 'lent' ? bytes : kept(bytes)) };
     }
     const slot = this.#onDisk(key);
     if (slot.held !== 'corrupt') return slot;

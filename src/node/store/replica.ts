@@ -50,7 +50,7 @@ import {
 import type { MintRefusal } from './mint-refusals.ts';
 import { hashOfForm } from './stored.ts';
 import type { StoredForm, StoredRecord } from './stored.ts';
-import type { RecordStore, Slot } from './record-store.ts';
+import type { Handed, RecordStore, Slot } from './record-store.ts';
 import type { RingView } from '../membership/ring-view.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../healing/reap-rounds.ts';
@@ -104,7 +104,7 @@ export class Replica {
     const context = this.#contextOf(put);
     if (context instanceof CoterieError) return { type: 'refused', error: context };
 
-    const slot = this.#open(put.key);
+    const slot = this.#open(put.key, 'lent');
     const held = slot.held === 'nothing' ? NOTHING : slot.held;
     const record = withoutExpired(merge(held.record, known, limits.record), clocks.passedMs());
     const living = this.#livingMe(held.me, record);
@@ -270,7 +270,7 @@ export class Replica {
 
   #merge({ key, record: bytes, hintFor, over, hash }: Write): ErrorCode | undefined {
     const { ring, clocks, limits, store } = this.#parts;
-    const slot = this.#open(key);
+    const slot = this.#open(key, 'lent');
     // Rings may disagree: a record that is not ours and came without a hint is kept for its owners.
     const isStray = hintFor === undefined && !ring.isHolder(slot.place.partition);
     const unhinted = isStray ? ring.ownersIn(slot.place.partition) : [];
@@ -303,9 +303,9 @@ export class Replica {
    * Deletes a damaged row and, in the same commit, unmarks its partition as complete: the other
    * owners refill it before it is read here again.
    */
-  #open(key: Key): SoundSlot {
+  #open(key: Key, how?: Handed): SoundSlot {
     const { store, completeness } = this.#parts;
-    const slot = store.open(key);
+    const slot = store.open(key, how);
     if (isSound(slot)) return slot;
     store.distrustRows();
     store.change(() => {
