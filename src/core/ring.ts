@@ -5,7 +5,7 @@
 import { partitionId } from './ids.ts';
 import type { PartitionId } from './ids.ts';
 
-const PARTITIONS_MAX = 65536;
+export const PARTITIONS_MAX = 65536;
 
 /** Q must be a power of two up to 65,536, so that a partition is the top bits of a position. */
 export const isPartitionCount = (partitions: number): boolean =>

@@ -95,6 +95,8 @@ export class RingView {
   #ring: Ring;
   /** A request looks up the place of its key many times, and others do so in between. */
   readonly #places = new Array<PlaceOfKey | undefined>(PLACES).fill(undefined);
+  /** Of their keys: they tell another key's place without a wait for its memory. */
+  readonly #hashes = new Int32Array(PLACES);
 
   readonly #preferences: PreferenceLists;
   /** Lists that depend on the ring alone, kept until it changes: timers ask for them again and again. */
@@ -130,8 +132,9 @@ export class RingView {
   /** The partition of `key` and its position on the ring (paper § 4.1: MD5, 16 bytes). */
   placeOf(key: Key): KeyPlace {
     const { partitions } = this.#ring;
-    const slot = slotOf(key);
-    const known = this.#places[slot];
+    const hash = hashOfEnd(key);
+    const slot = hash & (PLACES - 1);
+    const known = this.#hashes[slot] === hash ? this.#places[slot] : undefined;
     if (known?.key === key && known.partitions === partitions) return known;
     // Not `bytesOfKey`: V8 would move such a small array out of its heap for the digest.
     const writer = new ByteWriter();
@@ -139,6 +142,7 @@ export class RingView {
     const position = writer.shown(this.#digest.md5);
     const place = { key, partitions, partition: partitionOf(position, partitions), position };
     this.#places[slot] = place;
+    this.#hashes[slot] = hash;
     return place;
   }
 
@@ -374,9 +378,9 @@ const isSame = (said: readonly NodeId[] | undefined, ours: readonly NodeId[]): b
   said === undefined || (said.length === ours.length && ours.every((node) => said.includes(node)));
 
 /** Takes the end of a key, where keys differ most. */
-const slotOf = (key: Key): number => {
+const hashOfEnd = (key: Key): number => {
   const { length } = key;
-  let slot = length;
-  for (let at = Math.max(0, length - 4); at < length; at++) slot = slot * 31 + key.charCodeAt(at);
-  return slot & (PLACES - 1);
+  let hash = length;
+  for (let at = Math.max(0, length - 4); at < length; at++) hash = hash * 31 + key.charCodeAt(at);
+  return hash;
 };

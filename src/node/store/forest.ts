@@ -15,6 +15,7 @@ import { ByteWriter } from '../../core/byte-writer.ts';
 import { BRANCHES, LEAVES, MerkleTree, NO_HASH, branchOf } from '../../core/merkle.ts';
 import { partitionId } from '../../core/ids.ts';
 import type { PartitionId } from '../../core/ids.ts';
+import { PARTITIONS_MAX } from '../../core/ring.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import { eachEntry } from './stored.ts';
 
@@ -44,6 +45,8 @@ export class Forest {
   #changed = new Set<number>();
   /** Noted branches, oldest first, each with its first note. */
   readonly #noted = new Map<number, number>();
+  /** The same as bits, a word for the 32 branches of a partition: few waits for memory. */
+  readonly #isNoted = new Int32Array(PARTITIONS_MAX);
   #firstNote = 1;
   #lastNote = 0;
   /** Branches due to be written; below 0 if more were written than due. */
@@ -118,6 +121,7 @@ export class Forest {
     const first = oldest - (oldest % SIDE_BY_SIDE);
     for (let branch = first; branch < first + SIDE_BY_SIDE; branch++) {
       if (!this.#noted.delete(branch)) continue;
+      this.#isNoted[Math.floor(branch / BRANCHES)]! ^= 1 << (branch % BRANCHES);
       ops.push(this.#branchOp(branch));
       this.#owed -= 1;
     }
@@ -157,8 +161,10 @@ export class Forest {
   }
 
   #remember(partition: PartitionId, leaf: number, note: number): void {
-    const branch = partition * BRANCHES + branchOf(leaf);
-    if (!this.#noted.has(branch)) this.#noted.set(branch, note);
+    const bit = 1 << branchOf(leaf);
+    if ((this.#isNoted[partition]! & bit) !== 0) return;
+    this.#isNoted[partition]! |= bit;
+    this.#noted.set(partition * BRANCHES + branchOf(leaf), note);
   }
 
   #branchOp(at: number): StorageOp {
