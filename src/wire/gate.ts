@@ -33,6 +33,9 @@ export const GATE_LIMITS: GateLimits = {
 /** Copies the bytes between two offsets. */
 type CopyOf = (bytes: Uint8Array, from: number, to: number) => Uint8Array;
 
+/** The text between two offsets; undefined if that is not UTF-8. */
+type TextIn = typeof textIn;
+
 /** `offset`: where the first invalid item begins, or where the input ended. */
 export type GateResult =
   | { readonly type: 'ok'; readonly item: unknown }
@@ -40,14 +43,15 @@ export type GateResult =
 
 /**
  * Reads exactly one CBOR item (RFC 8949), of definite length and without tags, that fills `bytes`.
- * `copy` makes the byte strings in it.
+ * `copy` makes the byte strings in it, `text` the others.
  */
 export const readCbor = (
   bytes: Uint8Array,
   limits: GateLimits = GATE_LIMITS,
   copy: CopyOf = kept,
+  text: TextIn = textIn,
 ): GateResult => {
-  const walk = new Walk(plainView(bytes), limits, copy);
+  const walk = new Walk(plainView(bytes), limits, copy, text);
   const reason = walk.item(1) ?? walk.end();
   if (reason !== undefined) return { type: 'malformed', offset: walk.at, reason };
   return { type: 'ok', item: walk.read };
@@ -77,6 +81,7 @@ class Walk {
   readonly #bytes: Uint8Array;
   readonly #limits: GateLimits;
   readonly #copy: CopyOf;
+  readonly #textIn: TextIn;
   /** Where the current item begins. */
   at = 0;
   /** The item read last. */
@@ -86,10 +91,11 @@ class Walk {
   /** The argument of the last head: a value, a length or a count. */
   #argument = 0;
 
-  constructor(bytes: Uint8Array, limits: GateLimits, copy: CopyOf) {
+  constructor(bytes: Uint8Array, limits: GateLimits, copy: CopyOf, text: TextIn) {
     this.#bytes = bytes;
     this.#limits = limits;
     this.#copy = copy;
+    this.#textIn = text;
   }
 
   item(depth: number): string | undefined {
@@ -176,7 +182,7 @@ class Walk {
     const from = this.#next;
     const refusal = this.#skip(this.#argument);
     if (refusal !== undefined) return refusal;
-    const text = textIn(this.#bytes, from, this.#next);
+    const text = this.#textIn(this.#bytes, from, this.#next);
     this.read = text;
     return text === undefined ? 'invalid UTF-8' : undefined;
   }

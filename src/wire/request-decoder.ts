@@ -2,9 +2,10 @@
  * Decodes client requests, one CBOR array per binary message, and checks all that the message alone
  * can tell (PROTOCOL.md). Byte strings in decoded messages are copies.
  */
+import { kept, textIn } from '../core/bytes.ts';
 import { CONTEXT_BYTES_MAX } from '../core/context.ts';
 import { CoterieError } from '../core/errors.ts';
-import { KEY_BYTES_MAX, hexOf, putId } from '../core/ids.ts';
+import { KEY_BYTES_MAX, hexOf } from '../core/ids.ts';
 import type { Key, PutId } from '../core/ids.ts';
 import {
   CONTEXTS_MAX,
@@ -38,11 +39,11 @@ import {
   uintOf,
 } from './fields.ts';
 import type { Fields } from './fields.ts';
-import { readCbor } from './gate.ts';
+import { GATE_LIMITS, readCbor } from './gate.ts';
 import type { PutCommand } from './peer-messages.ts';
 
 export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): DecodedRequest => {
-  const read = readCbor(frame);
+  const read = readCbor(frame, GATE_LIMITS, kept, nameOrText);
   if (read.type === 'malformed') return bad(PUSH_ID, badFrame(read.offset, read.reason));
   const fields = read.item;
   if (Array.isArray(fields) && Array.isArray(fields[0])) return { type: 'foreign' };
@@ -60,6 +61,19 @@ export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): D
     if (error instanceof CoterieError) return bad(id, error);
     throw error;
   }
+};
+
+/** Options of most requests. V8 has to look a new string up before it can name a property. */
+const USUAL_NAMES = ['timeout', 'dw', 'w', 'r'];
+
+const nameOrText = (bytes: Uint8Array, from: number, to: number): string | undefined => {
+  for (const name of USUAL_NAMES) {
+    if (name.length !== to - from) continue;
+    let same = 0;
+    while (same < name.length && name.charCodeAt(same) === bytes[from + same]) same++;
+    if (same === name.length) return name;
+  }
+  return textIn(bytes, from, to);
 };
 
 /** Version 00 has 55 characters; later ones may have more. */
@@ -290,7 +304,7 @@ const contextsAt = (fields: Fields, index: number): readonly Uint8Array[] => {
 const putIdAt = (fields: Fields, index: number): PutId => {
   const bytes = bytesAt(fields, index, 'the put id');
   if (bytes.length !== 8) throw badArgument('the put id', '8 bytes', bytes);
-  return putId(hexOf(bytes));
+  return hexOf(bytes) as PutId;
 };
 
 const attemptAt = (fields: Fields, index: number): number => {

@@ -3,7 +3,8 @@ import * as assert from 'node:assert/strict';
 import { CONTEXT_BYTES_MAX } from '../../src/core/context.ts';
 import { KEY_BYTES_MAX, keyOfText, putId } from '../../src/core/ids.ts';
 import type { Key } from '../../src/core/ids.ts';
-import { CONTEXTS_MAX, MANY_MAX } from '../../src/wire/client-messages.ts';
+import { encodeCbor } from '../../src/wire/cbor.ts';
+import { CONTEXTS_MAX, MANY_MAX, OPS } from '../../src/wire/client-messages.ts';
 import type { ClientRequest, PutRequest } from '../../src/wire/client-messages.ts';
 import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
@@ -57,6 +58,18 @@ limits('a trace that is too long is passed over, and the request taken', () => {
     assert.ok(decoded.type === 'request');
     assert.equal('traceparent' in decoded.request, taken);
   }
+});
+
+limits('an option counts only under its exact name', () => {
+  const getWith = (options: object) => {
+    const frame = encodeCbor([OPS.get, 1, bytes(1), options]);
+    const decoded = decodeClientRequest(frame, { valueBytesMax: 1, requestTimeoutMs: 5000 });
+    assert.ok(decoded.type === 'request' && decoded.request.type === 'get');
+    return [decoded.request.r, decoded.request.timeoutMs];
+  };
+  assert.deepEqual(getWith({ r: 3, timeout: 7 }), [3, 7]);
+  const alike = { s: 3, rr: 3, '': 3, timeouT: 7, Timeout: 7, timeou: 7, timeouts: 7 };
+  assert.deepEqual(getWith(alike), [undefined, 5000]);
 });
 
 limits.run();
