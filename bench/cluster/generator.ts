@@ -59,7 +59,11 @@ const RECOMPILED = { requests: 3000, secondsMax: 4 };
 const LOOK_MS = 5;
 
 class Generator {
-  readonly #contexts = new Map<string, Uint8Array>();
+  /**
+   * As byte strings. Array buffers that grow old count as external memory, and for 64 MiB of that V8
+   * makes a full collection, however much room the heap has.
+   */
+  readonly #contexts = new Map<string, string>();
   #clients: readonly Client[] = [];
   /** How many keys, from 0 on, were begun, and how many of them have all been answered. */
   #keys = 0;
@@ -187,7 +191,7 @@ class Generator {
     // Every key exists, so finding nothing is a failure, not a quick success.
     if (found.values.length === 0) throw new NotFound();
     this.#siblingsMax = Math.max(this.#siblingsMax, found.values.length);
-    this.#contexts.set(key, found.context);
+    this.#remember(key, found.context);
   }
 
   /** Puts with the newest context that this generator saw of the key, as an application would. */
@@ -195,10 +199,15 @@ class Generator {
     key: string,
     { valueBytes, timeoutMs, w, dw }: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw'>,
   ): Promise<void> {
-    const context = this.#contexts.get(key);
+    const known = this.#contexts.get(key);
+    const context = known === undefined ? undefined : Buffer.from(known, 'latin1');
     const value = valueOf(valueBytes);
     const done = await this.#client().put(key, value, { timeoutMs, w, dw, context });
-    this.#contexts.set(key, done.context);
+    this.#remember(key, done.context);
+  }
+
+  #remember(key: string, context: Uint8Array): void {
+    this.#contexts.set(key, Buffer.from(context).toString('latin1'));
   }
 
   #client(): Client {
