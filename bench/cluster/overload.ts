@@ -235,7 +235,13 @@ const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   const recovery = after.timeline.map(({ second, operations, errors, p99Ms }) => ({
     ...{ second, operations, errors, p99Ms: rounded(p99Ms, 1) },
   }));
-  return { rows, recovery };
+  // Tells a cluster that recovers badly from a generator or a machine that stood still.
+  const meanwhile = {
+    errors: after.errors,
+    generatorStallMs: Math.round(after.ownDelayMs.max),
+    stolenPercent: rounded(100 * after.stolenShare, 1),
+  };
+  return { rows, recovery, meanwhile };
 };
 
 /** The overload once more, from clients that retry. */
@@ -259,14 +265,15 @@ const returning = async (nodes: Nodes, generator: LoadGenerator, most: number) =
 
 /** Measures and prints the curve, the recovery after it, and clients that retry. */
 const overloaded = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
-  const { rows, recovery } = await curve(nodes, generator, most);
+  const { rows, recovery, meanwhile } = await curve(nodes, generator, most);
   const comeBack = await returning(nodes, generator, most);
   console.table(rows);
   process.stdout.write('half of it, straight after three times too much:\n');
   console.table(recovery);
+  process.stdout.write(`in these seconds: ${JSON.stringify(meanwhile)}\n`);
   process.stdout.write(`clients that come back, deadline ${TIMEOUT_MS} ms:\n`);
   console.table(comeBack);
-  return { rows, recovery, comeBack, verdict: verdictOf(rows, most) };
+  return { rows, recovery, meanwhile, comeBack, verdict: verdictOf(rows, most) };
 };
 
 const hotKey = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
