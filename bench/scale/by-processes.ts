@@ -12,7 +12,7 @@ import { failuresIn } from '../cluster/jobs.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { median, rounded } from '../support/numbers.ts';
 import { cpuSoFar, loadAverage } from '../support/processes.ts';
-import { CONNECTIONS, IN_FLIGHT, jobOf, warmedUp } from './cost.ts';
+import { CONNECTIONS, IN_FLIGHT, growthOf, jobOf, warmedUp } from './cost.ts';
 import type { Bench, Case } from './cost.ts';
 
 export type AtProcesses = {
@@ -34,63 +34,69 @@ const CASES: readonly Case[] = [
   { name: 'put dw=1', workload: 'put', dw: 1, pace: 'closed' },
 ];
 
+type Host = { readonly processes: number; readonly nodes: Nodes; readonly bench: Bench };
+
+/** Both run at once and are asked in turns, since the machine's speed drifts within seconds. */
 export const byProcesses = async (
   common: Omit<Bench, 'generator'>,
   rounds: number,
   warmOperations: number,
 ): Promise<readonly AtProcesses[]> => {
-  const found: AtProcesses[] = [];
-  for (let round = 0; round < rounds; round++) {
-    for (const processes of round % 2 === 0 ? PROCESSES : [...PROCESSES].reverse()) {
-      found.push(...(await atProcesses(common, processes, round, warmOperations)));
-    }
-  }
-  return found;
-};
-
-const atProcesses = async (
-  common: Omit<Bench, 'generator'>,
-  processes: number,
-  round: number,
-  warmOperations: number,
-): Promise<readonly AtProcesses[]> => {
-  const zones = Array.from({ length: processes }, () => 'this-host');
-  const nodes = await Nodes.start({ nodes: processes, zones, settings: { COTERIE_N: '1' } });
-  const generator = new LoadGenerator();
-  // As many for each process, or the second would halve the requests that share a turn.
-  const bench = { ...common, generator, inFlight: IN_FLIGHT * processes };
+  const hosts: Host[] = [];
   const found: AtProcesses[] = [];
   try {
-    // The client knows the owner of a key: no request crosses from one process to the other.
-    await generator.open(nodes.addresses, CONNECTIONS, 'client');
-    await generator.fill(bench.keys, bench.valueBytes);
-    for (const each of CASES) await warmedUp(bench, each, warmOperations * processes);
-    for (const each of CASES) {
-      const pids = [nodes.pids, [generator.pid]];
-      const spent = () => pids.map((some) => cpuSoFar(some).seconds);
-      let before = spent();
-      const run = await generator.run(jobOf(bench, each), () => (before = spent()));
-      const cores = spent().map((seconds, i) => (seconds - before[i]!) / run.seconds);
-      found.push({
-        ...{ processes, round, name: each.name, perSecond: Math.round(run.perSecond) },
-        ...{ serverCores: rounded(cores[0]!, 2), generatorCores: rounded(cores[1]!, 2) },
-        ...{ failed: failuresIn(run), loadAverage: rounded(loadAverage(), 1) },
-      });
-      common.tell(JSON.stringify(found.at(-1)));
+    for (const processes of PROCESSES) {
+      const zones = Array.from({ length: processes }, () => 'this-host');
+      const nodes = await Nodes.start({ nodes: processes, zones, settings: { COTERIE_N: '1' } });
+      // As many for each process, or the second would halve the requests that share a turn.
+      const bench = { ...common, generator: new LoadGenerator(), inFlight: IN_FLIGHT * processes };
+      hosts.push({ processes, nodes, bench });
+      // The client knows the owner of a key: no request crosses from one process to the other.
+      await bench.generator.open(nodes.addresses, CONNECTIONS, 'client');
+      await bench.generator.fill(bench.keys, bench.valueBytes);
+      for (const each of CASES) await warmedUp(bench, each, warmOperations * processes);
     }
+    for (let round = 0; round < rounds; round++) {
+      for (const each of CASES) {
+        for (const host of round % 2 === 0 ? hosts : [...hosts].reverse()) {
+          found.push(await reached(host, each, round));
+          common.tell(JSON.stringify(found.at(-1)));
+        }
+      }
+    }
+    return found;
   } finally {
-    await generator.close();
-    await nodes.stop();
+    for (const { bench, nodes } of hosts) {
+      await bench.generator.close();
+      await nodes.stop();
+    }
   }
-  return found;
+};
+
+const reached = async (
+  { processes, nodes, bench }: Host,
+  wanted: Case,
+  round: number,
+): Promise<AtProcesses> => {
+  const pids = [nodes.pids, [bench.generator.pid]];
+  const spent = () => pids.map((some) => cpuSoFar(some).seconds);
+  let before = spent();
+  const run = await bench.generator.run(jobOf(bench, wanted), () => (before = spent()));
+  const cores = spent().map((seconds, i) => (seconds - before[i]!) / run.seconds);
+  return {
+    ...{ processes, round, name: wanted.name, perSecond: Math.round(run.perSecond) },
+    ...{ serverCores: rounded(cores[0]!, 2), generatorCores: rounded(cores[1]!, 2) },
+    ...{ failed: failuresIn(run), loadAverage: rounded(loadAverage(), 1) },
+  };
 };
 
 export const rowsByProcesses = (found: readonly AtProcesses[]): object[] =>
   CASES.map(({ name }) => {
     const at = (processes: number): readonly AtProcesses[] =>
       found.filter((each) => each.name === name && each.processes === processes);
+    const rates = (processes: number): number[] => at(processes).map(({ perSecond }) => perSecond);
     const [one, two] = PROCESSES.map((processes) => ({
-      perSecond: median(at(processes).map(({ perSecond }) => perSecond)),
+      perSecond: Math.round(median(rates(processes))),
       server: rounded(median(at(processes).map(({ serverCores }) => serverCores)), 2),
       generator: rounded(median(at(processes).map(({ generatorCores }) => generatorCores)), 2),
     }));
@@ -100,7 +106,7 @@ export const rowsByProcesses = (found: readonly AtProcesses[]): object[] =>
       'cores of it, of the generator': `${one!.server}, ${one!.generator}`,
       'two processes': two!.perSecond,
       'cores of them, of the generator': `${two!.server}, ${two!.generator}`,
-      'of one': rounded(two!.perSecond / one!.perSecond, 2),
+      'of one': growthOf(rates(1), rates(2)),
       'for each core of the servers': rounded(
         two!.perSecond / two!.server / (one!.perSecond / one!.server),
         2,

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:scale`: how the cost of an operation, of rest and of a start grows with nodes and
- * with keys, and what several processes on one machine reach. `-- --help` lists what it can do.
+ * `npm run bench:scale`: how the cost of an operation, of rest and of a start grows with nodes, keys
+ * and values, and what several processes on one machine reach. `-- --help` lists what it can do.
  */
 import { Option } from 'commander';
 import { integer } from '../../src/cli/exit.ts';
@@ -12,13 +12,14 @@ import { settingNow, writeJson } from '../support/table.ts';
 import { byKeys, rowsByKeys } from './by-keys.ts';
 import { byNodes, restRows, rowsByNodes } from './by-nodes.ts';
 import { byProcesses, rowsByProcesses, sharedHosts } from './by-processes.ts';
+import { byValues, rowsByValues } from './by-values.ts';
 import { filled } from './directories.ts';
 import type { Filled } from './directories.ts';
 import { frameRows, framesOf } from './frames.ts';
 import type { Frames } from './frames.ts';
 import { startRows, starts } from './starts.ts';
 
-const PARTS = ['frames', 'nodes', 'hosts', 'keys', 'start'] as const;
+const PARTS = ['frames', 'nodes', 'hosts', 'values', 'keys', 'start'] as const;
 type Part = (typeof PARTS)[number];
 const NODES = ['3', '5', '7', '9'];
 
@@ -31,12 +32,7 @@ const options = wakefulCommand('bench:scale')
   .option('--rate <per second>', 'nodes: of the open loop', integer, 200)
   .option('--seconds <count>', 'each measurement', integer, 2)
   .option('--warm <operations>', 'of each kind before, for three nodes', integer, 40_000)
-  .option(
-    '--rounds <count>',
-    'nodes, keys: each measurement so often, all sizes in turns',
-    integer,
-    5,
-  )
+  .option('--rounds <count>', 'nodes, hosts, values, keys: each measurement so often', integer, 5)
   .option('--alone', 'nodes: one size after the other, not all of them alive at once')
   .option('--json <file>', 'the result, to be kept')
   .parse()
@@ -60,7 +56,6 @@ const VALUE_BYTES = 100;
 const SMALL_VALUE_BYTES = 20;
 const REST_SECONDS = 20;
 const STARTS = 3;
-const PROCESS_ROUNDS = 3;
 
 const tell = (line: string): void => void process.stderr.write(`${line}\n`);
 const isWanted = (part: Part): boolean => options.part === undefined || options.part.includes(part);
@@ -103,9 +98,15 @@ const startPart = async (directories: readonly Filled[]): Promise<void> => {
   result['start'] = found;
 };
 
+const valuesPart = async (): Promise<void> => {
+  const found = await byValues(echo, { keys: KEYS_OF_NODES, seconds, tell }, rounds, warm);
+  console.table(rowsByValues(found));
+  result['values'] = found;
+};
+
 const hostsPart = async (): Promise<void> => {
   const bench = { keys: KEYS_OF_NODES, valueBytes: VALUE_BYTES, seconds, tell };
-  const found = await byProcesses(bench, PROCESS_ROUNDS, warm);
+  const found = await byProcesses(bench, rounds, warm);
   console.table(rowsByProcesses(found));
   const { partitions, shared } = await sharedHosts();
   process.stdout.write(
@@ -119,6 +120,7 @@ try {
   if (isWanted('frames')) await framesPart();
   if (isWanted('nodes')) await nodesPart();
   if (isWanted('hosts')) await hostsPart();
+  if (isWanted('values')) await valuesPart();
   if (isWanted('keys') || isWanted('start')) {
     const directories: Filled[] = [];
     for (const keys of KEYS.filter((each) => each <= options.keysMax)) {
