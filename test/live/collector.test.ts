@@ -45,12 +45,20 @@ const TWO_COLLECTIONS = `
   const told = [];
   v8.setFlagsFromString = (flag) => told.push(...(/growing-percent=(.*)/.exec(flag)?.slice(1) ?? []));
   syncBuiltinESMExports();
-  const { setTimeout } = globalThis;
-  globalThis.setTimeout = (task, ms) => setTimeout(task, ms / 100);
+  // Rung by hand: a real timer could end while a busy machine still collects.
+  const due = new Set();
+  globalThis.setTimeout = (task) => {
+    const timer = { unref: () => timer, refresh: () => due.add(task) };
+    timer.refresh();
+    return timer;
+  };
   tuneCollector();
-  for (const count of [3, 5]) {
+  for (let round = 0; round < 2; round++) {
+    const before = told.length;
     gc();
-    while (told.length < count) await setImmediate();
+    while (told.length === before) await setImmediate();
+    for (const task of due) task();
+    due.clear();
   }
   console.log(JSON.stringify(told));
 `;

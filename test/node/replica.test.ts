@@ -1,7 +1,7 @@
 /** One replica on a simulated disk: what it makes of a write of what it holds already. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { keyOfText, nodeId, putId as putIdOf, startId } from '../../src/core/ids.ts';
+import { actorId, keyOfText, nodeId, putId as putIdOf, startId } from '../../src/core/ids.ts';
 import { decodeRecord, encodeRecord } from '../../src/core/record-bytes.ts';
 import type { RecordOfKey } from '../../src/core/record.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config.ts';
@@ -88,6 +88,26 @@ replicas(
     assert.deepEqual(valuesIn(replica.read(key)!), ['4', '5']);
   },
 );
+
+replicas('keeps the value of a cached row that it merges with a concurrent one', () => {
+  const bench = new StoreBench();
+  const replica = replicaOf(bench);
+  const actors = [3, 2, 1].map((n) => actorId(startId('00000000000000cc'), n));
+  // Each sorts before the last, so the values that are held move within the row.
+  const records = actors.map((actor, i): RecordOfKey => {
+    const { siblings, seen } = recordOf(i + 1);
+    const dot = { ...siblings[0]!.dot, actor };
+    return { vector: [dot], siblings: [{ ...siblings[0]!, dot }], seen };
+  });
+  for (const record of records) {
+    const entries = [{ key, record: encodeRecord(record, 'with-values') }];
+    assert.ok(replica.takeAll({ entries, round: 0 }));
+    bench.commit();
+  }
+  const values = replica.read(key)!.siblings.map(({ value }) => `${Buffer.from(value)}`);
+  assert.deepEqual(values, ['value 3', 'value 2', 'value 1']);
+  assert.deepEqual(bench.roots(), bench.rebuiltRoots());
+});
 
 replicas('merges what was made of another record, or of nobody says what', () => {
   for (const over of [(ofHeld: bigint) => ofHeld ^ 1n, () => undefined, () => 0n]) {
