@@ -1,34 +1,35 @@
 /**
  * The headline: CPU of all servers per quorum operation, in *echoes*: multiples of what one bare
  * `ws` echo costs a server in the same minute. Three server processes, N = 3, R = W = 2, 64 in
- * flight on 8 connections, keys uniform among 100,000. Rounds are echo, operation, echo, since
- * their ratio drifts less than the host's speed. CPU is summed over all rounds: while a node writes
- * held records to their places, for seconds at a time, a put costs a fifth more.
+ * flight on 8 connections, keys uniform among 100,000. Operations and echoes take many short
+ * turns, since the host's speed changes within a second. Rate and percentiles are of an unbroken run
+ * before these, because pauses would let the nodes catch up.
  *
  *   npm run bench:cluster -- --quick [--json FILE] [--only NAME] [--profile DIR]
  */
 import { chosen } from '../support/chosen.ts';
-import { median, rounded } from '../support/numbers.ts';
+import { median, rounded, sum } from '../support/numbers.ts';
 import type { Cpu } from '../support/processes.ts';
 import { openEcho } from './echo.ts';
 import type { Echo } from './echo.ts';
 import { YCSB, failuresIn, percentileMs } from './jobs.ts';
-import type { Job, Percent } from './jobs.ts';
-import { LoadGenerator, measured } from './load.ts';
-import type { Measured } from './load.ts';
+import type { Job } from './jobs.ts';
+import { LoadGenerator } from './load.ts';
 import { Nodes } from './nodes.ts';
+import { costOf, inTurns } from './turns.ts';
 
 const CONNECTIONS = 8;
 const IN_FLIGHT = 64;
-const ROUNDS = 3;
-const ECHO_SECONDS = 0.8;
-/** Rounds of puts are this many times as long as of gets, to include all periodic work of nodes. */
-const PUT_ROUNDS = 1.5;
+const TURN_SECONDS = { operations: 0.5, echoes: 0.2 };
+/** More for puts: they cost a fifth more while held records go to their places, for seconds. */
+const TURNS = { get: 12, put: 16 };
 
 export type QuickCase = {
   readonly operation: string;
   readonly valueBytes: number;
   readonly echoes: number;
+  /** Its standard error among the turns. Another start of the cluster may differ by more. */
+  readonly plusMinus: number;
   readonly perSecond: number;
   readonly serverMicroseconds: number;
   /** The event loops' part of it; the rest is LMDB's writer and the collector's threads. */
@@ -45,7 +46,7 @@ export type QuickOptions = {
   readonly keys: number;
   /** Before each operation; all keys are written before the first. */
   readonly warmSeconds: number;
-  /** Of one round of gets. */
+  /** Of the unbroken run. */
   readonly seconds: number;
 };
 
@@ -98,46 +99,33 @@ const compared = async (
   echo: Echo,
 ): Promise<{ readonly micro: number; readonly result: QuickCase }> => {
   const job: Job = {
-    type: 'run',
-    seconds: workload === 'put' ? PUT_ROUNDS * seconds : seconds,
-    pace: { type: 'closed', inFlight: IN_FLIGHT },
+    ...{ type: 'run', seconds, pace: { type: 'closed', inFlight: IN_FLIGHT } },
     ...YCSB[workload]!,
     ...{ keys, valueBytes: bytes, timeoutMs: 5000, dw },
   };
   await generator.run({ ...job, seconds: warmSeconds });
-  const rounds: (Measured & { readonly echo: number })[] = [];
-  let before = await echo.microseconds(ECHO_SECONDS);
-  for (let round = 0; round < ROUNDS; round++) {
-    const run = await measured(generator, spent, job);
-    const after = await echo.microseconds(ECHO_SECONDS);
-    rounds.push({ ...run, echo: (before + after) / 2 });
-    before = after;
-  }
-  const of = (value: (round: (typeof rounds)[number]) => number, digits: number): number =>
-    rounded(median(rounds.map(value)), digits);
-  const operations = rounds.reduce((sum, round) => sum + round.operations, 0);
-  const inAll = (value: (round: (typeof rounds)[number]) => number): number =>
-    rounds.reduce((sum, round) => sum + value(round) * round.operations, 0) /
-    Math.max(1, operations);
-  const serverMicroseconds = inAll((round) => round.serverMicroseconds);
-  const percentile = (percent: Percent): number =>
-    of(({ fromStart }) => percentileMs(fromStart, percent), 2);
+  const unbroken = await generator.runAtOnce(job);
+  const turns = await inTurns(TURNS[workload], {
+    operate: () => generator.runAtOnce({ ...job, seconds: TURN_SECONDS.operations }),
+    echo: () => echo.microseconds(TURN_SECONDS.echoes),
+    spent,
+  });
+  const cost = costOf(turns);
+  const { fromStart } = unbroken;
   return {
-    micro: of(({ echo: micro }) => micro, 2),
+    micro: cost.echoMicroseconds,
     result: {
       operation: name,
       valueBytes: bytes,
-      echoes: rounded(serverMicroseconds / inAll((round) => round.echo), 1),
-      perSecond: of(({ perSecond }) => perSecond, 0),
-      serverMicroseconds: rounded(serverMicroseconds, 1),
-      loopMicroseconds: rounded(
-        inAll(({ loopMicroseconds }) => loopMicroseconds),
-        1,
-      ),
-      p50Ms: percentile(50),
-      p99Ms: percentile(99),
-      p999Ms: percentile(99.9),
-      errors: rounds.reduce((sum, run) => sum + failuresIn(run), 0),
+      echoes: rounded(cost.echoes, 1),
+      plusMinus: rounded(cost.plusMinus, 1),
+      perSecond: Math.round(unbroken.perSecond),
+      serverMicroseconds: rounded(cost.serverMicroseconds, 1),
+      loopMicroseconds: rounded(cost.loopMicroseconds, 1),
+      p50Ms: rounded(percentileMs(fromStart, 50), 2),
+      p99Ms: rounded(percentileMs(fromStart, 99), 2),
+      p999Ms: rounded(percentileMs(fromStart, 99.9), 2),
+      errors: sum([unbroken, ...turns.map(({ result }) => result)].map(failuresIn)),
     },
   };
 };
