@@ -1,4 +1,5 @@
 /** Orders to the load generator, and its answers. */
+import { rounded } from '../support/numbers.ts';
 import type { KeyChoice } from '../support/random.ts';
 
 /** Shares of the operations; they add up to 1. */
@@ -85,6 +86,19 @@ export const percentileMs = (latencies: Latencies | undefined, percent: Percent)
 /** Operations that ended with any error. */
 export const failuresIn = ({ errors }: Pick<JobResult, 'errors'>): number =>
   Object.values(errors).reduce((sum, count) => sum + count, 0);
+
+/** Tells slow servers from a generator or a machine that stood still. */
+export type Disturbance = {
+  /** The longest time that the generator stood still; a burst of requests follows it. */
+  readonly generatorStallMs: number;
+  /** Of the processors' time, withheld by the host of the machine. */
+  readonly stolenPercent: number;
+};
+
+export const disturbanceOf = ({ ownDelayMs, stolenShare }: JobResult): Disturbance => ({
+  generatorStallMs: Math.round(ownDelayMs.max),
+  stolenPercent: rounded(100 * stolenShare, 1),
+});
 
 /** What happened in one second of the run. */
 export type Second = {

@@ -14,7 +14,7 @@ import { plotSvg } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';
 import { anonymousMb, cpuSoFar, pin, processors } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
-import { YCSB, failuresIn, percentileMs } from './jobs.ts';
+import { YCSB, disturbanceOf, failuresIn, percentileMs } from './jobs.ts';
 import type { Job, JobResult } from './jobs.ts';
 import { LoadGenerator } from './load.ts';
 import { Nodes } from './nodes.ts';
@@ -235,13 +235,7 @@ const curve = async (nodes: Nodes, generator: LoadGenerator, most: number) => {
   const recovery = after.timeline.map(({ second, operations, errors, p99Ms }) => ({
     ...{ second, operations, errors, p99Ms: rounded(p99Ms, 1) },
   }));
-  // Tells a cluster that recovers badly from a generator or a machine that stood still.
-  const meanwhile = {
-    errors: after.errors,
-    generatorStallMs: Math.round(after.ownDelayMs.max),
-    stolenPercent: rounded(100 * after.stolenShare, 1),
-  };
-  return { rows, recovery, meanwhile };
+  return { rows, recovery, meanwhile: { errors: after.errors, ...disturbanceOf(after) } };
 };
 
 /** The overload once more, from clients that retry. */

@@ -7,7 +7,7 @@
  *   npm run bench:watched -- [--seconds 60] [--rate N] [--sample 100] [--history 125] [--json FILE]
  */
 import type { CDPSession, Page } from 'playwright-core';
-import { YCSB, failuresIn } from '../cluster/jobs.ts';
+import { YCSB, disturbanceOf, failuresIn } from '../cluster/jobs.ts';
 import type { Job } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
@@ -118,6 +118,10 @@ const measure = async (nodes: Nodes, page: Page, generator: LoadGenerator) => {
     errors: run.errors,
     p99Ms: rounded(p99MsOf(run), 1),
     generatorLateMs: rounded(run.ownDelayMs.p99, 1),
+    ...disturbanceOf(run),
+    heldBack: run.heldBack,
+    /** A stall shows in one or two; a load that has become too high, in a rising row of them. */
+    p99MsBySecond: run.timeline.map(({ p99Ms }) => Math.round(p99Ms)),
     framesPerSecond: Math.round(frames.length / run.seconds),
     frameMs: { p50: frameMs(50), p99: frameMs(99), longest: frameMs(100) },
     ...{ before, after },
@@ -137,13 +141,16 @@ try {
   await page.goto(`${nodes.inspector}#requests`);
   const result = await measure(nodes, page, generator);
   const { before, after, frameMs } = result;
-  const each = (mb: readonly number[]): string => mb.join(' ');
+  const each = (numbers: readonly number[]): string => numbers.join(' ');
   process.stdout.write(`${JSON.stringify(settingNow())}\n`);
   console.table({
     'a closed loop, watched': result.most === undefined ? 'not tried' : Math.round(result.most),
     'operations a second': result.perSecond,
     'of them failed': `${result.failed} of ${result.operations + result.failed}`,
     'p99 of operations': `${result.p99Ms} ms (the generator's own loop: ${result.generatorLateMs})`,
+    'held back by the generator': result.heldBack,
+    'its longest stall': `${result.generatorStallMs} ms`,
+    'withheld by the host': `${result.stolenPercent} %`,
     'frames a second': result.framesPerSecond,
     'frame p50, p99, longest': `${frameMs.p50}, ${frameMs.p99}, ${frameMs.longest} ms`,
     'heap of the page, MiB': `${before.heapMib} → ${after.heapMib}`,
@@ -151,6 +158,7 @@ try {
     'meanwhile, every 10 s': result.anonymousMb.map(each).join(', '),
     'resident of each node, MB': `${each(before.residentMb)} → ${each(after.residentMb)}`,
   });
+  process.stdout.write(`p99 of each second, ms: ${each(result.p99MsBySecond)}\n`);
   if (options.json !== undefined) writeJson(options.json, { ...options, ...result });
 } finally {
   await browser?.close();

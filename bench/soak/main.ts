@@ -11,8 +11,8 @@ import type { Status } from '../../src/node/operators/status.ts';
 import { randomStream } from '../../src/sim/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';
-import { YCSB, percentileMs } from '../cluster/jobs.ts';
-import type { Job, JobResult } from '../cluster/jobs.ts';
+import { YCSB, disturbanceOf, percentileMs } from '../cluster/jobs.ts';
+import type { Disturbance, Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
@@ -26,7 +26,7 @@ const SLICE_SECONDS = 60;
 const WARM_SECONDS = 10;
 const CHECKED_CLIENTS = 2;
 
-type Minute = {
+type Minute = Disturbance & {
   readonly minute: number;
   readonly perSecond: number;
   /** Counts by code. */
@@ -35,12 +35,8 @@ type Minute = {
   readonly p999Ms: number;
   /** p99 of how long after it was due a request left the generator. */
   readonly startedLateMs: number;
-  /** The longest time that the generator stood still; a burst of requests follows it. */
-  readonly generatorStallMs: number;
   /** CPU of all servers, the checked clients' share included, for each operation of the load. */
   readonly serverMicroseconds: number;
-  /** Of the processors' time, withheld by the host of the machine. */
-  readonly stolenPercent: number;
   /** Of each node, at the end of the minute. */
   readonly memoryMb: readonly number[];
   /** The part of it that cached rows have taken. */
@@ -94,9 +90,8 @@ const minuteOf = async (
     errors: result.errors,
     ...{ p99Ms: at(99), p999Ms: at(99.9) },
     startedLateMs: rounded(percentileMs(result.startedLate, 99), 1),
-    generatorStallMs: Math.round(result.ownDelayMs.max),
+    ...disturbanceOf(result),
     serverMicroseconds: Math.round((1e6 * cpuSeconds) / (result.perSecond * result.seconds)),
-    stolenPercent: rounded(100 * result.stolenShare, 1),
     memoryMb: pids.map(anonymousMb),
     handles: pids.map(handles),
     rowCacheMb: await Promise.all(addresses.map(rowCacheMb)),
