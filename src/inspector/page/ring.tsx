@@ -71,7 +71,8 @@ const HotKeys = () => {
     <Panel name="hot" title="Hot keys">
       {hot.length === 0 ? (
         <Empty title="No request was seen lately">
-          Type a key to see its place, its preference list and what each replica holds.
+          Keys are counted only while somebody watches. Type one to see its place, its preference
+          list and what each replica holds.
         </Empty>
       ) : (
         <ul class="hot">
