@@ -20,7 +20,8 @@ import { wakefulCommand } from '../support/awake.ts';
 import { median, rounded, sum } from '../support/numbers.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 import { Moves } from './moves.ts';
-import type { Killed, Load, Moved } from './moves.ts';
+import type { Killed, Moved } from './moves.ts';
+import type { Load } from './tally.ts';
 
 const options = wakefulCommand('bench:moves')
   .option('--keys <count>', 'keys before the first change', integer, 100_000)

@@ -12,9 +12,8 @@ import type { RepairStatus } from '../../src/node/healing/repair-commands.ts';
 import type { Status } from '../../src/node/operators/status.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import type { Nodes } from '../cluster/nodes.ts';
-
-/** Records that nodes took from one another, and their bytes, without what clients wrote. */
-export type Load = { readonly records: number; readonly bytes: number };
+import { NOTHING, Tally, minus, plus } from './tally.ts';
+import type { Load } from './tally.ts';
 
 export type Moved = {
   readonly carried: Load;
@@ -39,16 +38,6 @@ const DOWN_MS = 1000;
 /** The longest search for missing keys, however the changes ended. */
 const LOOKING_MS = 5 * 60_000;
 
-const NOTHING: Load = { records: 0, bytes: 0 };
-const plus = (a: Load, b: Load): Load => ({
-  records: a.records + b.records,
-  bytes: a.bytes + b.bytes,
-});
-const minus = (a: Load, b: Load): Load => ({
-  records: a.records - b.records,
-  bytes: a.bytes - b.bytes,
-});
-
 const idOf = (index: number): string => `n${index + 1}`;
 const indexOf = (id: string): number => Number(id.slice(1)) - 1;
 
@@ -68,7 +57,8 @@ export class Moves {
   readonly #tell: (line: string) => void;
   /** Indexes of the processes that run and belong to the cluster, or are about to. */
   readonly #up: Set<number>;
-  readonly #lastCarried = new Map<number, Load>();
+  /** By the index of a process, for as long as it lives. */
+  readonly #tallies = new Map<number, Tally>();
   /** By partition, how many keys it has; empty until needed. */
   #keysIn: readonly number[] = [];
 
@@ -92,8 +82,13 @@ export class Moves {
     const before = await this.#carried();
     const due = await this.#change({ type: 'leave', node: id });
     const leaver = indexOf(id);
+    const others = [...this.#up].filter((index) => index !== leaver);
+    let looks = 0;
     await this.#until(leaver, async ({ node, notes }) => {
       await this.#carriedBy(leaver);
+      // They report what they took from it only while it owns something. One at a time, though that
+      // may miss the last second: nodes that are asked much slow their moves down.
+      await this.#hearExchanges(others[looks++ % others.length]!);
       // A node that has left sends clients elsewhere: then another one answers.
       return node !== id || /has left/.test(notes.join());
     });
@@ -122,6 +117,7 @@ export class Moves {
       const { arriving: filling } = (await this.#ask(index, statusOf)).transfers;
       const [total, own] = [await this.#carried(), await this.#carriedBy(killed)];
       this.#nodes.kill(killed);
+      this.#tallies.delete(killed);
       carried = plus(carried, minus(total, base));
       // The counts of a process die with it.
       base = minus(total, own);
@@ -228,16 +224,19 @@ export class Moves {
   }
 
   async #carriedBy(index: number): Promise<Load> {
+    const tally = await this.#hearExchanges(index);
+    const { node, sent } = await this.#ask(index, transfersOf);
+    if (node === idOf(index)) tally.sent = sent;
+    return tally.total;
+  }
+
+  async #hearExchanges(index: number): Promise<Tally> {
+    const tally = this.#tallies.get(index) ?? new Tally();
+    this.#tallies.set(index, tally);
     const { node, peers } = await this.#ask(index, repairOf);
-    const { node: giver, sent } = await this.#ask(index, transfersOf);
-    // For a node that has left, its last answer.
-    if (node !== idOf(index) || giver !== node) return this.#lastCarried.get(index) ?? NOTHING;
-    const compared = peers.map(({ pulled, pushed, pulledBytes, pushedBytes }) => ({
-      ...{ records: pulled + pushed, bytes: pulledBytes + pushedBytes },
-    }));
-    const carried = compared.reduce(plus, sent);
-    this.#lastCarried.set(index, carried);
-    return carried;
+    // Others answer for a node that has left.
+    if (node === idOf(index)) tally.hear(peers);
+    return tally;
   }
 
   async #settled(but?: number): Promise<void> {
