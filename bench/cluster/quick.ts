@@ -16,7 +16,7 @@ import { YCSB, failuresIn, percentileMs } from './jobs.ts';
 import type { Job } from './jobs.ts';
 import { LoadGenerator } from './load.ts';
 import { Nodes } from './nodes.ts';
-import { costOf, inTurns } from './turns.ts';
+import { besideEchoes, costOf } from './turns.ts';
 
 const CONNECTIONS = 8;
 const IN_FLIGHT = 64;
@@ -105,7 +105,7 @@ const compared = async (
   };
   await generator.run({ ...job, seconds: warmSeconds });
   const unbroken = await generator.runAtOnce(job);
-  const turns = await inTurns(TURNS[workload], {
+  const turns = await besideEchoes(TURNS[workload], {
     operate: () => generator.runAtOnce({ ...job, seconds: TURN_SECONDS.operations }),
     echo: () => echo.microseconds(TURN_SECONDS.echoes),
     spent,

@@ -10,7 +10,7 @@ export type Turn<Result extends Counted = Counted> = Cpu & {
   readonly echoMicroseconds: number;
 };
 
-export type Players<Result> = {
+type Players<Result> = {
   readonly operate: () => Promise<Result>;
   /** Plays echoes for a while; returns the server CPU of one, µs. */
   readonly echo: () => Promise<number>;
@@ -19,7 +19,7 @@ export type Players<Result> = {
 };
 
 /** A turn's CPU includes the pause after it, in which the servers write what they had put off. */
-export const inTurns = async <Result extends Counted>(
+export const besideEchoes = async <Result extends Counted>(
   count: number,
   { operate, echo, spent }: Players<Result>,
 ): Promise<readonly Turn<Result>[]> => {

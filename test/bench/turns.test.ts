@@ -1,6 +1,6 @@
 /** The headline's arithmetic, on servers whose CPU is known. */
 import * as assert from 'node:assert/strict';
-import { costOf, inTurns } from '../../bench/cluster/turns.ts';
+import { besideEchoes, costOf } from '../../bench/cluster/turns.ts';
 import type { Turn } from '../../bench/cluster/turns.ts';
 import { suite } from '../suite.ts';
 
@@ -16,7 +16,7 @@ const turn = (operations: number, seconds: number, echoMicroseconds: number): Tu
 turns('includes what servers do after a turn, and nothing from before the first', async () => {
   let seconds = 100;
   const echoes = [10, 20, 40];
-  const played = await inTurns(2, {
+  const played = await besideEchoes(2, {
     operate: async () => {
       seconds += 3;
       return { operations: 1000 };
