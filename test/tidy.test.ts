@@ -32,6 +32,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   actors: ['xstate', 'core', 'wire', 'ports'],
   adapters: ['ports', 'core', 'wire', 'lmdb', 'ws', 'pino', 'prom-client', 'node:'],
   host: ['core', 'ports', 'xstate'],
+  build: ['node:'],
   node: ['core', 'wire', 'ports', 'actors', 'host', 'xstate'],
   client: ['core', 'wire', 'ports', 'actors', 'host', 'ws', '@noble/hashes/legacy.js', 'node:'],
   sim: ['core', 'wire', 'ports', 'actors', 'node'],
@@ -81,8 +82,9 @@ tidy(
     const banned =
       /\bDate\.now\(|\bnew Date\b|\bMath\.random\(|(?<![.\w])(?:setTimeout(?!\(task:)|setInterval|setImmediate|queueMicrotask)\(|\bprocess\.(?:env|exit|stderr|stdout)\b|\bconsole\./;
     const free = (file: string): boolean =>
-      ['adapters', 'cli', 'root', 'inspector/page', 'inspector/build'].includes(roomOf(file)) ||
-      ['src/client/node-socket.ts', 'src/client/web-socket.ts'].includes(file);
+      ['adapters', 'build', 'cli', 'root', 'inspector/page', 'inspector/build'].includes(
+        roomOf(file),
+      ) || ['src/client/node-socket.ts', 'src/client/web-socket.ts'].includes(file);
     const broken = files.filter((file) => !free(file) && banned.test(read(file)));
     assert.deepEqual(broken, []);
   },
