@@ -53,6 +53,7 @@ const OF_OPERATIONS: Readonly<
   traceparent: TEXT,
   lastWriteWins: FLAG,
   r: CHECKED_WHERE_USED,
+  degraded: FLAG,
   w: CHECKED_WHERE_USED,
   dw: CHECKED_WHERE_USED,
   writtenAtMs: CHECKED_WHERE_USED,

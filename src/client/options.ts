@@ -15,6 +15,8 @@ export type GetOptions = OperationOptions & {
   readonly lastWriteWins?: boolean | undefined;
   /** Replicas that must answer; default: the cluster's R. */
   readonly r?: number | undefined;
+  /** `false`: fail rather than answer from fewer than R replicas while owners are down. */
+  readonly degraded?: boolean | undefined;
 };
 export type PutOptions = OperationOptions & {
   /** Replicas that must have it; default: the cluster's W. */
