@@ -106,7 +106,7 @@ const claim = (
     writeFileSync(draft, mine);
     for (let attempt = 0; attempt < 2; attempt++) {
       try {
-        linkSync(draft, path);
+        linkOrCopy(draft, path);
         return mine;
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
@@ -119,6 +119,17 @@ const claim = (
     throw locked(holderOf(path));
   } finally {
     rmSync(draft, { force: true });
+  }
+};
+
+/** Creates `path` with the content of `draft`. Throws EEXIST if it is there. */
+const linkOrCopy = (draft: string, path: string): void => {
+  try {
+    linkSync(draft, path);
+  } catch {
+    // FAT, exFAT and many shared folders have no hard links, and each system has another error for
+    // that. Any other cause fails here again.
+    writeFileSync(path, readFileSync(draft), { flag: 'wx' });
   }
 };
 

@@ -3,16 +3,7 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  fsyncSync,
-  openSync,
-  statSync,
-  statfsSync,
-} from 'node:fs';
+import { accessSync, constants, existsSync, statSync, statfsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
@@ -30,6 +21,7 @@ import { DataDirectoryError } from './data-lock.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { once } from './once.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
+import { syncFile, syncFileAsync, syncFolder } from './sync-to-disk.ts';
 
 const FILE = 'coterie.mdb';
 /** More than the files of an empty store need. */
@@ -59,6 +51,9 @@ export const openLmdbStorage = (
     await root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
+    // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
+    // cache of the drive.
+    if (process.platform === 'darwin') await syncFileAsync(path);
   };
   const commits = new CommitQueue(write, commitDeadlineMs);
 
@@ -168,7 +163,7 @@ export const compactLmdbFile = async (
   syncFile(copy);
   const bytesAfter = statSync(copy).size;
   replaceFile(copy, path);
-  syncFile(path);
+  syncFolder(dataDir);
   return { bytesBefore, bytesAfter };
 };
 
@@ -194,7 +189,10 @@ const openIntact = (path: string): Environment => {
     const environment = openEnvironment(path);
     // Root may inspect the files of a node that runs as another user.
     if (!hadLock && process.getuid?.() === 0) keepOwner(lock, statSync(path));
+    // A process killed between write and sync of a commit leaves it readable in the page cache.
+    // Without this sync we could show it to others before a power cut loses it.
     syncFile(path);
+    syncFolder(dirname(path));
     return environment;
   } catch (error) {
     throw problemOf(path, error);
@@ -240,21 +238,6 @@ const openEnvironment = (path: string): Environment => {
  * well, since each container has a process 1.
  */
 const hasOtherReaders = (root: RootDatabase): boolean => /^ *\d+ /m.test(root.readerList());
-
-/**
- * A process killed between write and sync of a commit leaves it readable in the page cache. Without
- * this sync we could show it to others before a power cut loses it.
- */
-const syncFile = (path: string): void => {
-  for (const each of [path, dirname(path)]) {
-    const file = openSync(each, 'r');
-    try {
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
-  }
-};
 
 type Ops = readonly StorageOp[];
 

@@ -22,6 +22,7 @@ import type { Key } from '../core/ids.ts';
 import { decodeRecord, encodeRecord } from '../core/record-bytes.ts';
 import { merge } from '../core/record.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
+import { syncFolder } from '../adapters/sync-to-disk.ts';
 import { recordKey } from '../node/store/stored.ts';
 import { partitionsIn, refuseUnfinished } from './backup-files.ts';
 import { openClient, print, withClient, withConnection } from './data.ts';
@@ -125,7 +126,7 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
     const path = join(dir, MANIFEST);
     await writeFile(`${path}.part`, `${JSON.stringify(manifest, null, 1)}\n`, { flush: true });
     await rename(`${path}.part`, path);
-    await syncFolder(dir);
+    syncFolder(dir);
     const records = files.reduce((sum, file) => sum + file.records, 0);
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
     if (flags.json === true) print({ dir, records, bytes, incomplete: lacking });
@@ -137,16 +138,6 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
     }
   } finally {
     await closeAll(sources);
-  }
-};
-
-/** Makes the names of the files survive a power cut, too. */
-const syncFolder = async (dir: string): Promise<void> => {
-  const folder = await open(dir, 'r');
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
   }
 };
 
