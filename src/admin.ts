@@ -64,7 +64,11 @@ export const openAdmin = async (
 
 /** Health and metrics. */
 const watchRoutes = (node: Node, credentials: Credentials): ReadonlyMap<string, AdminRoute> => {
-  const health = healthRoutes({ state: () => node.state, status: () => node.status() });
+  const health = healthRoutes({
+    state: () => node.state,
+    status: () => node.status(),
+    missingForQuorum: () => node.missingForQuorum,
+  });
   const metrics = prometheus(node.status().node, () => [
     ...node.metrics(),
     ...certificateMetrics(credentials.certificateEndsMs()),

@@ -113,6 +113,15 @@ export class Node {
     return this.#state;
   }
 
+  /** How many more members it must meet, since its start, to have a default write quorum. */
+  get missingForQuorum(): number {
+    const { self, config } = this.#parts;
+    const { ring, peers } = this.#organs;
+    const { members, n } = ring.inForce;
+    const met = members.filter(({ id }) => id === self || peers.hasMet(id));
+    return Math.max(0, Math.min(config.defaultW, n, members.length) - met.length);
+  }
+
   /** Persists who this node is, then listens, greets its peers and serves as soon as it may. */
   start(): void {
     const { storage, links, seeds, advertise, trace } = this.#parts;

@@ -1,11 +1,14 @@
 # Three nodes on one machine, each with its own volume. Once, beside this file:
 #
 #   docker build -t coterie -f Dockerfile ../..
-#   (umask 077; docker run --rm coterie secret > secret)
-#   docker run --rm --user 0 -v "$PWD:/here" coterie token add --file /here/tokens.json --name me --role admin --role write
+#   chmod 700 .                      # keeps other users of this machine from the next two files
+#   docker run --rm coterie secret > secret
+#   docker run --rm --user "$(id -u):$(id -g)" -v "$PWD:/here" coterie token add --file /here/tokens.json --name me --role admin --role write
 #   chmod 644 secret tokens.json     # read by the user of the image
 #   docker compose up --detach
 #   COTERIE_TOKEN=… coterie status --url ws://127.0.0.1:7400
+#
+# With rootless Docker say --user 0, which is you there.
 #
 # After a change of tokens: docker compose up --detach --force-recreate. Containers keep the file that
 # was there when they were made, and `coterie token` puts a new one in its place.

@@ -46,11 +46,12 @@ metadata:
 spec:
   serviceName: coterie
   # To grow: kubectl scale statefulset coterie --replicas 4, then coterie node join coterie-3.
+  # Until it is let in, the new pod runs but is not ready.
   # To shrink: coterie node leave coterie-3, and scale down once coterie status, asked at coterie-3
   # itself, says that it has left.
   # An id never comes back: to grow after that, add a second StatefulSet of another name.
   replicas: 3
-  # All at once at first: a founder is ready only after it has met the others.
+  # All at once at first: a founder is ready only after it has met another.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: coterie }

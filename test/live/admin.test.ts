@@ -68,7 +68,7 @@ const parsed = (text: string) => {
 };
 
 admin(
-  'a node is alive at once, ready when it serves, and neither while nobody else has come',
+  'a node is alive at once; one that waits to be let in has started, but is not ready',
   async () => {
     await withNode({}, async (_, base) => {
       assert.equal((await fetch(`${base}/livez`)).status, 200);
@@ -80,10 +80,37 @@ admin(
       assert.equal((await fetch(`${base}/livez`)).status, 200);
       const ready = await fetch(`${base}/readyz`);
       assert.deepEqual([ready.status, await ready.text()], [503, 'joining\n']);
-      assert.equal((await fetch(`${base}/startupz`)).status, 503);
+      assert.equal((await fetch(`${base}/startupz`)).status, 200);
     });
   },
 );
+
+admin('a founder is ready once it has met a write quorum, and stays so without it', async () => {
+  const bootstrap = 'n1,n2,n3';
+  await withNode({ bootstrap }, async (n1, base) => {
+    const readiness = async () => {
+      const answer = await fetch(`${base}/readyz`);
+      return `${answer.status} ${await answer.text()}`;
+    };
+    const alone = '503 no write quorum yet: it must meet 1 more of the nodes\n';
+    await until(async () => !(await readiness()).includes('joining'));
+    assert.equal(await readiness(), alone);
+    assert.equal((await fetch(`${base}/startupz`)).status, 200);
+    await withNode({ id: 'n4', seeds: [n1.url] }, async (n4) => {
+      await until(async () => n4.status().nodes.length === 3);
+      assert.equal(await readiness(), alone, 'a node that is no member does not count');
+    });
+    await withNode({ id: 'n2', bootstrap, seeds: [n1.url] }, async () => {
+      await until(async () => (await readiness()) === '200 ok\n');
+      await n1.client().put('k', 'v');
+    });
+    await until(async () => n1.status().nodes[1].health === 'down');
+    assert.equal(await readiness(), '200 ok\n');
+  });
+  await withNode({ bootstrap, config: { defaultW: 1 } }, async (_, base) => {
+    await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+  });
+});
 
 /** What `/livez` answers whoever takes the node for `host`. */
 const statusFor = (base: string, host: string): Promise<number | undefined> =>

@@ -255,8 +255,11 @@ security('a node with another secret is not ready, and the others are', async ()
   const wrong = { secretFile: file('x'.repeat(32)) };
   const n3 = await start({ ...common, id: 'n3', seeds: [n1.url], security: wrong });
   const ready = (node: RunningNode) => fetch(new URL('/readyz', node.inspectorUrl));
-  await until(async () => (await ready(n3)).status === 503, 'it is not ready');
-  assert.match(await (await ready(n3)).text(), /same cluster secret/);
+  await until(
+    async () => /same cluster secret/.test(await (await ready(n3)).text()),
+    'it says why',
+  );
+  assert.equal((await ready(n3)).status, 503);
   assert.match(n3.status().notes.join(), new RegExp(`${n1.url} .*same cluster secret`));
   await n2.stop();
   assert.equal((await ready(n1)).status, 200, 'it was let in once');

@@ -8,31 +8,33 @@ import type { NodeState, Status } from './status.ts';
 export type HealthParts = {
   readonly state: () => NodeState;
   readonly status: () => Status;
+  readonly missingForQuorum: () => number;
 };
 
 /** `/livez`, `/startupz` and `/readyz`, open to everyone: they say one word, and why not. */
-export const healthRoutes = ({ state, status }: HealthParts): ReadonlyMap<string, AdminRoute> => {
-  let started = false;
+export const healthRoutes = (parts: HealthParts): ReadonlyMap<string, AdminRoute> => {
   const open = (serve: () => PageReply): AdminRoute => ({ access: 'open', serve });
+  // Whoever answers lives; an event loop that hangs does not answer.
+  const alive = open(() => (parts.state() === 'stopped' ? no('stopped') : yes));
   return new Map([
-    // Whoever answers lives; an event loop that hangs does not answer.
-    ['/livez', open(() => (state() === 'stopped' ? no('stopped') : yes))],
-    [
-      '/startupz',
-      open(() => {
-        started ||= state() !== 'joining';
-        return started ? yes : no(['joining', ...status().notes].join('\n'));
-      }),
-    ],
-    [
-      '/readyz',
-      open(() => {
-        if (state() !== 'serving') return no(state());
-        const { shutOut, notes } = status();
-        return shutOut ? no(notes.join('\n')) : yes;
-      }),
-    ],
+    ['/livez', alive],
+    // The admin port opens once the data is loaded. A node that then waits for an operator to let
+    // it in has started: a failed startup probe would have it killed.
+    ['/startupz', alive],
+    ['/readyz', open(() => readiness(parts))],
   ]);
+};
+
+/**
+ * A node that has met a quorum stays ready when it loses its peers. Otherwise an outage of the
+ * others would also take away the last node, which still serves requests with smaller quorums.
+ */
+const readiness = ({ state, status, missingForQuorum }: HealthParts): PageReply => {
+  if (state() !== 'serving') return no(state());
+  const { shutOut, notes } = status();
+  if (shutOut) return no(notes.join('\n'));
+  const missing = missingForQuorum();
+  return missing === 0 ? yes : no(`no write quorum yet: it must meet ${missing} more of the nodes`);
 };
 
 const text = (status: number, body: string): PageReply => ({

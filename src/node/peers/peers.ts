@@ -82,7 +82,7 @@ export class Peers {
   /** With the node at the other end, once it is known. */
   readonly #connections = new Map<Connection, NodeId | undefined>();
   #closed = false;
-  #hasMet = false;
+  readonly #met = new Set<NodeId>();
   #dropped = 0;
 
   constructor(parts: PeersParts) {
@@ -103,9 +103,14 @@ export class Peers {
     return [...this.#routes.values()];
   }
 
+  /** Whether this node has had a link to `node` since its start. */
+  hasMet(node: NodeId): boolean {
+    return this.#met.has(node);
+  }
+
   /** Whether nobody has let this node in since its start, and somebody refused it. */
   get isShutOut(): boolean {
-    return !this.#hasMet && this.routes.some(({ isUnproved }) => isUnproved);
+    return this.#met.size === 0 && this.routes.some(({ isUnproved }) => isUnproved);
   }
 
   /** Keeps a connection to `address`, where `node` lives, if that is known. */
@@ -359,7 +364,7 @@ export class Peers {
       this.#leave(link, 'already linked');
       return link;
     }
-    this.#hasMet = true;
+    this.#met.add(node);
     this.#parts.met(node);
     for (const word of this.#parts.firstWords(node)) say(connection, word);
     for (const digest of this.#parts.digests()) say(connection, digest);
