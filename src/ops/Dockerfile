@@ -1,4 +1,4 @@
-# A node of coterie: built, packed and installed as a user would have it, run by nobody in particular.
+# A node of coterie: built and packed, with the versions of the lock file, run by a user without privileges.
 #
 #   docker build -t coterie -f src/ops/Dockerfile .
 #   docker run --rm -v coterie:/data -p 127.0.0.1:7400:7400 -e COTERIE_LISTEN=0.0.0.0:7400 -e COTERIE_INSECURE=true coterie
@@ -8,15 +8,19 @@ WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
+# The packed files, and the dependencies of the lock file without the development tools.
 RUN npm run build \
     && npm pack --ignore-scripts --pack-destination /tmp \
     && mkdir -p /opt/coterie /data \
-    && npm install --prefix /opt/coterie --omit=dev --ignore-scripts --no-audit --no-fund /tmp/coterie-*.tgz
+    && tar -xzf /tmp/coterie-*.tgz -C /opt/coterie --strip-components 1 \
+    && cp package-lock.json /opt/coterie \
+    && npm ci --prefix /opt/coterie --omit=dev --ignore-scripts --no-audit --no-fund \
+    && chmod +x /opt/coterie/dist/src/cli/main.js
 
 FROM node:24-bookworm-slim
 COPY --from=build /opt/coterie /opt/coterie
 COPY --from=build --chown=node:node /data /data
-RUN ln -s /opt/coterie/node_modules/.bin/coterie /usr/local/bin/coterie
+RUN ln -s /opt/coterie/dist/src/cli/main.js /usr/local/bin/coterie
 ENV NODE_ENV=production \
     COTERIE_DATA=/data \
     COTERIE_ADMIN=127.0.0.1:7500
@@ -27,5 +31,5 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s \
     CMD ["node", "-e", "fetch('http://127.0.0.1:7500/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
 # Not through npm or a shell: the signal to drain must reach the node.
-ENTRYPOINT ["node", "--max-semi-space-size=32", "--no-memory-reducer", "/opt/coterie/node_modules/coterie/dist/src/cli/main.js"]
+ENTRYPOINT ["node", "--max-semi-space-size=32", "--no-memory-reducer", "/opt/coterie/dist/src/cli/main.js"]
 CMD ["start"]
