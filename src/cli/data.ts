@@ -3,13 +3,16 @@ import { fstatSync } from 'node:fs';
 import type { Command } from 'commander';
 import { textOfFile } from '../adapters/text-file.ts';
 import { CoterieError, connect } from '../client/index.ts';
-import type { Applied, Client } from '../client/index.ts';
+import type { Applied, Client, Values } from '../client/index.ts';
 import { isAddress } from '../client/node-connection.ts';
-import { keyOfBytes, showKey } from '../core/ids.ts';
+import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../core/ids.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
+import { escapedOption, keyFrom, keyPrintedAs } from './key-input.ts';
+import type { KeyFlags } from './key-input.ts';
 import { Progress } from './progress.ts';
+import { note, printable, utf8Of, writeValue } from './terminal.ts';
 
-type DataFlags = {
+type DataFlags = KeyFlags & {
   readonly url?: string;
   readonly tokenFile?: string;
   readonly json?: boolean;
@@ -23,6 +26,8 @@ type DataFlags = {
   readonly ifContext?: boolean;
   readonly lww?: boolean;
   readonly ttl?: number;
+  readonly file?: string;
+  readonly raw?: boolean;
 };
 
 type ScanFlags = DataFlags & { readonly partition?: number; readonly limit?: number };
@@ -34,29 +39,42 @@ export const addDataCommands = (program: Command): void => {
     .description('print all concurrent values of a key; exit 1 if there is none')
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count real owners only')
+    .option(
+      '--raw',
+      'print the bytes of the one value and no newline; exit 3 if there are siblings',
+    )
+    .addOption(escapedOption())
     .action((key: string, flags: DataFlags) =>
       withClient(flags, (client) => get(client, key, flags)),
     );
 
-  const put = writeOptions(program.command('put').argument('<key>').argument('<value>'));
-  withConnection(put, 'put cart:alice milk --w 2 --dw 1')
+  const put = writeOptions(program.command('put').argument('<key>').argument('[value]'));
+  withConnection(put, 'put cart:alice milk --w 2 --dw 1', 'put logo --file - < logo.png')
     .description('write a value; without --context it overwrites nothing, it adds a sibling')
+    .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
     .option('--ttl <ms>', 'how long the value lives', integer)
     .option('--if-absent', 'refuse if a value is there')
-    .action((key: string, value: string, flags: DataFlags) =>
-      withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags)))),
-    );
+    .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
+      const key = keyFrom(text, flags);
+      const { valueFrom } = await import('./value-input.ts');
+      const value = await valueFrom(argument, flags.file);
+      await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
+      if (argument === '-') note('the value "-" was stored as it is; --file - reads stdin');
+    });
 
   withConnection(writeOptions(program.command('delete').argument('<key>')), 'delete cart:alice')
     .description('delete what --context has seen; without it, what a read sees now')
-    .action((key: string, flags: DataFlags) =>
-      withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags)))),
-    );
+    .action(async (text: string, flags: DataFlags) => {
+      const key = keyFrom(text, flags);
+      await withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags))));
+      if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
+    });
 
   withConnection(program.command('scan').argument('[prefix]'), 'scan cart: --json')
     .description('print the keys, in no order; with a prefix only those that begin with it')
     .option('--partition <p>', 'only this partition', integer)
     .option('--limit <n>', 'stop after this many', integer)
+    .addOption(escapedOption())
     .action((prefix: string | undefined, flags: ScanFlags) =>
       withClient(flags, (client) => scan(client, prefix, flags)),
     );
@@ -124,6 +142,7 @@ const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
 
 const writeOptions = (command: Command): Command =>
   command
+    .addOption(escapedOption())
     .option('--w <w>', 'replicas that must have it', integer)
     .option('--dw <dw>', 'replicas that must have it on disk', integer)
     .option('--strict', 'count real owners only')
@@ -133,21 +152,58 @@ const writeOptions = (command: Command): Command =>
 
 const putOptions = ({ w, dw, strict, lww, ttl, ifAbsent, ifContext, context }: DataFlags) => ({
   ...{ w, dw, strict, ifAbsent, ifContext, lastWriteWins: lww, ttlMs: ttl },
-  context: context === undefined ? undefined : new Uint8Array(Buffer.from(context, 'base64')),
+  context: context === undefined ? undefined : contextFrom(context),
 });
 
+/** Node.js skips what is not base64, and what remained could pass for no context at all. */
+const contextFrom = (text: string): Uint8Array => {
+  const bytes = new Uint8Array(Buffer.from(text, 'base64'));
+  if (bytes.length > 0 || /^[\s"']*$/.test(text)) return bytes;
+  throw usage(`--context: expected the context that get --json prints, found ${text}`);
+};
+
+const takenAsTyped = (text: string): string =>
+  `${text} was taken as typed; for the key that scan prints like this, add --escaped`;
+
+/** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
+const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
+  const options = { r: flags.r, strict: flags.strict };
+  const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
+  if (printed === undefined) return client.get(typed, options);
+  if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
+  const read = await client.get(typed, options);
+  const other = await client.get(printed, options).catch((error: unknown) => {
+    if (read.values.length > 0 || (error as CoterieError).code === 'FORBIDDEN') return undefined;
+    throw error;
+  });
+  if (other === undefined || other.values.length === 0) return read;
+  if (read.values.length > 0) {
+    note(takenAsTyped(text));
+    return read;
+  }
+  note(`this is the key that scan prints as ${text}; put and delete need --escaped for it`);
+  return other;
+};
+
 const get = async (client: Client, key: string, flags: DataFlags): Promise<void> => {
-  const { r, strict } = flags;
-  const read = await client.get(key, { r, strict });
+  if (flags.raw === true && flags.json === true) throw usage('--raw or --json, not both');
+  const read = await readKey(client, key, flags);
+  if (flags.raw === true && read.values.length > 1) {
+    throw new CommandFailure(
+      `${key} has ${read.values.length} siblings, and --raw prints one value: ` +
+        'get them with --json, and put the one to keep with --context',
+      EXIT.refused,
+    );
+  }
   if (flags.json === true) {
-    const texts = read.values.map(textOf);
+    const texts = read.values.map(utf8Of);
     const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
     const values = encoding === undefined ? texts : read.values.map(base64);
     print({ values, encoding, state: read.state, context: base64(read.context) });
   } else {
     for (const value of read.values) {
-      process.stdout.write(value);
-      process.stdout.write('\n');
+      writeValue(value);
+      if (flags.raw !== true) process.stdout.write('\n');
     }
     if (read.values.length > 1) {
       process.stderr.write(`${read.values.length} siblings: merge them and put with --context\n`);
@@ -157,11 +213,11 @@ const get = async (client: Client, key: string, flags: DataFlags): Promise<void>
 };
 
 /** One line per key: its printable form, or a JSON object. */
-const scan = async (
-  client: Client,
-  prefix: string | undefined,
-  { partition, limit = Infinity, json }: ScanFlags,
-): Promise<void> => {
+const scan = async (client: Client, typed: string | undefined, flags: ScanFlags): Promise<void> => {
+  const { partition, limit = Infinity, json } = flags;
+  if (limit < 0) throw usage(`--limit is at least 0, found ${limit}`);
+  const prefix = typed === undefined ? undefined : keyFrom(typed, flags);
+  let isEmpty = true;
   let left = limit;
   const count = partition === undefined ? (await client.ring()).partitions : 1;
   // In a pipe, the line would run into what the next program prints.
@@ -171,7 +227,8 @@ const scan = async (
     for (let each = 0; each < count && left > 0; each++) {
       for await (const key of client.scan({ prefix, partition: partition ?? each })) {
         progress.clear();
-        const text = textOf(key);
+        isEmpty = false;
+        const text = utf8Of(key);
         if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
         else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
         if (--left === 0) return;
@@ -180,6 +237,9 @@ const scan = async (
     }
   } finally {
     progress.clear();
+  }
+  if (isEmpty && typed?.includes('*') === true) {
+    note(`no key begins with ${typed}: a prefix is no pattern, so leave out the *`);
   }
 };
 
@@ -230,16 +290,8 @@ const usageCodes = new Set<string>([
   'CONTEXT_KEY_MISMATCH',
 ]);
 
-const textOf = (bytes: Uint8Array): string | undefined => {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
-};
-
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
 export const print = (value: unknown): void => {
-  process.stdout.write(`${JSON.stringify(value)}\n`);
+  process.stdout.write(`${printable(JSON.stringify(value))}\n`);
 };

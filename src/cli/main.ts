@@ -1,13 +1,15 @@
 #!/usr/bin/env node
 /** The `coterie` command: runs nodes, and talks to them. */
 import { CommanderError, InvalidArgumentError } from 'commander';
+import { refuseUndecodable } from './encoding.ts';
 import { CommandFailure, EXIT } from './exit.ts';
 import { programFor } from './program.ts';
+import { note } from './terminal.ts';
 
 /** Ends with `exitCode`, even if the message cannot be written. */
 const fail = (message: string, exitCode: number): void => {
   process.stderr.on('error', () => undefined);
-  process.stderr.write(`coterie: ${message}\n`);
+  note(message);
   process.exitCode = exitCode;
 };
 
@@ -26,6 +28,7 @@ const isOfSystem = (error: unknown): error is Error =>
 if (process.argv[2] === 'start') process.on('SIGHUP', () => undefined);
 
 try {
+  refuseUndecodable();
   const program = await programFor(process.argv[2]);
   await program.parseAsync();
 } catch (error) {

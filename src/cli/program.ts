@@ -1,5 +1,7 @@
 /** Every command of `coterie` and its file. Only the file of the command that runs is loaded. */
+import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
+import { printable } from './terminal.ts';
 
 type Home = {
   readonly names: readonly string[];
@@ -45,21 +47,31 @@ const HOMES: readonly Home[] = [
 /** The program with the commands in the file of `name`; with all if there is no such command. */
 export const programFor = async (name?: string): Promise<Command> => {
   const home = HOMES.find(({ names }) => name !== undefined && names.includes(name));
-  const program = new Command('coterie')
-    .description('An always-writable, replicated key-value store (Dynamo, in Node.js).')
-    .exitOverride()
-    .showHelpAfterError();
+  const program = new Command('coterie').description(
+    'An always-writable, replicated key-value store (Dynamo, in Node.js).',
+  );
   for (const { load } of home === undefined ? HOMES : [home]) (await load())(program);
   if (home === undefined) {
     // It needs to see all the others.
     const { addCompletionCommand } = await import('./completion.ts');
     addCompletionCommand(program);
+    // Only here: after a command, commander would take a value such as -Very for this flag.
+    program.version(version(), '-V, --version', 'print the version of coterie');
   }
-  everywhere(program);
+  everywhere(program, 'coterie');
   return program;
 };
 
-const everywhere = (command: Command): void => {
-  command.exitOverride();
-  for (const each of command.commands) everywhere(each);
+const version = (): string => {
+  const text = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(text) as { readonly version: string }).version;
+};
+
+/** `path` is the command as it is typed: `coterie ring show`. */
+const everywhere = (command: Command, path: string): void => {
+  command
+    .exitOverride()
+    .showHelpAfterError(`See ${path} --help`)
+    .configureOutput({ outputError: (message, write) => write(printable(message)) });
+  for (const each of command.commands) everywhere(each, `${path} ${each.name()}`);
 };

@@ -91,9 +91,27 @@ export const keyOfText = (text: string): Key => keyOfBytes(new TextEncoder().enc
 
 export const bytesOfKey = (key: Key): Uint8Array => bytesOfString(key);
 
-/** A key as text for people: invalid UTF-8 as U+FFFD, unprintable characters escaped. */
-export const showKey = (key: Key): string => {
-  const text = new TextDecoder().decode(bytesOfKey(key));
+/** A key as text for people, which `unescapeKey` reads back. */
+export const showKey = (key: Key): string => showByteString(key);
+
+/** Bytes on one line: unprintable characters are escaped, and what is not UTF-8 is `\xff`. */
+export const showBytes = (bytes: Uint8Array): string =>
+  showByteString(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+
+const showByteString = (bytes: string): string =>
+  bytes.replace(UTF8_OR_BYTE, (byte, valid: string | undefined) =>
+    valid === undefined
+      ? `\\x${byte.charCodeAt(0).toString(16)}`
+      : showText(utf8.decode(bytesOfString(valid))),
+  );
+
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** A run of well-formed UTF-8 (RFC 3629, section 4), or else one byte. */
+const UTF8_OR_BYTE =
+  /((?:[\0-\x7f]|(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]){1,1024})|[^]/g;
+
+const showText = (text: string): string => {
   const escaped = JSON.stringify(text).slice(1, -1);
   // JSON leaves invisible characters, and those that reverse the rest of a line.
   return escaped.replace(UNSEEN, (each) => `\\u{${each.codePointAt(0)!.toString(16)}}`);
