@@ -80,7 +80,7 @@ tidy(
   'time, chance, timers, environment and console stay in adapters, client sockets and cli',
   () => {
     const banned =
-      /\bDate\.now\(|\bnew Date\b|\bMath\.random\(|(?<![.\w])(?:setTimeout(?!\(task:)|setInterval|setImmediate|queueMicrotask)\(|\bprocess\.(?:env|exit|stderr|stdout)\b|\bconsole\./;
+      /\bDate\.now\(|\bnew Date\b(?!\([^)])|\bMath\.random\(|(?<![.\w])(?:setTimeout(?!\(task:)|setInterval|setImmediate|queueMicrotask)\(|\bprocess\.(?:env|exit|stderr|stdout)\b|\bconsole\./;
     const free = (file: string): boolean =>
       ['adapters', 'build', 'cli', 'root', 'inspector/page', 'inspector/build'].includes(
         roomOf(file),

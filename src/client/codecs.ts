@@ -37,10 +37,22 @@ export const json = <T = unknown>(): Codec<T> => ({
     orRefuse('JSON', () => JSON.parse(strictUtf8.decode(value).replace(/^\uFEFF/, '')) as T),
 });
 
-/** CBOR (RFC 8949) of plain data: what JSON can hold, and byte strings (Uint8Array). */
+/**
+ * CBOR (RFC 8949) of what JSON can hold, byte strings (Uint8Array), bigints, Date, Set and Map. An
+ * integer of 8 bytes is read as a bigint. Encoding throws TypeError if the result could not be read.
+ */
 export const cbor = <T = unknown>(): Codec<T> => ({
-  // A copy: the encoder's result shares its memory with requests.
-  encode: (value) => new Uint8Array(encodeCbor(value)),
+  encode: (value) => {
+    // A copy: the encoder's result shares its memory with requests.
+    const made = new Uint8Array(encodeCbor(value));
+    try {
+      decodeCbor(made);
+    } catch (error) {
+      const message = `the CBOR of this value could not be read again: ${String(error)}`;
+      throw new TypeError(message, { cause: error });
+    }
+    return made;
+  },
   decode: (value) => orRefuse('CBOR', () => decodeCbor(value) as T),
 });
 

@@ -2,13 +2,12 @@
  * CBOR by cbor-x, with the settings that other decoders understand: plain maps, plain byte strings,
  * no records, no tags.
  *
- * Read bytes from strangers with `readCbor` (gate.ts): the decoder here accepts too much.
+ * Read bytes from strangers with `readCbor` (gate.ts): the decoder here accepts too much. It does
+ * refuse a count that the bytes cannot hold. cbor-x's size limits are left alone, since they hold for
+ * the entire process, the user's own use of cbor-x included.
  */
-import { Decoder, Encoder, setSizeLimits } from 'cbor-x';
+import { Decoder, Encoder } from 'cbor-x';
 import { plainView } from '../core/bytes.ts';
-
-// Limits what a false count can allocate, even in bytes that did not pass the gate.
-setSizeLimits({ maxArraySize: 1_000_000, maxMapSize: 100_000, maxObjectSize: 100_000 });
 
 const OPTIONS = {
   // The defaults write tags that only cbor-x reads.
