@@ -1,0 +1,106 @@
+/**
+ * Keeps what a release offers and stores, for release.test.ts. Run it once for each release:
+ *
+ *   node dist/test/release/keep.js <a built checkout of the release> <its commit>
+ */
+import * as assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { freePorts } from '../../src/cli/free-ports.ts';
+import { buildAt, eventually, isSettled, keptOf } from './build.ts';
+import { writeSample } from './sample.ts';
+import { surfaceOf } from './surface.ts';
+
+const [root, release] = process.argv.slice(2);
+const build = buildAt(root);
+const library = await build.load('./client');
+const kept = keptOf(release);
+const scratch = mkdtempSync(join(tmpdir(), 'coterie-keep-'));
+
+const run = async (...args) => {
+  const { code, stdout, stderr } = await build.cli(args);
+  assert.equal(code, 0, stderr);
+  return stdout;
+};
+
+/** Keeps a data directory before anything else opens it, and returns what the release finds in it. */
+const keepDirectory = async (dir, name) => {
+  writeFileSync(join(kept, `${name}.mdb.gz`), gzipSync(readFileSync(join(dir, 'coterie.mdb'))));
+  const { records, siblings, tombstones, hints, end } = JSON.parse(
+    await run('verify', dir, '--json'),
+  );
+  return { records, siblings, tombstones, hints, end };
+};
+
+const keepStopped = async () => {
+  const dir = join(scratch, 'stopped');
+  const flags = ['--id', 'n1', '--data', dir, '--listen', '127.0.0.1:0', '--partitions', '4'];
+  const node = await build.start(flags);
+  const db = library.connect(node.url);
+  await writeSample(db, library);
+  const context = Buffer.from((await db.get('siblings')).context).toString('base64');
+  await db.close();
+  await run('backup', join(kept, 'backup'), '--url', node.url);
+  await node.end();
+  return { found: await keepDirectory(dir, 'stopped'), context };
+};
+
+/** One of three nodes, killed while it keeps hints for another. */
+const keepCrashed = async () => {
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const nodes = await Promise.all(
+    addresses.map((address, at) =>
+      build.start([
+        ...`--id n${at + 1} --bootstrap n1,n2,n3 --partitions 4 --listen ${address}`.split(' '),
+        ...addresses.flatMap((seed) => ['--seed', `ws://${seed}`]),
+        // The directory remembers these addresses, and a test must not dial a port of somebody else.
+        `--advertise=ws://127.0.0.${at + 1}:0`,
+        `--data=${join(scratch, `n${at + 1}`)}`,
+      ]),
+    ),
+  );
+  const [db, other] = nodes
+    .slice(0, 2)
+    .map(({ url }) => library.connect(url, { addresses: 'given', coordination: 'server' }));
+  for (const each of [db, other]) {
+    await eventually('the founders meet', async () => isSettled(await each.status()));
+  }
+  await other.close();
+  await nodes[2].end('SIGKILL');
+  await writeSample(db, library);
+  await db.put('last', 'all before it is on this disk', { w: 2, dw: 2 });
+  await eventually('hints are on disk', async () => {
+    const { coordinators, buffered } = await db.status();
+    return coordinators === 0 && buffered === 0;
+  });
+  await db.close();
+  await Promise.all(nodes.slice(0, 2).map((node) => node.end('SIGKILL')));
+  return { found: await keepDirectory(join(scratch, 'n1'), 'crashed') };
+};
+
+const keepTokens = async () => {
+  const add = async (flags) =>
+    JSON.parse(
+      await run('token', 'add', '--json', '--file', join(kept, 'tokens.json'), ...flags.split(' ')),
+    ).token;
+  return {
+    shop: await add(
+      '--name shop --role write:cart: --role read: --rate 1000 --expires 2126-01-01T00:00:00Z',
+    ),
+    starred: await add('--name starred --role write:cart:*'),
+    admin: await add('--name admin --role admin'),
+  };
+};
+
+rmSync(kept, { recursive: true, force: true });
+mkdirSync(kept);
+writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
+const facts = {
+  stopped: await keepStopped(),
+  crashed: await keepCrashed(),
+  tokens: await keepTokens(),
+};
+writeFileSync(join(kept, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);
+rmSync(scratch, { recursive: true });

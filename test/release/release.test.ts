@@ -1,0 +1,130 @@
+/** The two promises of a release: programs keep working, and what it stored opens whole. */
+import * as assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { open } from 'lmdb';
+import * as library from '../../src/client/index.ts';
+import { startNode } from '../../src/index.ts';
+import { suite } from '../suite.ts';
+import { RELEASES, ROOT, buildAt, eventually, isSettled, keptOf } from './build.ts';
+import { checkSample } from './sample.ts';
+import { surfaceOf } from './surface.ts';
+
+const promises = suite('what a release promised');
+const today = buildAt(ROOT);
+
+/** Runs `body` with a way to start nodes in an empty folder, and cleans up after it. */
+const inScratch = async (body) => {
+  const dir = mkdtempSync(join(tmpdir(), 'coterie-release-'));
+  const nodes = [];
+  const start = async (name, options = {}) => {
+    nodes.push(await startNode({ dataDir: join(dir, name), logLevel: 'silent', ...options }));
+    return nodes.at(-1);
+  };
+  try {
+    await body(dir, start);
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(dir, { recursive: true, force: true });
+  }
+};
+
+const countsIn = async (dir) => {
+  const { code, stdout, stderr } = await today.cli(['verify', dir, '--json']);
+  assert.equal(code, 0, stdout + stderr);
+  const { records, siblings, tombstones, hints, end } = JSON.parse(stdout);
+  return { records, siblings, tombstones, hints, end };
+};
+
+for (const release of RELEASES) {
+  const kept = keptOf(release);
+  const facts = JSON.parse(readFileSync(join(kept, 'facts.json'), 'utf8'));
+  const unpack = (name, dir) => {
+    mkdirSync(dir);
+    writeFileSync(join(dir, 'coterie.mdb'), gunzipSync(readFileSync(join(kept, `${name}.mdb.gz`))));
+    return dir;
+  };
+
+  promises(`${release}: no export, command, flag, setting, metric or route has gone`, async () => {
+    const offered = new Set(await surfaceOf(today));
+    const promised = readFileSync(join(kept, 'surface.txt'), 'utf8').trim().split('\n');
+    assert.ok(promised.length > 500);
+    assert.deepEqual(
+      promised.filter((line) => !offered.has(line)),
+      [],
+    );
+  });
+
+  promises(`${release}: a stopped node's directory opens whole, and takes its contexts`, () =>
+    inScratch(async (dir, start) => {
+      assert.deepEqual(await countsIn(unpack('stopped', join(dir, 'v'))), facts.stopped.found);
+      unpack('stopped', join(dir, 'n1'));
+      const db = (await start('n1')).client();
+      await checkSample(db, library);
+      const context = new Uint8Array(Buffer.from(facts.stopped.context, 'base64'));
+      await db.put('siblings', 'both', { context });
+      assert.deepEqual(
+        (await db.get('siblings')).values.map((each) => `${Buffer.from(each)}`),
+        ['both'],
+      );
+    }),
+  );
+
+  promises(`${release}: a crashed node's directory refills a cluster from its log and hints`, () =>
+    inScratch(async (dir, start) => {
+      const file = open({ path: join(unpack('crashed', join(dir, 'raw')), 'coterie.mdb') });
+      const logged = file.openDB('log', { keyEncoding: 'binary' }).getKeysCount();
+      await file.close();
+      assert.ok(logged > 0, 'the log has not been applied');
+      const { found } = facts.crashed;
+      assert.deepEqual(await countsIn(unpack('crashed', join(dir, 'v'))), found);
+      unpack('crashed', join(dir, 'n1'));
+      const first = await start('n1');
+      const hints = () => first.status().nodes[0].hints;
+      assert.ok(found.hints > 0);
+      assert.equal(hints(), found.hints);
+      const [, last] = [
+        await start('n2', { id: 'n2', seeds: [first.url] }),
+        await start('n3', { id: 'n3', seeds: [first.url] }),
+      ];
+      await eventually('n3 is refilled', () => isSettled(last.status()) && hints() === 0);
+      await checkSample(last.client(), library, { r: 3 });
+    }),
+  );
+
+  promises(`${release}: a backup is verified and restored whole`, () =>
+    inScratch(async (_, start) => {
+      const node = await start('new');
+      for (const args of [['verify'], ['restore', '--url', node.url]]) {
+        const { code, stderr } = await today.cli([...args, join(kept, 'backup')]);
+        assert.equal(code, 0, stderr);
+      }
+      await checkSample(node.client(), library);
+    }),
+  );
+
+  promises(`${release}: a tokens file grants what it granted, and no more`, () =>
+    inScratch(async (_, start) => {
+      const node = await start('n1', { security: { tokensFile: join(kept, 'tokens.json') } });
+      const outcomes = async (token) => {
+        const db = library.connect(node.url, { token });
+        const tries = [
+          db.put('cart:a', 'v'),
+          db.put('cart:*a', 'v'),
+          db.put('b', 'v'),
+          db.get('b'),
+        ];
+        const ends = await Promise.allSettled(tries);
+        await db.close();
+        return ends.map(({ reason }) => reason?.code ?? 'ok').join(' ');
+      };
+      assert.equal(await outcomes(facts.tokens.shop), 'ok ok FORBIDDEN ok');
+      assert.equal(await outcomes(facts.tokens.starred), 'FORBIDDEN ok FORBIDDEN FORBIDDEN');
+      assert.equal(await outcomes(facts.tokens.admin), 'ok ok ok ok');
+    }),
+  );
+}
+
+promises.run();
