@@ -96,7 +96,8 @@ export const nodeSockets: Sockets = {
 export const nodeClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  setTimeout: (task, delayMs) => setTimeout(task, delayMs),
+  // Node.js 22 and later warn of a negative delay.
+  setTimeout: (task, delayMs) => setTimeout(task, Math.max(0, delayMs)),
   clearTimeout: (timer) => clearTimeout(timer as NodeJS.Timeout),
   endOfTurn: (task) => void setImmediate(task),
 };

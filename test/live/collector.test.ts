@@ -35,7 +35,9 @@ collector('leaves large values that die young to collections of the young genera
   const kinds = printed(LARGE_VALUES) as string[];
   const count = (kind: string): number => kinds.filter((each) => each === kind).length;
   const [full, young] = [count('MarkSweepCompact'), count('Scavenge')];
-  assert.ok(4 * full < young, `${full} full collections, ${young} of the young generation`);
+  // The V8 of Node 24 collects in full for every 64 MiB of array buffers, whatever room it has.
+  const isRare = Number.parseInt(process.versions.node) < 24 ? 4 * full < young : full <= 20;
+  assert.ok(isRare, `${full} full collections, ${young} of the young generation`);
 });
 
 /** Prints the growth that V8 is told to allow, twice through a full collection and the calm after it. */

@@ -149,7 +149,8 @@ log('a node says why it cannot link to another', async () => {
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
   const { remote, reason } = JSON.parse(found()[0]!) as Record<string, unknown>;
-  assert.deepEqual([remote, reason], [n2.url, 'unable to verify the first certificate']);
+  assert.equal(remote, n2.url);
+  assert.match(String(reason), /^unable to verify the first certificate/);
 });
 
 log.run();
