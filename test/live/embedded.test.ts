@@ -109,7 +109,7 @@ embedded('makes a service of three processes, as the guide for operators shows',
   const [n1, n2, n3, ...http] = ports;
   const code = shown!
     .replace('n1: 7401, n2: 7402, n3: 7403', `n1: ${n1}, n2: ${n2}, n3: ${n3}`)
-    .replace('ports[id] + 1000', `{ n1: ${http[0]}, n2: ${http[1]}, n3: ${http[2]} }[id]`);
+    .replace('n1: 8401, n2: 8402, n3: 8403', `n1: ${http[0]}, n2: ${http[1]}, n3: ${http[2]}`);
   writeFileSync(join(folder, 'service.mjs'), code);
   const services = ['n1', 'n2', 'n3'].map((NAME) =>
     spawn(process.execPath, ['service.mjs'], { cwd: folder, env: { NAME }, stdio: 'ignore' }),

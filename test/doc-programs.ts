@@ -1,0 +1,132 @@
+/**
+ * Finds the programs in all documents, and runs each as it is printed, as plain JavaScript. Only its
+ * ports are changed. A program in a document follows these rules:
+ *
+ * - It is a complete ES module in a `js` block, and ends by itself unless it is an HTTP server.
+ * - If its first line is `// name.mjs`, the other programs of that document can import that file.
+ * - It reaches a running cluster at the ports 7400 to 7402. If it starts a node, those are its own.
+ * - A server listens on a port of 80xx or 84xx, answers `GET /` with 200, and ends on SIGTERM.
+ * - If it reads `process.env.NAME`, it is started three times, as n1, n2 and n3.
+ * - A comment at the end of a `console.log(…);` line is a line of its output.
+ */
+import * as assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { freePorts } from '../src/cli/free-ports.ts';
+import { environmentOfNodes } from './live/harness.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const DEADLINE_MS = 120_000;
+const BLOCK = /^ *```(?:[cm]?[jt]sx?|javascript|typescript)\b[^\n]*\n(.*?)^ *```/gms;
+const NODE_PORT = /\b7[45]\d\d\b/g;
+const HTTP_PORT = /\b8[04]\d\d\b/g;
+
+const documents = ['.', 'actors', 'bench', 'src', 'test'].flatMap((folder) =>
+  readdirSync(join(ROOT, folder), { recursive: folder !== '.' })
+    .filter((path) => path.endsWith('.md'))
+    .map((path) => join(folder, path)),
+);
+
+/** The packages that `code` imports, besides coterie and Node's own modules. */
+const packagesOf = (code) =>
+  [...code.matchAll(/^ *import [^']*'((?:@[\w-]+\/)?\w[\w.:-]*)/gm)]
+    .map(([, name]) => name)
+    .filter((name) => name !== 'coterie' && !name.startsWith('node:'));
+
+export const PROGRAMS = documents.flatMap((document) => {
+  const text = readFileSync(join(ROOT, document), 'utf8');
+  return [...text.matchAll(BLOCK)].map(({ 1: code, index }) => {
+    const line = text.slice(0, index).split('\n').length;
+    const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;
+    return { document, line, file, code, packages: packagesOf(code) };
+  });
+});
+
+/** Makes `coterie` this checkout for the programs under `project`. */
+export const linkCoterie = (project) => {
+  mkdirSync(join(project, 'node_modules'), { recursive: true });
+  symlinkSync(ROOT, join(project, 'node_modules/coterie'));
+};
+
+/** Maps each port that `code` names to one that the test owns. */
+const portsFor = async (code, cluster) => {
+  const named = [...new Set([...(code.match(NODE_PORT) ?? []), ...(code.match(HTTP_PORT) ?? [])])];
+  const free = await freePorts(named.length);
+  const urls = code.includes('startNode(') ? [] : cluster.urls;
+  const portOf = (port, index) => urls[port - 7400]?.split(':').at(-1) ?? String(free[index]);
+  return new Map(named.map((port, index) => [port, portOf(port, index)]));
+};
+
+const refuseOtherAddresses = (code) => {
+  const rest = code.replaceAll(NODE_PORT, 'PORT').replaceAll(HTTP_PORT, 'PORT');
+  const other = /\w:\/\/(?!127\.0\.0\.1:(?:PORT|\$))\S*|\.listen\([1-9]\d*/.exec(rest);
+  assert.ok(other === null, `the test cannot stand in for ${other}`);
+};
+
+const start = (file, cwd, name) => {
+  const env = { ...environmentOfNodes(), FORCE_COLOR: '0', NAME: name };
+  const options = { cwd, env, timeout: DEADLINE_MS, killSignal: 'SIGKILL' };
+  const child = spawn(process.execPath, [file], options);
+  const run = { child, stdout: '', stderr: '', closed: once(child, 'close') };
+  child.stdout.on('data', (text) => (run.stdout += text));
+  child.stderr.on('data', (text) => (run.stderr += text));
+  return run;
+};
+
+const untilServed = async (port, runs) => {
+  for (;;) {
+    const answer = await fetch(`http://127.0.0.1:${port}/`).catch(() => undefined);
+    await answer?.text();
+    if (answer?.status === 200) return;
+    const ended = runs.find(({ child }) => (child.exitCode ?? child.signalCode) !== null);
+    assert.ok(ended === undefined, `it ended before it served: ${ended?.stderr}`);
+    await setTimeout(50);
+  }
+};
+
+/** Runs `program` in a new folder of `project`, and fails unless it does what it says. */
+export const runProgram = async (program, project, cluster) => {
+  const { code, file } = program;
+  refuseOtherAddresses(code);
+  const cwd = mkdtempSync(join(project, 'program-'));
+  for (const other of PROGRAMS.filter(({ document }) => document === program.document)) {
+    writeFileSync(join(cwd, other.file), other.code);
+  }
+  const ports = await portsFor(code, cluster);
+  writeFileSync(
+    join(cwd, file),
+    code.replaceAll(/\b\d{4}\b/g, (number) => ports.get(number) ?? number),
+  );
+  const isServer = code.includes('.listen(');
+  if (isServer) assert.match(code, new RegExp(HTTP_PORT.source), 'a server names its port');
+  const names = code.includes('process.env.NAME') ? ['n1', 'n2', 'n3'] : [undefined];
+  const runs = names.map((name) => start(file, cwd, name));
+  try {
+    if (isServer) {
+      await Promise.all(code.match(HTTP_PORT).map((port) => untilServed(ports.get(port), runs)));
+      for (const { child } of runs) child.kill('SIGTERM');
+    }
+    for (const run of runs) {
+      const [exit, signal] = await run.closed;
+      const endedWell = exit === 0 || (isServer && signal === 'SIGTERM');
+      assert.ok(endedWell, `it ended with ${exit ?? signal}: ${run.stderr}`);
+      for (const [, promised] of code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)) {
+        assert.ok(run.stdout.split('\n').includes(promised), `no ${promised} in ${run.stdout}`);
+      }
+    }
+  } finally {
+    for (const { child } of runs) child.kill('SIGKILL');
+    await Promise.all(runs.map(({ closed }) => closed));
+  }
+};
