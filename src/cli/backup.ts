@@ -25,10 +25,11 @@ import { nodeDigest } from '../adapters/node-digest.ts';
 import { syncFolder } from '../adapters/sync-to-disk.ts';
 import { recordKey } from '../node/store/stored.ts';
 import { partitionsIn, refuseUnfinished } from './backup-files.ts';
-import { openClient, print, withClient, withConnection } from './data.ts';
+import { print, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 import { CommandFailure, EXIT, usage } from './exit.ts';
-import { ask, nodesOf } from './operator.ts';
+import { reachNode } from './node-clients.ts';
+import { ask, nodesIn, statusOf } from './operator.ts';
 import { bytesText } from './table.ts';
 import { Progress } from './progress.ts';
 
@@ -147,11 +148,13 @@ const closeAll = async (sources: readonly Source[]): Promise<void> => {
 
 /** A client of each node that answers, with what it holds. */
 const sourcesOf = async (client: Client, flags: BackupFlags): Promise<readonly Source[]> => {
-  const nodes = await nodesOf(client);
+  const status = await statusOf(client);
   const asked = await Promise.all(
-    nodes.map(async ({ id, address }): Promise<Source | string> => {
-      if (address === '') return `${id}: its address is not known yet`;
-      const own = openClient({ ...flags, url: address });
+    nodesIn(status).map(async (node): Promise<Source | string> => {
+      const { id } = node;
+      const reached = await reachNode(client, flags, status.cluster, node);
+      if ('unreachable' in reached) return `${id}: ${reached.unreachable}`;
+      const own = reached.client;
       try {
         return { plan: await ask<Plan>(own, 'backup.plan'), client: own };
       } catch (error) {
@@ -239,6 +242,8 @@ async function* rowsOf(
       readings.set(plan.node, 'silent');
       return;
     }
+    // An address that several nodes share may lead to another one after a reconnect.
+    if (page.node !== plan.node) return void readings.set(plan.node, 'silent');
     const before = readings.get(plan.node) ?? page.standing;
     const isSame = JSON.stringify(before) === JSON.stringify(page.standing);
     readings.set(plan.node, isSame ? page.standing : 'changed');

@@ -110,10 +110,13 @@ export const withClient = async (
   }
 };
 
+/** The addresses that the flags or the environment name. */
+export const urlsOf = (flags: ConnectionFlags): readonly string[] =>
+  (flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL).split(',');
+
 /** A client of the node that the flags or the environment name. Throws a usage failure. */
 export const openClient = (flags: ConnectionFlags): Client => {
-  const url = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
-  const urls = url.split(',');
+  const urls = urlsOf(flags);
   const wrong = urls.find((each) => !isAddress(each));
   if (wrong !== undefined) throw usage(`expected ws://host:port, found ${wrong}`);
   if (flags.timeout !== undefined && (flags.timeout < 1 || flags.timeout > 600_000)) {

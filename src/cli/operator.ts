@@ -4,9 +4,10 @@ import type { Command } from 'commander';
 import { CoterieError } from '../client/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Status } from '../index.ts';
-import { openClient, print, withClient, withConnection } from './data.ts';
+import { print, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 import { CommandFailure, EXIT, integer } from './exit.ts';
+import { reachNode } from './node-clients.ts';
 
 export type OperatorFlags = ConnectionFlags & {
   /** Seconds between two looks; `true`: the default. */
@@ -58,8 +59,8 @@ export const statusOf = async (client: Client): Promise<Status> =>
   (await client.status()) as unknown as Status;
 
 /** All nodes but removed ones, which nobody should wait for. */
-export const nodesOf = async (client: Client): Promise<Status['nodes']> =>
-  (await statusOf(client)).nodes.filter(({ state }) => state !== 'removed');
+export const nodesIn = ({ nodes }: Status): Status['nodes'] =>
+  nodes.filter(({ state }) => state !== 'removed');
 
 export type OfNode<T> =
   | { readonly node: string; readonly answer: T }
@@ -68,21 +69,20 @@ export type OfNode<T> =
 /** For a node that the others see down: who looks at a cluster in trouble should not wait for it. */
 const DOWN_TIMEOUT_MS = 1000;
 
-/**
- * Asks every node of the cluster at its announced address. A node that does not answer is listed
- * with the reason.
- */
+/** Asks every node of the cluster. A node that does not answer is listed with the reason. */
 export const askEveryNode = async <T>(
   client: Client,
   flags: ConnectionFlags,
   look: (client: Client) => Promise<T>,
 ): Promise<readonly OfNode<T>[]> => {
-  const nodes = await nodesOf(client);
+  const status = await statusOf(client);
   return Promise.all(
-    nodes.map(async ({ id, address, health }): Promise<OfNode<T>> => {
-      if (address === '') return { node: id, unreachable: 'its address is not known yet' };
+    nodesIn(status).map(async (node): Promise<OfNode<T>> => {
+      const { id, health } = node;
       const patience = health === 'down' ? { timeout: DOWN_TIMEOUT_MS } : {};
-      const own = openClient({ ...patience, ...flags, url: address });
+      const reached = await reachNode(client, { ...patience, ...flags }, status.cluster, node);
+      if ('unreachable' in reached) return { node: id, ...reached };
+      const own = reached.client;
       try {
         return { node: id, answer: await look(own) };
       } catch (error) {

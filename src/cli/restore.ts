@@ -10,9 +10,10 @@ import { partitionOf } from '../core/ring.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import type { RingOwners } from '../node/operators/operator-commands.ts';
 import { manifestOf, partitionsIn, readRecordsFile } from './backup-files.ts';
-import { openClient, print, withClient, withConnection } from './data.ts';
+import { print, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 import { CommandFailure, EXIT, usage } from './exit.ts';
+import { reachNode } from './node-clients.ts';
 import { ask, statusOf } from './operator.ts';
 import { Progress } from './progress.ts';
 import { ownersOf } from './ring.ts';
@@ -45,13 +46,7 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
   }
   const total = files.reduce((sum, { records }) => sum + records, 0);
   const ring = await ownersOf(client);
-  const status = await statusOf(client);
-  const clients = new Map<string, Client>(
-    status.nodes
-      .filter(({ health, state }) => health !== 'down' && state !== 'leaving')
-      .filter(({ address }) => address !== '')
-      .map(({ id, address }) => [id, openClient({ ...flags, url: address })]),
-  );
+  const clients = await clientsOfTakers(client, flags);
   const takers: Takers = { clients, silent: new Set() };
   const progress = new Progress('records', total, flags.json !== true);
   const findings: string[] = [];
@@ -85,6 +80,25 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
   } finally {
     await Promise.all([...clients.values()].map((each) => each.close('now')));
   }
+};
+
+/** A client of each node that stays in the cluster and answers. */
+const clientsOfTakers = async (
+  client: Client,
+  flags: RestoreFlags,
+): Promise<ReadonlyMap<string, Client>> => {
+  const { cluster, nodes } = await statusOf(client);
+  const found = await Promise.all(
+    nodes
+      .filter(({ health, state }) => health !== 'down' && state !== 'leaving')
+      .map(async (node) => {
+        const reached = await reachNode(client, flags, cluster, node);
+        return 'client' in reached ? [[node.id, reached.client] as const] : [];
+      }),
+  );
+  const clients = new Map(found.flat());
+  if (clients.size === 0) throw new CommandFailure('no node answered', EXIT.refused);
+  return clients;
 };
 
 /** Merges all entries up to the first damaged one, and then throws a failure that locates it. */

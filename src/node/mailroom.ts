@@ -143,6 +143,10 @@ export const handOn = (mail: MailParts, from: NodeId, message: PeerMessage, repl
     case 'inspect.tell':
       watch?.receive(from, message);
       return;
+    case 'admin.ask':
+    case 'admin.answered':
+      organs.relay.receive(from, message, reply);
+      return;
     case 'pong':
       clocks.heard(from, message);
       return;

@@ -37,6 +37,7 @@ import { Replica } from './store/replica.ts';
 import type { RingView } from './membership/ring-view.ts';
 import { ReturnWindows } from './membership/return-windows.ts';
 import { ReapRounds } from './healing/reap-rounds.ts';
+import { AdminRelay } from './operators/admin-relay.ts';
 import { Router } from './requests/router.ts';
 import { Scans } from './requests/scans.ts';
 import { ScrubDesk } from './healing/scrub-desk.ts';
@@ -69,6 +70,7 @@ export type Organs = {
   readonly scrub: ScrubDesk;
   readonly rounds: ReapRounds;
   readonly reaping: ReapDesk;
+  readonly relay: AdminRelay;
 };
 
 export type OrganHooks = {
@@ -205,6 +207,7 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
       nursery.deliverToAll({ type: 'replica.lost', node });
       exchanges.lost(node);
       handoff.lost(node);
+      relay.lost(node);
     },
     isRetired: (node) => map.isRetired(node),
     retired: hooks.retired,
@@ -256,7 +259,16 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     ...{ ...desk, send, trace, watch: reapWatch, map },
     tell: (event) => tell('reap', event),
   });
+  const relay: AdminRelay = new AdminRelay({
+    self,
+    clock,
+    config,
+    send,
+    nextNumber: () => ++lastNumber,
+    isInReach: (node) => peers.signsOf([node])[0]!.linked,
+  });
   return {
+    relay,
     ...{ map, ring, clocks, witness, store, completeness, replica, nursery, admission, rounds },
     ...{ peers, router, coordinators, readRepairs, scans, handoff, exchanges },
     ...{ transfers, scrub, reaping, meters },

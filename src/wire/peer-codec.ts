@@ -85,9 +85,16 @@ const put = object<PutCommand>({
   expiresAt: optional(uint),
 });
 
+const failed = { code: errorCode, message: text, details: mapOf(detail) };
+
 const putReply = variants<PutReply>({
   applied: { acks: list(node), durable: list(node), context: bytes },
-  failed: { code: errorCode, message: text, details: mapOf(detail) },
+  failed,
+});
+
+const adminAnswer = variants<Extract<PeerMessage, { type: 'admin.answered' }>['answer']>({
+  result: { result: bytes },
+  failed,
 });
 
 const announcement = object<Announcement>({ node, incarnation: uint, address: text });
@@ -125,7 +132,7 @@ const record = object<KeyedRecord>({ key, record: bytes });
 const hashed = object<KeyedHash>({ key, hash: bytes });
 const listedKey = object<ListedKey>({ ringKey: bytes, live: flag });
 
-/** Any plain data, to be checked by its reader: for the inspector. */
+/** Any plain data, to be checked by its reader: for the inspector and operators' commands. */
 const plain: Form<unknown> = {
   write: (writer, item) => bytes.write(writer, encodeCbor(item)),
   read: (reader) => {
@@ -207,6 +214,8 @@ const message = variants<PeerMessage>({
   'fence.up': { batch: uint, agreed: list(uint), reason: optional(text) },
   forget: { batch: uint, agreed: list(uint) },
   lacking: { partitions: bytes },
+  'admin.ask': { request: uint, command: text, args: plain, timeoutMs: finite },
+  'admin.answered': { request: uint, answer: adminAnswer },
 });
 
 /**

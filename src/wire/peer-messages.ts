@@ -203,6 +203,22 @@ export type Inspection =
   | { readonly type: 'inspect.ask'; readonly viewer: string; readonly ask: unknown }
   | { readonly type: 'inspect.tell'; readonly viewer: string; readonly tell: unknown };
 
+/** An operator's command for a node other than the one it was sent to (admin-relay.ts). */
+export type AdminRelaying =
+  | {
+      readonly type: 'admin.ask';
+      readonly request: number;
+      readonly command: string;
+      readonly args: unknown;
+      readonly timeoutMs: number;
+    }
+  | {
+      readonly type: 'admin.answered';
+      readonly request: number;
+      /** `result` is the command's answer as CBOR. */
+      readonly answer: { readonly type: 'result'; readonly result: Uint8Array } | FailedReply;
+    };
+
 /** Gossip of who owns what right now (RULES C1); `registers` come from `encodeRegisters`. */
 export type RegisterGossip =
   | { readonly type: 'registers.digest'; readonly digest: Uint8Array }
@@ -339,6 +355,7 @@ export type PeerMessage =
   | TreeQuestion
   | TreeAnswer
   | Inspection
+  | AdminRelaying
   | RegisterGossip
   | Lacking
   | Surrender

@@ -301,7 +301,7 @@ peers('what a node of another cluster needs is not said of this one', async () =
   });
   await until(() => lost.status().notes.join().includes('node remove d1'));
   const { stdout } = await cli(['status', '--every-node'], one.url);
-  assert.match(stdout, /^note: d2 runs in another cluster, /m);
+  assert.match(stdout, /^note: d2 could not be asked: its address leads to another cluster, /m);
   assert.doesNotMatch(stdout, /node remove d1/);
 });
 

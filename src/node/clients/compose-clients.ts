@@ -26,6 +26,7 @@ export const composeClients = (parts: NodeParts, organs: Organs, hooks: ClientHo
   const { prefixDefaults = [], logKeys = 'escaped' } = parts;
   const { map, clocks, router, scans, replica, nursery, meters } = organs;
   const { state, status, admin } = hooks;
+  organs.relay.serve({ admin, status });
   const inner = clientHandler({
     ...{ self, config, clocks, router, scans, replica, state, status, admin },
     cluster: () => map.cluster,

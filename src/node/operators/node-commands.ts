@@ -38,6 +38,7 @@ export const nodeCommands = (
       requestsOn: watch === undefined ? undefined : (key) => watch.requestsOn(key),
     }),
     ...backupCommands({ ...organs, self, config, clock, state }),
+    relay: organs.relay.command,
     ...parts.commands,
   };
 };
