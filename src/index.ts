@@ -28,7 +28,6 @@ import { RECORDER_LIMITS } from './inspector/recorder.ts';
 import { hostsOf, isLoopback, parseListen } from './listen.ts';
 import { accessBy } from './node/clients/client-access.ts';
 import type { Config } from './node/config.ts';
-import { checkOptions } from './node-options.ts';
 import type { NodeOptions } from './node-options.ts';
 import { Node } from './node/node.ts';
 import type { NodeParts } from './node/node-parts.ts';
@@ -39,6 +38,7 @@ import { parsePrefixDefaults } from './node/requests/prefix-defaults.ts';
 import { rateLimitedTrace } from './node/operators/log-rate.ts';
 import { joinCommand } from './node/operators/status-of.ts';
 import type { Status } from './node/operators/status.ts';
+import { doubtsOfOptions, readOptions } from './option-values.ts';
 import type { Clock } from './ports/clock.ts';
 import type { SecurityFiles } from './ports/credentials.ts';
 import type { Storage } from './ports/storage.ts';
@@ -73,8 +73,8 @@ export type RunningNode = {
  * node. Throws RangeError for invalid options, DataDirectoryError if the directory is in use or
  * belongs to another node or cluster, and the system's error if it cannot listen on the address.
  */
-export const startNode = async (options: NodeOptions): Promise<RunningNode> => {
-  checkOptions(options);
+export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
+  const options = readOptions(given);
   const { host, port } = parseListen(options.listen ?? '127.0.0.1:0');
   const { security = {} } = options;
   const credentials = openCredentials(security);
@@ -158,6 +158,10 @@ export const startNode = async (options: NodeOptions): Promise<RunningNode> => {
     const node = readStored(options.dataDir, () => new Node(parts));
     warnOfSettled(node.ringView.inForce, id, options, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
+    const warnOf = (doubts: readonly string[]): void => {
+      for (const why of doubts) trace.log('warn', 'node.ambiguous-setting', { why });
+    };
+    warnOf([...doubtsOfOptions(options), ...credentials.doubts()]);
     const checkCertificate = (): void => {
       const why = credentials.certificateFault(systemClock.wallMs());
       if (why !== undefined) trace.log('warn', 'certificate.invalid', { why });
@@ -195,6 +199,7 @@ export const startNode = async (options: NodeOptions): Promise<RunningNode> => {
         }
         node.clientPort.checkTokens();
         trace.log('info', 'security.reloaded');
+        warnOf(credentials.doubts());
         checkCertificate();
       },
       stop,

@@ -2,7 +2,6 @@
  * The options of `startNode`. Unknown ones are refused, since a misspelt option would be noticed
  * too late: a node without its seeds founds a cluster of its own.
  */
-import { isAddress } from './client/node-connection.ts';
 import type { ProcessHost } from './inspector/records.ts';
 import type { Config } from './node/config.ts';
 import { LOG_LEVELS, OPTIONS } from './node/settings/options.ts';
@@ -65,7 +64,7 @@ export type NodeOptions = {
   readonly hosts?: readonly string[] | undefined;
   /** Settings that differ from the defaults, by group and name (src/node/CONFIGURATION.md). */
   readonly config?: DeepPartial<Config> | undefined;
-  /** Defaults of requests by key prefix: `session:=lww+ttl:1800000`, `cart:=r:2+w:2`. */
+  /** Defaults of requests by key prefix: `session:=lww+ttl:30m`, `cart:=r:2+w:2`. */
   readonly defaults?: readonly string[] | undefined;
   /**
    * Called when the node ends by itself: it failed, or its cluster removed it too long ago to take
@@ -118,11 +117,9 @@ const EXPECTED_FILES: Readonly<Record<keyof SecurityFiles, Expected>> = {
 
 /** Throws RangeError for unknown options and invalid values. */
 export const checkOptions = (options: NodeOptions): void => {
-  const { dataDir, security = {}, seeds = [], advertise, logTo } = options;
+  const { dataDir, security = {}, logTo } = options;
   check({ ...options, dataDir }, EXPECTED, '');
   check(security, EXPECTED_FILES, 'security.');
-  for (const url of seeds) checkUrl('seed', url);
-  if (advertise !== undefined) checkUrl('advertise', advertise);
   if (logTo !== undefined && typeof logTo.write !== 'function') {
     const way = '{ write: (line) => logger.info(JSON.parse(line)) }';
     throw new RangeError(`logTo: expected a stream, or ${way} for a logger`);
@@ -152,9 +149,4 @@ const judged = (
   if (expected === 'text' || expected === 'needed') return [typeof value === 'string', 'text'];
   if (expected === 'texts') return [Array.isArray(value), 'an array of strings'];
   return [expected.includes(value as string), `one of ${expected.join(', ')}`];
-};
-
-const checkUrl = (name: string, url: string): void => {
-  if (isAddress(url) && !url.endsWith('/')) return;
-  throw new RangeError(`${name}: expected ws://host:port, found ${url}`);
 };

@@ -3,8 +3,9 @@
  * at start, and again on SIGHUP; if one is invalid then, nothing changes.
  */
 import { X509Certificate } from 'node:crypto';
-import { parseTokens } from '../core/access.ts';
+import { doubtsOfTokens, parseTokens } from '../core/access.ts';
 import type { TokenEntry } from '../core/access.ts';
+import { parseJson } from '../core/input/json.ts';
 import type { Credentials, SecurityFiles, TlsMaterial } from '../ports/credentials.ts';
 import { textOfFile } from './text-file.ts';
 import { checkTls } from './tls.ts';
@@ -27,17 +28,26 @@ export const openCredentials = (files: SecurityFiles): Credentials => {
     },
     secrets: () => read.secrets,
     tokens: () => read.tokens,
+    doubts: () => read.doubts,
     reload: () => {
       read = readAll(files);
     },
   };
 };
 
-const readAll = (files: SecurityFiles) => ({
-  tls: tlsOf(files),
-  secrets: files.secretFile === undefined ? [] : secretsOf(files.secretFile),
-  tokens: files.tokensFile === undefined ? [] : tokensOf(files.tokensFile),
-});
+const readAll = (files: SecurityFiles) => {
+  const tls = tlsOf(files);
+  const secrets = files.secretFile === undefined ? [] : secretsOf(files.secretFile);
+  const { tokens, doubts } =
+    files.tokensFile === undefined ? { tokens: [], doubts: [] } : tokensOf(files.tokensFile);
+  return { tls, secrets, tokens, doubts: [...doubtsOfSecrets(secrets), ...doubts] };
+};
+
+/** A line that looks like a comment stays a secret: other nodes may prove themselves by it. */
+const doubtsOfSecrets = (secrets: readonly Uint8Array[]): readonly string[] =>
+  secrets.some((secret) => /^(#|\/\/).* /.test(Buffer.from(secret).toString()))
+    ? ['secretFile: a line looks like a comment, but every line is a secret that lets a node in']
+    : [];
 
 const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefined => {
   if (tlsCert === undefined && tlsKey === undefined && tlsCa === undefined) return undefined;
@@ -56,16 +66,18 @@ const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefin
 };
 
 const secretsOf = (path: string): readonly Uint8Array[] => {
-  const secrets = textOf('secretFile', path)
+  const lines = textOf('secretFile', path)
     .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
+    .map((line) => line.trim());
+  const secrets = lines.filter((line) => line !== '');
   if (secrets.length === 0 || secrets.length > SECRETS_MAX) {
-    throw new RangeError(`secretFile ${path}: expected one secret or two, found ${secrets.length}`);
+    throw new RangeError(
+      `secretFile ${path}: expected one secret or two, found ${secrets.length} lines`,
+    );
   }
   const short = secrets.find(({ length }) => length < SECRET_CHARACTERS_MIN);
   if (short !== undefined) {
-    const found = `found ${short.length}`;
+    const found = `found ${short.length} in line ${lines.indexOf(short) + 1}`;
     throw new RangeError(
       `secretFile ${path}: a secret needs at least ${SECRET_CHARACTERS_MIN} characters, ${found}`,
     );
@@ -73,10 +85,13 @@ const secretsOf = (path: string): readonly Uint8Array[] => {
   return secrets.map((secret) => new Uint8Array(Buffer.from(secret)));
 };
 
-const tokensOf = (path: string): readonly TokenEntry[] => {
+const tokensOf = (
+  path: string,
+): { readonly tokens: readonly TokenEntry[]; readonly doubts: readonly string[] } => {
   const text = textOf('tokensFile', path);
   try {
-    return parseTokens(JSON.parse(text));
+    const content = parseJson(text);
+    return { tokens: parseTokens(content), doubts: doubtsOfTokens(content) };
   } catch (error) {
     throw new RangeError(`tokensFile ${path}: ${(error as Error).message}`);
   }

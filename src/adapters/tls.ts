@@ -20,6 +20,17 @@ import type { Connection } from '../ports/links.ts';
  * empty text for none: it would then trust every public CA.
  */
 export const checkTls = (tls: TlsMaterial): void => {
+  const hasKey = (pem: string): boolean => pem.includes('PRIVATE KEY-----');
+  const hasCertificate = (pem: string): boolean => pem.includes('CERTIFICATE-----');
+  if (!hasKey(tls.key) && hasKey(tls.cert) && hasCertificate(tls.key)) {
+    throw new Error('the certificate and the key are swapped');
+  }
+  if (!hasCertificate(tls.cert)) {
+    throw new Error(`expected a PEM certificate in tls.cert, found ${contentOf(tls.cert)}`);
+  }
+  if (!hasKey(tls.key)) {
+    throw new Error(`expected a PEM private key in tls.key, found ${contentOf(tls.key)}`);
+  }
   if (tls.key.includes('ENCRYPTED')) throw new Error('the key must have no passphrase');
   const key = createPrivateKey(tls.key);
   if (!new X509Certificate(tls.cert).checkPrivateKey(key)) {
@@ -36,6 +47,9 @@ export const checkTls = (tls: TlsMaterial): void => {
   }
   createSecureContext(contextOf(tls));
 };
+
+const contentOf = (pem: string): string =>
+  /-----BEGIN ([A-Z0-9 ]+)-----/.exec(pem)?.[1] ?? 'no start line (-----BEGIN)';
 
 export const openServer = (
   tls: TlsMaterial | undefined,

@@ -1,5 +1,5 @@
 /** Reads the files of a backup entry by entry: a partition may be larger than memory. */
-import { open, readFile, readdir } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   ENTRY_BYTES_MAX,
@@ -11,8 +11,10 @@ import {
   parseManifest,
 } from '../core/backup.ts';
 import type { BackupManifest, BackupRow } from '../core/backup.ts';
+import { parseList } from '../core/input/words.ts';
 import { compareBytes } from '../core/key-page.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
+import { textOfFile } from '../adapters/text-file.ts';
 import { CommandFailure, EXIT, usage } from './exit.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -75,7 +77,7 @@ export const refuseUnfinished = async (dir: string): Promise<void> => {
 export const manifestOf = async (dir: string): Promise<BackupManifest> => {
   await refuseUnfinished(dir);
   try {
-    return parseManifest(await readFile(join(dir, MANIFEST), 'utf8'));
+    return parseManifest(textOfFile(join(dir, MANIFEST)));
   } catch (error) {
     if (error instanceof RangeError)
       throw new CommandFailure(`${dir}: ${error.message}`, EXIT.refused);
@@ -86,8 +88,10 @@ export const manifestOf = async (dir: string): Promise<BackupManifest> => {
 /** The partitions in a list like `3,7,10-12`; all, without a list. */
 export const partitionsIn = (list: string | undefined, partitions: number): readonly number[] => {
   if (list === undefined) return Array.from({ length: partitions }, (_, index) => index);
-  return list.split(',').flatMap((part) => {
-    const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part.trim()) ?? [];
+  const parts = parseList(list)!;
+  if (parts.length === 0) throw usage('--partition: expected a list such as 3,7,10-12, found none');
+  return parts.flatMap((part) => {
+    const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part) ?? [];
     const [first, last] = [Number(from), Number(to)];
     if (from === undefined || first > last || last >= partitions) {
       throw usage(`--partition: expected partitions from 0 to ${partitions - 1}, found ${part}`);

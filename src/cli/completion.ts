@@ -1,5 +1,6 @@
 /** `coterie completion`: completion scripts for shells, made from the commands themselves. */
 import type { Command } from 'commander';
+import { parseChoice } from '../core/input/words.ts';
 import { usage } from './exit.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
@@ -14,7 +15,7 @@ export const addCompletionCommand = (program: Command): void => {
       '\nExample:\n  source <(coterie completion bash)\n  coterie completion fish > ~/.config/fish/completions/coterie.fish\n',
     )
     .action((shell: string) => {
-      const known = SHELLS.find((each) => each === shell);
+      const known = parseChoice(shell, SHELLS);
       if (known === undefined)
         throw usage(`completion: expected ${SHELLS.join(', ')}, found ${shell}`);
       process.stdout.write(scriptOf(known, wordsOf(program)));

@@ -4,9 +4,11 @@ import type { Command } from 'commander';
 import { textOfFile } from '../adapters/text-file.ts';
 import { CoterieError, connect } from '../client/index.ts';
 import type { Applied, Client, Values } from '../client/index.ts';
-import { isAddress } from '../client/node-connection.ts';
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../core/ids.ts';
+import { parseNodeAddress } from '../core/input/addresses.ts';
+import { parseList } from '../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
+import { durationIn } from './flag-values.ts';
 import { escapedOption, keyFrom, keyPrintedAs } from './key-input.ts';
 import type { KeyFlags } from './key-input.ts';
 import { Progress } from './progress.ts';
@@ -52,7 +54,7 @@ export const addDataCommands = (program: Command): void => {
   withConnection(put, 'put cart:alice milk --w 2 --dw 1', 'put logo --file - < logo.png')
     .description('write a value; without --context it overwrites nothing, it adds a sibling')
     .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option('--ttl <ms>', 'how long the value lives', integer)
+    .option('--ttl <duration>', 'how long the value lives: 30m, 2h, or ms', durationIn('ms'))
     .option('--if-absent', 'refuse if a value is there')
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
       const key = keyFrom(text, flags);
@@ -87,9 +89,9 @@ export const withConnection = (command: Command, ...examples: readonly string[])
       'after',
       `\nExample${examples.length > 1 ? 's' : ''}:\n  coterie ${examples.join('\n  coterie ')}\n`,
     )
-    .option('--url <url>', 'ws:// address of a node, or several with commas (or COTERIE_URL)')
+    .option('--url <url>', 'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)')
     .option('--token-file <file>', 'file with the token (or the token itself in COTERIE_TOKEN)')
-    .option('--timeout <ms>', 'deadline of the whole operation', integer)
+    .option('--timeout <duration>', 'deadline of the whole operation: 5s, or ms', durationIn('ms'))
     .option('--json', 'print JSON');
 
 export type ConnectionFlags = Pick<DataFlags, 'url' | 'tokenFile' | 'timeout' | 'json'>;

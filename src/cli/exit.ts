@@ -1,5 +1,6 @@
 /** How a command ends: exit codes, and the errors that lead to them. */
 import { InvalidArgumentError } from 'commander';
+import { parseCount } from '../core/input/quantities.ts';
 
 export const EXIT = {
   ok: 0,
@@ -26,6 +27,8 @@ export const usage = (message: string): CommandFailure => new CommandFailure(mes
 
 /** Parses an integer; commander adds the option's name to the error. */
 export const integer = (text: string): number => {
-  if (/^-?\d+$/.test(text)) return Number(text);
+  const size = parseCount(text.replace(/^-/, ''));
+  // 1.000 is a thousand to some people.
+  if (size !== undefined && !text.includes('.')) return text.startsWith('-') ? -size : size;
   throw new InvalidArgumentError(`expected an integer, found ${JSON.stringify(text)}`);
 };

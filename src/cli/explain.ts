@@ -4,6 +4,8 @@ import type { Command } from 'commander';
 import type { Client } from '../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../node/operators/operator-commands.ts';
 import { integer } from './exit.ts';
+import { escapedOption, keyFrom } from './key-input.ts';
+import type { KeyFlags } from './key-input.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OfNode, OperatorFlags } from './operator.ts';
 import { byName, tableText } from './table.ts';
@@ -37,11 +39,14 @@ export const addExplainCommands = (program: Command): void => {
     .description(
       'where a key lives, what each node holds of it, and its last requests; never the value',
     )
-    .action((key: string, flags: OperatorFlags) =>
+    .addOption(escapedOption())
+    .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(
         flags,
         (client) =>
-          fromNodes<Explained>(client, { ...flags, everyNode: true }, 'key.explain', { key }),
+          fromNodes<Explained>(client, { ...flags, everyNode: true }, 'key.explain', {
+            key: keyFrom(key, flags),
+          }),
         explainText,
       ),
     );

@@ -1,5 +1,6 @@
 /** `coterie fault`: breaks a node on purpose and mends it, in clusters that allow it. */
 import type { Command } from 'commander';
+import { parseDuration } from '../core/input/quantities.ts';
 import type { FaultsView } from '../inspector/records.ts';
 import { withConnection } from './data.ts';
 import { usage } from './exit.ts';
@@ -88,9 +89,10 @@ export const addFaultCommand = (program: Command): void => {
 };
 
 const number = (text: string): number => {
-  const value = Number(text);
+  const sign = text.startsWith('-') ? -1 : 1;
+  const value = sign * (parseDuration(text.replace(/^-/, '')) ?? sign * Number(text));
   if (text.trim() === '' || !Number.isFinite(value)) {
-    throw usage(`expected a number of ms, found ${JSON.stringify(text)}`);
+    throw usage(`expected a duration such as 2s, or a number of ms, found ${JSON.stringify(text)}`);
   }
   return value;
 };

@@ -1,6 +1,6 @@
 /** `coterie inspect`: serves the inspector's page with a recording in it. */
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { textOfFile } from '../adapters/text-file.ts';
 import { serveRecording } from '../admin.ts';
 import { CommandFailure, EXIT, integer } from './exit.ts';
 
@@ -31,7 +31,7 @@ const inspect = async (file: string, { port }: { readonly port: number }): Promi
 
 const textOf = (file: string): string => {
   try {
-    const text = readFileSync(file, 'utf8');
+    const text = textOfFile(file);
     if (text.startsWith('{"format":"coterie recording 1"')) return text;
   } catch (error) {
     throw new CommandFailure((error as Error).message, EXIT.refused);

@@ -6,7 +6,9 @@ import type { Client } from '../client/index.ts';
 import type { Status } from '../index.ts';
 import { print, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
-import { CommandFailure, EXIT, integer } from './exit.ts';
+import { CommandFailure, EXIT } from './exit.ts';
+import { durationIn } from './flag-values.ts';
+import { printable } from './terminal.ts';
 import { reachNode } from './node-clients.ts';
 
 export type OperatorFlags = ConnectionFlags & {
@@ -22,7 +24,7 @@ const WATCH_SECONDS = 1;
  * `until` says when --watch ends.
  */
 export const shows = (command: Command, example: string, until = 'until interrupted'): Command =>
-  withConnection(command, example).option('--watch [seconds]', `refresh ${until}`, integer);
+  withConnection(command, example).option('--watch [interval]', `refresh ${until}; seconds or a duration, at least 1s`, durationIn('seconds'));
 
 /** Goes to the top left and clears the screen. */
 const CLEAR = '\x1b[H\x1b[J';
@@ -41,7 +43,7 @@ export const showing = <T>(
     for (;;) {
       const found = await look(client);
       if (flags.json === true) print(found);
-      else process.stdout.write((flags.watch === undefined ? '' : CLEAR) + textOf(found));
+      else process.stdout.write((flags.watch === undefined ? '' : CLEAR) + printable(textOf(found)));
       if (flags.watch === undefined || isOver(found)) return;
       await sleep(1000 * (flags.watch === true ? WATCH_SECONDS : Math.max(1, flags.watch)));
     }

@@ -1,6 +1,7 @@
 /** Every command of `coterie` and its file. Only the file of the command that runs is loaded. */
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
+import { path } from './flag-values.ts';
 import { printable } from './terminal.ts';
 
 type Home = {
@@ -67,11 +68,17 @@ const version = (): string => {
   return (JSON.parse(text) as { readonly version: string }).version;
 };
 
-/** `path` is the command as it is typed: `coterie ring show`. */
-const everywhere = (command: Command, path: string): void => {
+/** `typed` is the command with those above it: `coterie ring show`. */
+const everywhere = (command: Command, typed: string): void => {
+  for (const option of command.options) {
+    if (/[<[](file|dir)[>\]]/.test(option.flags)) option.argParser(path);
+  }
+  for (const argument of command.registeredArguments) {
+    if (['file', 'dir'].includes(argument.name())) argument.argParser(path);
+  }
   command
     .exitOverride()
-    .showHelpAfterError(`See ${path} --help`)
+    .showHelpAfterError(`See ${typed} --help`)
     .configureOutput({ outputError: (message, write) => write(printable(message)) });
-  for (const each of command.commands) everywhere(each, `${path} ${each.name()}`);
+  for (const each of command.commands) everywhere(each, `${typed} ${each.name()}`);
 };

@@ -6,6 +6,7 @@ import type { Client } from '../client/index.ts';
 import type { ExchangeProgress } from '../node/healing/exchange-desk.ts';
 import type { RepairOfPeer, RepairProgress } from '../node/healing/repair-run.ts';
 import type { RepairStatus } from '../node/healing/repair-commands.ts';
+import { ambiguityIn, parseCount, parseDuration } from '../core/input/quantities.ts';
 import { print, withClient, withConnection } from './data.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
 import { ask, showing, shows } from './operator.ts';
@@ -147,15 +148,11 @@ const scrubOf = ({ scrub: now }: RepairStatus): string => {
   );
 };
 
-const UNITS_MS: Readonly<Record<string, number>> = {
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-
+/** A bare number is refused: in ms it would skip nothing, and nobody would notice. */
 const durationMs = (text: string): number => {
-  const parts = /^([0-9]{1,6})([smhd])$/.exec(text);
-  if (parts === null) throw usage(`--since is a duration like 30s, 10m, 2h or 1d, found ${text}`);
-  return Number(parts[1]) * UNITS_MS[parts[2]!]!;
+  const ms = parseCount(text) === undefined ? parseDuration(text) : undefined;
+  if (ms !== undefined) return ms;
+  throw usage(
+    `--since is a duration like 30s, 10m, 2h or 1d, found ${text}${ambiguityIn(text, 'ms')}`,
+  );
 };

@@ -3,11 +3,14 @@ import type { Command } from 'commander';
 import type { Client } from '../client/index.ts';
 import type { RingOwners, RingShown } from '../node/operators/operator-commands.ts';
 import { integer, usage } from './exit.ts';
+import { escapedOption, keyFrom } from './key-input.ts';
+import type { KeyFlags } from './key-input.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { byName, tableText } from './table.ts';
 
-type OwnersFlags = OperatorFlags & { readonly key?: string; readonly partition?: number };
+type OwnersFlags = OperatorFlags &
+  KeyFlags & { readonly key?: string; readonly partition?: number };
 
 export const addRingCommand = (program: Command): void => {
   const ring = program.command('ring').description('where data lives: shares, and owners');
@@ -19,9 +22,11 @@ export const addRingCommand = (program: Command): void => {
   shows(ring.command('owners'), 'ring owners --key cart:alice')
     .description('owners of a key, of a partition, or of all partitions')
     .option('--key <key>', 'of this key')
+    .addOption(escapedOption())
     .option('--partition <p>', 'of this partition', integer)
     .action((flags: OwnersFlags) => {
-      const { key, partition } = flags;
+      const { partition } = flags;
+      const key = flags.key === undefined ? undefined : keyFrom(flags.key, flags);
       if (key !== undefined && partition !== undefined)
         throw usage('--key or --partition, not both');
       return showing(flags, (client) => ownersOf(client, key, partition), ownersText);
@@ -31,7 +36,7 @@ export const addRingCommand = (program: Command): void => {
 /** The owners of a key, of a partition or, fetched by the page, of all partitions. */
 export const ownersOf = async (
   client: Client,
-  key?: string,
+  key?: Uint8Array,
   partition?: number,
 ): Promise<RingOwners> => {
   if (key !== undefined) return ask<RingOwners>(client, 'ring.owners', { key });

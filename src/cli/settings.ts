@@ -2,6 +2,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { textOfFile } from '../adapters/text-file.ts';
+import { userPath } from '../adapters/user-path.ts';
+import { parseJson } from '../core/input/json.ts';
 import { SETTINGS, effectiveSettings, flagOf, isLimitSetting } from '../node/settings/settings.ts';
 import type { Effective, Setting } from '../node/settings/settings.ts';
 import { usage } from './exit.ts';
@@ -38,8 +40,17 @@ export const settingsOf = (command: Command): readonly Effective[] => {
       flags,
       environment: process.env,
       ...(path === undefined ? {} : { file: { path, content: jsonOf(path) } }),
-    }),
+    }).map(withUserPath),
   );
+};
+
+const withUserPath = (each: Effective): Effective => {
+  if (each.setting.kind !== 'path' || each.value === undefined) return each;
+  try {
+    return { ...each, value: userPath(each.value as string) };
+  } catch (error) {
+    throw new RangeError(`${each.setting.name} (${each.source}): ${(error as Error).message}`);
+  }
 };
 
 /** Runs `task`; a RangeError becomes a usage failure. */
@@ -54,7 +65,7 @@ export const asUsage = <T>(task: () => T): T => {
 
 const jsonOf = (path: string): unknown => {
   try {
-    return JSON.parse(textOfFile(path)) as unknown;
+    return parseJson(textOfFile(userPath(path)));
   } catch (error) {
     throw new RangeError(`--config ${path}: ${(error as Error).message}`);
   }

@@ -10,6 +10,7 @@ import { nodeDigest } from '../adapters/node-digest.ts';
 import type { Basket } from '../sim/baskets.ts';
 import { RunRecorder } from '../inspector/recording.ts';
 import { FAULT_NAMES } from '../sim/faults.ts';
+import { parseChoice, parseList as parseWords } from '../core/input/words.ts';
 import { flagsOf, parseList, reportOf } from '../sim/report.ts';
 import { runSeed } from '../sim/run.ts';
 import type { RunOptions, RunResult } from '../sim/run.ts';
@@ -19,6 +20,7 @@ import { shrink } from '../sim/shrink.ts';
 import { basketOf } from '../merger-on-trial.ts';
 import type { MergerOnTrial } from '../merger-on-trial.ts';
 import { CommandFailure, integer, usage } from './exit.ts';
+import { durationIn } from './flag-values.ts';
 import { asUsage } from './settings.ts';
 
 type SimulateFlags = {
@@ -74,7 +76,7 @@ export const addSimulateCommand = (program: Command): void => {
     .description('run simulated clusters under faults and check that no promise is broken')
     .option('--seed <seed>', 'one seed', integer)
     .option('--runs <count>', 'how many seeds', integer, 100)
-    .option('--minutes <minutes>', 'as many seeds as fit into this time', integer)
+    .option('--minutes <minutes>', 'as many seeds as fit into this time', durationIn('minutes'))
     .option('--from <seed>', 'the first seed (default: random)', integer)
     .option('--nodes <count>', 'nodes that found the cluster (default: 3 to 7, by seed)', integer)
     .option('--n <count>', 'copies of each key at first (default: 1 to 5, by seed)', integer)
@@ -128,14 +130,23 @@ const wishesOf = (flags: SimulateFlags): ScenarioOptions => {
     flags;
   return asUsage(() => {
     const wishes = {
-      ...{ nodes, n, keys, clients, operations, limits },
-      faults: /^(all|none)$/.test(faults) ? faults : faults.split(','),
+      ...{ nodes, n, keys, clients, operations },
+      limits: parseChoice(limits, ['roomy', 'tiny']) ?? limits,
+      faults: parseChoice(faults, ['all', 'none']) ?? kindsIn(faults),
       onlyStrikes: onlyStrikes === undefined ? undefined : parseList(onlyStrikes),
       onlyOperations: onlyOperations === undefined ? undefined : parseList(onlyOperations),
     } as ScenarioOptions;
     checkWishes(wishes);
     return wishes;
   });
+};
+
+/** An unknown or empty list is kept for `checkWishes` to refuse. */
+const kindsIn = (list: string): readonly string[] => {
+  const kinds = parseWords(list)!.map(
+    (kind) => parseChoice(kind, [...FAULT_NAMES, 'network']) ?? kind,
+  );
+  return kinds.length === 0 ? [list] : kinds;
 };
 
 /** The basket of the merger that a module exports, by default or as `merge`. */
@@ -184,7 +195,8 @@ const runShared = async (
     Array.from({ length: Math.ceil(runs / share) }, (_, job) => {
       const from = first + job * share;
       const count = Math.min(share, first + runs - from);
-      const minutes = flags.minutes === undefined ? [] : ['--minutes', `${flags.minutes}`];
+      const minutes =
+        flags.minutes === undefined ? [] : ['--minutes', `${Math.round(flags.minutes * 60_000)}ms`];
       return runElsewhere(['--from', `${from}`, '--runs', `${count}`, ...minutes, ...same]);
     }),
   );

@@ -6,6 +6,7 @@ import type { ConnectionFlags } from './data.ts';
 import { CommandFailure, EXIT } from './exit.ts';
 import { answered, ask, askEveryNode, refuseSilence } from './operator.ts';
 import { tableText } from './table.ts';
+import { printable } from './terminal.ts';
 
 export const addStoryCommand = (program: Command): void => {
   withConnection(program.command('story').argument('[name]'), 'story n1.4503599627370497')
@@ -66,7 +67,7 @@ const show = (name: string, flags: ConnectionFlags): Promise<void> =>
       );
       const words = [type, what, state ?? '', peer ?? '', ...details].filter((word) => word !== '');
       process.stdout.write(
-        `${(atMs - begunMs).toFixed(1).padStart(8)} ms  ${node}  ${words.join(' ')}\n`,
+        `${(atMs - begunMs).toFixed(1).padStart(8)} ms  ${node}  ${printable(words.join(' '))}\n`,
       );
     }
   });

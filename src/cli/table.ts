@@ -1,3 +1,5 @@
+import { printable } from './terminal.ts';
+
 /** Chinese, Japanese and Korean: each takes two columns. (So does an emoji, which has two units.) */
 const WIDE =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6]/g;
@@ -6,8 +8,9 @@ const widthOf = (text: string): number => text.length + (text.match(WIDE)?.lengt
 /** Columns for people; programs ask for `--json`. */
 export const tableText = (
   head: readonly string[],
-  rows: readonly (readonly string[])[],
+  cells: readonly (readonly string[])[],
 ): string => {
+  const rows = cells.map((row) => row.map(printable));
   const widths = head.map((title, i) =>
     Math.max(title.length, ...rows.map((row) => widthOf(row[i] ?? ''))),
   );

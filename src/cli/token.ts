@@ -2,15 +2,19 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { parseTokens } from '../core/access.ts';
+import { doubtsOfTokens, parseTokens } from '../core/access.ts';
+import { parseJson } from '../core/input/json.ts';
 import { tokenHash } from '../node/clients/client-access.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import { replaceFile } from '../adapters/replace-file.ts';
 import { textOfFile } from '../adapters/text-file.ts';
 import { print } from './data.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
+import { expiryOf } from './expiry.ts';
+import { rolesOf } from './role.ts';
 import { asUsage } from './settings.ts';
 import { tableText } from './table.ts';
+import { note } from './terminal.ts';
 
 type Flags = {
   readonly file: string;
@@ -46,7 +50,7 @@ export const addTokenCommand = (program: Command): void => {
       [],
     )
     .option('--rate <count>', 'requests a second', integer)
-    .option('--expires <time>', 'when it expires, such as 2030-01-01T00:00:00Z')
+    .option('--expires <time>', 'when it expires, such as 2030-01-31, 2030-01-31T12:00:00Z or 90d')
     .addHelpText(
       'after',
       '\nExample:\n  coterie token add --file t.json --name shop --role write:cart:\n',
@@ -71,16 +75,25 @@ export const addTokenCommand = (program: Command): void => {
 const withFile = (command: Command): Command =>
   command.requiredOption('--file <file>', 'the tokens file').option('--json', 'print JSON');
 
-const add = ({ file, name, role, rate, expires, json }: Flags): void => {
-  const endsMs = Date.parse(expires ?? '');
-  if (endsMs <= Date.now()) {
-    throw usage(
-      `--expires ${expires}: that is ${new Date(endsMs).toISOString()}, which has passed`,
-    );
+/** Runs `read`; its RangeError becomes a usage failure that begins with `flag`. */
+const flagValue = <T>(flag: string, read: () => T): T => {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof RangeError ? usage(`${flag}: ${error.message}`) : error;
   }
+};
+
+const add = ({ file, name, role, rate, expires: typed, json }: Flags): void => {
+  const expires =
+    typed === undefined
+      ? undefined
+      : flagValue(`--expires ${typed}`, () => expiryOf(typed, Date.now()));
+  const roles = flagValue('--role', () => role.flatMap(rolesOf));
+  if (roles.length === 0) throw usage('--role is needed: read, write, write:prefix or admin');
   const token = randomBytes(32).toString('base64url');
   const hash = tokenHash(nodeDigest, token);
-  const entry: Entry = { name, hash, roles: role, requestsPerSecondMax: rate, expires };
+  const entry: Entry = { name, hash, roles, requestsPerSecondMax: rate, expires };
   save(file, [...(existsSync(file) ? entriesOf(file) : []), entry]);
   if (json === true) print({ ...entry, token });
   else process.stdout.write(`${token}\n`);
@@ -94,7 +107,7 @@ const list = ({ file, json }: Flags): void => {
     hash.slice(0, 12),
     roles.join(' '),
     String(requestsPerSecondMax ?? '-'),
-    expires ?? '-',
+    String(expires ?? '-'),
   ]);
   process.stdout.write(tableText(['NAME', 'HASH', 'ROLES', 'RATE', 'EXPIRES'], rows));
 };
@@ -115,8 +128,9 @@ const remove = (which: string, { file, json }: Flags): void => {
 
 const entriesOf = (file: string): readonly Entry[] => {
   try {
-    const content = JSON.parse(textOfFile(file)) as { readonly tokens: readonly Entry[] };
+    const content = parseJson(textOfFile(file)) as { readonly tokens: readonly Entry[] };
     parseTokens(content);
+    for (const doubt of doubtsOfTokens(content)) note(doubt);
     return content.tokens;
   } catch (error) {
     throw usage(`${file}: ${(error as Error).message}`);

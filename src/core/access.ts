@@ -8,6 +8,7 @@
  */
 import type { Key } from './ids.ts';
 import { keyOfBytes } from './ids.ts';
+import { parseChoice } from './input/words.ts';
 
 const ROLES = ['read', 'write', 'admin'] as const;
 export type Role = (typeof ROLES)[number];
@@ -43,7 +44,7 @@ export const allows = (grants: readonly Grant[], need: Need): boolean =>
 /** `role` or `role:prefix`. Throws RangeError. */
 export const parseGrant = (text: string): Grant => {
   const [name, ...rest] = text.split(':');
-  const role = ROLES.find((each) => each === name);
+  const role = parseChoice(name, ROLES);
   const prefix = rest.join(':');
   if (role === undefined || (role === 'admin' && prefix !== '')) {
     throw new RangeError(
@@ -75,10 +76,51 @@ export const parseTokens = (content: unknown): readonly TokenEntry[] => {
     }
     const expiresAtMs = expires === undefined ? undefined : Date.parse(String(expires));
     if (Number.isNaN(expiresAtMs)) throw wrong('expires', 'a time like 2030-01-01T00:00:00Z');
-    const grants = roles.map((role) => parseGrant(String(role)));
-    return { name, hash, grants, requestsPerSecondMax, expiresAtMs };
+    try {
+      const grants = roles.map((role) => parseGrant(String(role)));
+      return { name, hash, grants, requestsPerSecondMax, expiresAtMs };
+    } catch (error) {
+      throw new RangeError(`token ${index + 1}: ${(error as Error).message}`);
+    }
   });
 };
+
+/** The two days that a date like 01/02/2030 may be; undefined for any other text. */
+export const swappedDate = (text: string): readonly string[] | undefined => {
+  const [, a = '', b = '', year] =
+    /^\s*(\d\d?)[-/. ](\d\d?)[-/. ](\d{4}|\d\d)(?!\d)/.exec(text) ?? [];
+  if (year === undefined || Number(a) === Number(b) || Number(a) > 12 || Number(b) > 12) {
+    return undefined;
+  }
+  const [first, second, full] = [a.padStart(2, '0'), b.padStart(2, '0'), year.padStart(4, '20')];
+  return [`${full}-${first}-${second}`, `${full}-${second}-${first}`];
+};
+
+type WrittenToken = {
+  readonly name: string;
+  readonly roles: readonly unknown[];
+  readonly expires?: unknown;
+};
+
+/**
+ * What in the tokens of a valid file was probably meant otherwise. They keep the meaning that they
+ * had when they were stored, so that none gains rights or time.
+ */
+export const doubtsOfTokens = (content: unknown): readonly string[] =>
+  (content as { readonly tokens: readonly WrittenToken[] }).tokens.flatMap(
+    ({ name, roles, expires }) => {
+      const doubts = roles
+        .filter((role) => String(role).endsWith('*'))
+        .map(
+          (role) => `${String(role)} matches only keys with a literal *: a prefix is no pattern`,
+        );
+      const [taken, other] = swappedDate(String(expires)) ?? [];
+      if (taken !== undefined) {
+        doubts.push(`expires ${String(expires)} is read as ${taken}, not as ${other}`);
+      }
+      return doubts.map((doubt) => `token ${name}: ${doubt}`);
+    },
+  );
 
 const FIELDS = ['name', 'hash', 'roles', 'requestsPerSecondMax', 'expires'];
 

@@ -12,6 +12,7 @@ import { ByteWriter } from './byte-writer.ts';
 import { uint32At } from './bytes.ts';
 import { bytesOfKey, keyOfBytes } from './ids.ts';
 import type { Key } from './ids.ts';
+import { parseJson } from './input/json.ts';
 
 export const BACKUP_FORMAT = 1;
 export const MANIFEST = 'manifest.json';
@@ -87,7 +88,7 @@ export const decodeEntry = (
 export const parseManifest = (text: string): BackupManifest => {
   let found: unknown;
   try {
-    found = JSON.parse(text);
+    found = parseJson(text);
   } catch (error) {
     throw new RangeError(`${MANIFEST} is not JSON: ${(error as Error).message}`);
   }

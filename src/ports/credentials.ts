@@ -26,6 +26,8 @@ export type TlsMaterial = {
 };
 
 export type Credentials = {
+  /** What in the files is obeyed as it is written, but was probably meant otherwise. */
+  doubts(): readonly string[];
   tls(): TlsMaterial | undefined;
   /** When the certificate expires, ms since the epoch. */
   certificateEndsMs(): number | undefined;

@@ -313,7 +313,7 @@ security(
     const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey;
     for (const [name, content, why] of [
       ['tlsCert', '', /no start line/],
-      ['tlsKey', '', /unsupported/],
+      ['tlsKey', '', /expected a PEM private key/],
       ['tlsKey', rsa.export({ type: 'pkcs8', format: 'pem' }), /not that of the certificate/],
       ['tlsKey', createPrivateKey(N1_KEY).export(passphrase), /must have no passphrase/],
       // Without a CA of its own the node would trust every public one.
@@ -370,7 +370,7 @@ security('a token is made, used, listed and taken back on the command line', asy
   // Not twelve hours or days: to JavaScript it is a month of 2001.
   const over = await cli([...add, 'late', '--role', 'read', '--expires', '12']);
   assert.deepEqual([over.code, over.stdout], [2, '']);
-  assert.match(over.stderr, /--expires 12: that is 2001-12-01T.*, which has passed/);
+  assert.match(over.stderr, /--expires 12: expected a time such as 2030-01-31/);
   const node = await start({ security: { tokensFile: tokens } });
   const get = ['get', 'k', '--token-file'];
   assert.equal((await cli([...get, file(`${token}\n`)], node.url)).code, 1, 'let in; no such key');

@@ -2,11 +2,13 @@
  * Defaults for requests by the prefix of their key: quorums, how concurrent writes are resolved,
  * and time-to-live. Only the longest matching prefix counts.
  *
- *   session:=lww+ttl:1800000     cart:=r:2+w:2+dw:1
+ *   session:=lww+ttl:30m     cart:=r:2+w:2+dw:1
  */
 import { CoterieError } from '../../core/errors.ts';
 import { keyOfText } from '../../core/ids.ts';
 import type { Key } from '../../core/ids.ts';
+import { ambiguityIn, parseCount, parseDuration } from '../../core/input/quantities.ts';
+import { parseChoice } from '../../core/input/words.ts';
 import type { PutRequest } from '../../wire/client-messages.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 
@@ -76,21 +78,46 @@ const parseOne = (text: string): PrefixDefaults[number] => {
   const at = text.lastIndexOf('=');
   const wrong = (why: string): CoterieError =>
     new CoterieError('BAD_ARGUMENT', `defaults ${JSON.stringify(text)}: ${why}`);
-  if (at < 1) throw wrong('expected prefix=r:2+w:2+dw:1+lww+ttl:60000');
+  if (at < 1) throw wrong('expected prefix=r:2+w:2+dw:1+lww+ttl:30m');
   const found: { -readonly [K in keyof KeyDefaults]: KeyDefaults[K] } = {};
   for (const item of text.slice(at + 1).split('+')) {
-    const [name = '', value] = item.split(':');
-    if (name === 'lww' && value === undefined) {
+    const [word, value, ...more] = item.split(':');
+    const kind = parseChoice(word, ['r', 'w', 'dw', 'ttl', 'lww']);
+    if (kind === undefined || more.length > 0 || (kind === 'lww' && value !== undefined)) {
+      throw wrong(`expected r, w, dw, lww or ttl, found ${item}`);
+    }
+    if (kind === 'lww') {
       found.mode = 'last-write-wins';
       continue;
     }
-    if (!(name in LEAST)) throw wrong(`expected r, w, dw, lww or ttl, found ${item}`);
-    const kind = name as keyof typeof LEAST;
-    const number = value === undefined || !/^\d+$/.test(value) ? NaN : Number(value);
+    const number = (kind === 'ttl' ? parseDuration(value) : parseCount(value)) ?? NaN;
     if (!(number >= LEAST[kind] && number <= MOST[kind])) {
-      throw wrong(`${kind} is ${LEAST[kind]}-${MOST[kind]}, found ${value}`);
+      const range = `${LEAST[kind]}-${MOST[kind]}${kind === 'ttl' ? ' ms, or a duration like 30m' : ''}`;
+      throw wrong(`${kind} is ${range}, found ${value}${ambiguityIn(value, 'ms')}`);
     }
-    found[kind === 'ttl' ? 'ttlMs' : kind] = number;
+    const field = kind === 'ttl' ? 'ttlMs' : kind;
+    if ((found[field] ?? number) !== number) throw wrong(`${kind} is given twice`);
+    found[field] = number;
   }
-  return { prefix: keyOfText(text.slice(0, at)), ...found };
+  if (prefixOf(text) === '') throw wrong('expected a prefix before =');
+  return { prefix: keyOfText(prefixOf(text)), ...found };
 };
+
+/** With space on both sides of `=`, the space before it is no part of the prefix. */
+const prefixOf = (text: string): string => {
+  const at = text.lastIndexOf('=');
+  return text[at + 1] === ' ' ? text.slice(0, at).trimEnd() : text.slice(0, at);
+};
+
+/**
+ * What in valid `texts` was probably meant otherwise. A `*` stays literal: read as a pattern, it
+ * would begin to expire or overwrite keys that it has never touched.
+ */
+export const doubtsOfDefaults = (texts: readonly string[]): readonly string[] =>
+  texts.flatMap((text) => {
+    const prefix = prefixOf(text);
+    const first = texts.find((each) => prefixOf(each) === prefix);
+    if (first !== text) return [`defaults ${text} is ignored: ${first} has the same prefix`];
+    if (!prefix.includes('*')) return [];
+    return [`defaults ${text} matches only keys with a literal *: a prefix is no pattern`];
+  });

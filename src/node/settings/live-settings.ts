@@ -4,6 +4,7 @@
  * holds until the process ends.
  */
 import { nodeMachine } from '../../../actors/node.ts';
+import { parseChoice } from '../../core/input/words.ts';
 import { EVENT_SUBJECTS } from '../../ports/trace.ts';
 import type { LogLevels } from '../../ports/trace.ts';
 import { impossibleIn } from './config-checks.ts';
@@ -11,7 +12,7 @@ import { LIMITS } from '../config.ts';
 import type { Config } from '../config.ts';
 import { namedLimits, placeIn, valueIn, valuesOf } from './limits.ts';
 import { LOG_LEVELS } from './options.ts';
-import { SETTINGS, parsed } from './settings.ts';
+import { SETTINGS, adviceFor, parsed } from './settings.ts';
 
 export type LiveSetting = {
   readonly name: string;
@@ -71,7 +72,7 @@ export class LiveSettings {
   ): { readonly before: number | string; readonly after: number | string } {
     if (name === LOG_LEVEL || SUBJECT_LEVEL.test(name)) return this.#setLevel(name, raw);
     const setting = SETTINGS.find((each) => each.name === name);
-    if (setting === undefined) throw new RangeError(`${name} is no setting: see coterie config`);
+    if (setting === undefined) throw new RangeError(`${name} is no setting: ${adviceFor(name)}`);
     const limit = namedLimits(LIMITS).find(([each]) => each === name)?.[1];
     if (limit?.change !== 'live') {
       const how = OF_THE_CLUSTER[name] ?? 'cannot change while the node runs: set it and restart';
@@ -97,7 +98,7 @@ export class LiveSettings {
       throw new RangeError(`${name}: expected ${LOG_LEVEL}. and one of ${SUBJECTS.join(', ')}`);
     }
     const choices = subject === undefined ? LOG_LEVELS : [...LOG_LEVELS, 'inherited' as const];
-    const level = choices.find((each) => each === raw);
+    const level = parseChoice(raw, choices);
     if (level === undefined) {
       const found = JSON.stringify(raw);
       throw new RangeError(`${name}: expected one of ${choices.join(', ')}, found ${found}`);

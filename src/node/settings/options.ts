@@ -84,9 +84,7 @@ export const OPTIONS = {
   hosts: list(
     'Names this node answers to, besides loopback names and those it listens on and advertises.',
   ),
-  defaults: list(
-    'Defaults for requests by key prefix: cart:=r:2+w:2+dw:1, session:=lww+ttl:1800000 (ms).',
-  ),
+  defaults: list('Defaults for requests by key prefix: cart:=r:2+w:2+dw:1, session:=lww+ttl:30m.'),
   logLevel: {
     ...{ kind: 'choice', value: 'info', choices: LOG_LEVELS, change: 'live' },
     about: 'What is logged, as JSON lines on stderr.',

@@ -33,8 +33,21 @@ Each setting has one name and four places, the first one that has it wins:
 3. the JSON file of \`--config\` or \`COTERIE_CONFIG\`: \`{"replica": {"hintsMax": 5000}}\`
 4. the default below
 
-Durations take \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, sizes \`B\`, \`kB\`, \`MB\`, \`GB\`, \`KiB\`, \`MiB\`, \`GiB\`; a number without
-a unit is in the unit of the name. Lists are separated by commas, or an array in the file. An unknown
+Values are read alike in all four, in \`config set\`, in \`startNode\` and in the flags of other commands:
+
+| kind | examples | note |
+|---|---|---|
+| duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number is in the unit of the name; \`1M\` is refused (minutes or months?) |
+| size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is refused (which?) |
+| address | \`db1:7400\`, \`wss://db1:7400\`, \`7400\` | without a scheme \`ws:\`, but \`wss:\` in the settings of a node with \`tls.cert\`; a port alone is on loopback |
+| origin | \`https://shop.example\`, \`shop.example\` | without a scheme \`https:\`, and on loopback \`http:\` too; no \`*\` |
+| list | \`a,b\`, \`a b\`, or an array | only commas separate \`defaults\` |
+| choice, flag | \`INFO\`; \`true\`, \`yes\`, \`on\`, \`1\` | in any case |
+| path | \`~/data\`, \`data\` | from the home or the working directory; a path that exists as written (\`./~/data\`) stays in use |
+
+A key prefix is never a pattern: the node logs \`node.ambiguous-setting\` for a \`*\` in \`defaults\` or in a stored role.
+
+An unknown
 name, a value that cannot be read or is out of bounds, and a combination that cannot be end the
 command with exit code 2 and the name of what is wrong. \`coterie config --effective\` shows what would
 hold and where each value comes from; \`--json\` for programs.

@@ -7,7 +7,18 @@
  * Durations and sizes may carry a unit (`250ms`, `5s`, `64MiB`); a bare number is in the unit of the
  * name. Whatever cannot be is a RangeError that names where it stands.
  */
+import {
+  DURATION_UNITS,
+  SIZE_UNITS,
+  ambiguityIn,
+  parseCount,
+  parseDuration,
+  parseSize,
+} from '../../core/input/quantities.ts';
+import { parseBoolean, parseChoice, parseList } from '../../core/input/words.ts';
 import { impossibleIn } from './config-checks.ts';
+import { FORMS } from './forms.ts';
+import type { Scheme } from './forms.ts';
 import { LIMITS } from '../config.ts';
 import type { Config } from '../config.ts';
 import { namedLimits, valuesOf } from './limits.ts';
@@ -64,11 +75,16 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
       throw new RangeError(`${name} in the environment is no setting: see coterie config`);
     }
   }
+  const hasCertificate =
+    sources.flags.has('tls.cert') ||
+    sources.environment['COTERIE_TLS_CERT'] !== undefined ||
+    fromFile?.has('tls.cert') === true;
+  const scheme = hasCertificate ? 'wss' : 'ws';
   return SETTINGS.map((setting): Effective => {
     const { name } = setting;
     const [flag, variable] = [flagOf(setting), variableOf(setting)];
     const said = (origin: Origin, source: string, raw: unknown, where = source): Effective => {
-      return { setting, value: parsed(setting, raw, where), origin, source };
+      return { setting, value: parsed(setting, raw, where, scheme), origin, source };
     };
     if (sources.flags.has(name)) return said('flag', flag, sources.flags.get(name));
     const text = sources.environment[variable];
@@ -102,69 +118,64 @@ export const configWith = (given: DeepPartial<Config>): Config => {
   throw new RangeError(`${stray.setting.name} in config is no limit, but an option of its own`);
 };
 
+/** A limit may be text with a unit. */
 export type DeepPartial<T> = {
-  readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K];
+  readonly [K in keyof T]?: T[K] extends object ? DeepPartial<T[K]> : T[K] | string;
 };
 
 /** One value as text, number or JSON, checked against its setting; `where` is who said it. */
-export const parsed = (setting: Setting, raw: unknown, where: string): SettingValue => {
-  const wrong = (expected: string): RangeError =>
-    new RangeError(`${where}: expected ${expected}, found ${JSON.stringify(raw)}`);
+export const parsed = (
+  setting: Setting,
+  raw: unknown,
+  where: string,
+  scheme: Scheme = 'ws',
+): SettingValue => {
+  const refuse = (expected: string, found = raw, why = ''): never => {
+    throw new RangeError(`${where}: expected ${expected}, found ${JSON.stringify(found)}${why}`);
+  };
+  const form = FORMS[setting.name];
+  const inForm = (item: unknown): string | readonly string[] =>
+    form!.read(item, scheme) ?? refuse(form!.expected, item);
   switch (setting.kind) {
-    case 'flag': {
-      if (raw === true || raw === 'true' || raw === '1') return true;
-      if (raw === false || raw === 'false' || raw === '0') return false;
-      throw wrong('true or false');
-    }
+    case 'flag':
+      return parseBoolean(raw) ?? refuse('true or false');
     case 'list': {
-      const items = typeof raw === 'string' ? raw.split(',') : raw;
-      const fine = Array.isArray(items) && items.every((item) => typeof item === 'string');
-      if (!fine) throw wrong('texts, in one text by commas or as an array');
-      return (items as string[]).map((item) => item.trim()).filter((item) => item !== '');
+      const items =
+        parseList(raw, form === undefined ? 'phrases' : 'words') ??
+        refuse('texts, in one text by commas or as an array');
+      return form === undefined ? items : items.flatMap(inForm);
     }
     case 'choice':
-      if (setting.choices.includes(raw as string)) return raw as string;
-      throw wrong(`one of ${setting.choices.join(', ')}`);
+      return parseChoice(raw, setting.choices) ?? refuse(`one of ${setting.choices.join(', ')}`);
     case 'text':
     case 'path':
-      if (typeof raw === 'string' && raw !== '') return raw;
-      throw wrong('a text');
+      if (form !== undefined) return inForm(raw);
+      return typeof raw === 'string' && raw !== '' ? raw : refuse('a text');
     default: {
       const { kind, min, max } = setting;
-      const value = numberOf(kind, raw);
+      const value = PARSERS[kind](raw);
       if (value !== undefined && value >= min && value <= max) return value;
-      throw wrong(`${readable(kind, min)} to ${readable(kind, max)}${HINTS[kind]}`);
+      const range = `${readable(kind, min)} to ${readable(kind, max)}${HINTS[kind]}`;
+      return refuse(range, raw, ambiguityIn(raw, kind));
     }
   }
 };
 
-const UNITS: Readonly<Record<LimitKind, Readonly<Record<string, number>>>> = {
-  count: {},
-  ms: { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 },
-  bytes: { B: 1, kB: 1e3, MB: 1e6, GB: 1e9, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 },
-};
+const PARSERS = { count: parseCount, ms: parseDuration, bytes: parseSize } as const;
 const HINTS: Readonly<Record<LimitKind, string>> = {
   count: ', a whole number',
   ms: ' (a number of ms, or one with ms, s, m, h or d)',
   bytes: ' (a number of bytes, or one with B, kB, MB, GB, KiB, MiB or GiB)',
 };
 
-/** Undefined if it is no whole number in a unit of that kind. */
-const numberOf = (kind: LimitKind, raw: unknown): number | undefined => {
-  const [, digits, unit] = /^\s*(\d+(?:\.\d+)?)\s*([A-Za-z]*)\s*$/.exec(String(raw)) ?? [];
-  if (digits === undefined || (typeof raw !== 'number' && typeof raw !== 'string'))
-    return undefined;
-  const scale = unit === '' ? 1 : UNITS[kind][unit!];
-  const value = Number(digits) * (scale ?? NaN);
-  return Number.isInteger(value) ? value : undefined;
-};
-
 /** `64 MiB`, `1 h`, `4096`: the largest unit that says it in whole numbers. */
 export const readable = (kind: LimitKind, value: number): string => {
   if (kind === 'count') return String(value);
   const units = kind === 'ms' ? ['d', 'h', 's', 'ms'] : ['GiB', 'MiB', 'KiB', 'B'];
-  const unit = units.find((each) => value !== 0 && value % UNITS[kind][each]! === 0);
-  return unit === undefined ? `0 ${units.at(-1)}` : `${value / UNITS[kind][unit]!} ${unit}`;
+  const scaleOf = (unit: string): number =>
+    (kind === 'ms' ? DURATION_UNITS : SIZE_UNITS).get(unit.toLowerCase())!;
+  const unit = units.find((each) => value !== 0 && value % scaleOf(each) === 0);
+  return unit === undefined ? `0 ${units.at(-1)}` : `${value / scaleOf(unit)} ${unit}`;
 };
 
 /** Names with values of a settings file: nested by the dots of the names. */
@@ -180,13 +191,24 @@ const settingsOfFile = ({ path, content }: NonNullable<Sources['file']>): Map<st
     }
     for (const [key, value] of Object.entries(object)) {
       const name = prefix === '' ? key : `${prefix}.${key}`;
+      if (found.has(name) && JSON.stringify(found.get(name)) !== JSON.stringify(value)) {
+        throw new RangeError(`${name} in ${path} is given twice, with different values: keep one`);
+      }
       if (names.has(name)) found.set(name, value);
       else if (groups.has(name)) walk(value, name);
-      else throw new RangeError(`${name} in ${path} is no setting: see coterie config`);
+      else throw new RangeError(`${name} in ${path} is no setting: ${adviceFor(name)}`);
     }
   };
   walk(content, '');
   return found;
+};
+
+const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z]/g, '');
+
+/** Names the setting that an unknown name differs from only in case and punctuation. */
+export const adviceFor = (unknown: string): string => {
+  const meant = SETTINGS.find(({ name }) => lettersOf(name) === lettersOf(unknown));
+  return meant === undefined ? 'see coterie config' : `write ${meant.name}`;
 };
 
 const prefixesOf = (name: string): readonly string[] => {

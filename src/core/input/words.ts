@@ -1,0 +1,32 @@
+/** Choices, switches and lists as people write them. Undefined means that it cannot be read. */
+
+/** The one of `choices` that `raw` names, whatever its case and the space around it. */
+export const parseChoice = <T extends string>(
+  raw: unknown,
+  choices: readonly T[],
+): T | undefined => {
+  if (typeof raw !== 'string') return undefined;
+  const word = raw.trim().toLowerCase();
+  return choices.find((choice) => choice.toLowerCase() === word);
+};
+
+export const parseBoolean = (raw: unknown): boolean | undefined => {
+  const word = typeof raw === 'boolean' || typeof raw === 'number' ? String(raw) : raw;
+  if (parseChoice(word, ['true', 'yes', 'on', '1']) !== undefined) return true;
+  return parseChoice(word, ['false', 'no', 'off', '0']) === undefined ? undefined : false;
+};
+
+/**
+ * The items of a text or of an array of texts, without empty ones. `words` are parted by commas,
+ * semicolons and white space. `phrases` may contain those: only a text is parted, and at commas.
+ */
+export const parseList = (
+  raw: unknown,
+  items: 'words' | 'phrases' = 'words',
+): readonly string[] | undefined => {
+  const texts: unknown = typeof raw === 'string' ? raw.split(',') : raw;
+  if (!Array.isArray(texts) || !texts.every((text) => typeof text === 'string')) return undefined;
+  return texts
+    .flatMap((text) => (items === 'words' ? text.split(/[\s,;]/) : [text.trim()]))
+    .filter((item) => item !== '');
+};

@@ -1,0 +1,179 @@
+/** Settings, tokens and files as people write them: read as meant, or refused with the cause. */
+import * as assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { WebSocket } from 'ws';
+import { openCredentials } from '../../src/adapters/credentials.ts';
+import { SUBPROTOCOLS } from '../../src/adapters/ws-links.ts';
+import { manifestOf } from '../../src/cli/backup-files.ts';
+import { expiryOf } from '../../src/cli/expiry.ts';
+import { rolesOf } from '../../src/cli/role.ts';
+import { allows, parseTokens } from '../../src/core/access.ts';
+import { startNode } from '../../src/index.ts';
+import { parsePrefixDefaults } from '../../src/node/requests/prefix-defaults.ts';
+import { readOptions } from '../../src/option-values.ts';
+import { suite } from '../suite.ts';
+import { N1_CERT, N1_KEY } from './certificates.ts';
+import { typed } from './typed.ts';
+
+const test = suite('what people type, live');
+let dir;
+test.before.each(() => void (dir = mkdtempSync(join(tmpdir(), 'coterie-spelt-'))));
+test.after.each(() => rmSync(dir, { recursive: true, force: true }));
+
+const run = (line, env = {}) => typed(line, { cwd: dir, env: { HOME: join(dir, 'home'), ...env } });
+const file = (name, content) => {
+  writeFileSync(join(dir, name), content);
+  return join(dir, name);
+};
+
+test('flags, variables and the file are read alike', async () => {
+  file('c.json', '{"data": "~/x", "listen": 7401, "bootstrap": ["a", "b"], "drain": "Yes"}');
+  const { stdout, stderr } = await run(
+    "coterie config --json --config c.json --log-level INFO --seed 'a:1 b:2' --origins c.example",
+    { COTERIE_VALUE_BYTES_MAX: '2mb', COTERIE_LINGER_MS: '1.1 sec', COTERIE_ADMIN: 'OFF' },
+  );
+  assert.equal(stderr, '');
+  const expected = {
+    data: join(dir, 'home', 'x'),
+    listen: '127.0.0.1:7401',
+    bootstrap: 'a,b',
+    drain: true,
+    logLevel: 'info',
+    seed: ['ws://a:1', 'ws://b:2'],
+    origins: ['https://c.example'],
+    valueBytesMax: 2e6,
+    lingerMs: 1100,
+    admin: 'off',
+  };
+  const found = JSON.parse(stdout);
+  for (const [name, value] of Object.entries(expected)) assert.deepEqual(found[name].value, value);
+});
+
+test('data that is already in a folder named ~ stays in use', async () => {
+  mkdirSync(join(dir, '~', 'x'), { recursive: true });
+  const { stdout } = await run('coterie config --json', { COTERIE_DATA: '~/x' });
+  assert.equal(JSON.parse(stdout).data.value, '~/x');
+});
+
+test('startNode and config set read them too, and a bare origin matches', async () => {
+  const lines = [];
+  await using node = await startNode({
+    dataDir: join(dir, 'data'),
+    listen: '0',
+    partitions: '4',
+    logLevel: 'WARN',
+    logTo: { write: (line) => lines.push(line) },
+    origins: 'c.example',
+    faults: false,
+    defaults: ['s: = TTL:30m + lww', 'cart:*=r:1'],
+    config: { valueBytesMax: '2kb' },
+  });
+  const db = node.client();
+  await db.put('s:1', 'v');
+  assert.equal((await db.admin('config.set', { name: 'logLevel', value: 'ERROR' })).after, 'error');
+  assert.equal(
+    (await db.admin('config.set', { name: 'valueBytesMax', value: '1mb' })).before,
+    2000,
+  );
+  assert.match(lines.join(''), /cart:\*=r:1 matches only keys with a literal \*/);
+  const dial = (origin) =>
+    once(new WebSocket(`${node.url}/v1`, SUBPROTOCOLS.client, { origin }), 'open');
+  await dial('https://c.example');
+  await assert.rejects(dial('http://c.example'), /403/);
+});
+
+test('an address without a scheme is wss on a node with a certificate', () => {
+  const options = { dataDir: 'd', seeds: ['a:1', 'ws://b:2/'], advertise: 'c:3' };
+  const { seeds, advertise } = readOptions({ ...options, security: { tlsCert: 'c.pem' } });
+  assert.deepEqual([seeds, advertise], [['wss://a:1', 'ws://b:2'], 'wss://c:3']);
+});
+
+test('what is ambiguous is refused with the way out', () => {
+  for (const [options, message] of [
+    [{ origins: ['*.example'] }, /origins: .*no \*/],
+    [{ advertise: ':7400' }, /advertise: expected host:port/],
+    [{ dataDir: '$DATA/x' }, /dataDir: only ~ is expanded/],
+    [{ faults: 'never' }, /faults: expected 'allowed'/],
+  ]) {
+    assert.throws(() => readOptions({ dataDir: 'd', ...options }), { name: 'RangeError', message });
+  }
+  assert.deepEqual(parsePrefixDefaults(['s: = TTL:30m + lww']), [
+    { prefix: 's:', ttlMs: 1_800_000, mode: 'last-write-wins' },
+  ]);
+  assert.throws(() => parsePrefixDefaults(['s:=ttl:1:30']), /found ttl:1:30/);
+  assert.throws(() => parsePrefixDefaults(['s:=r:1+r:2']), /r is given twice/);
+  assert.throws(() => rolesOf('write:a,read:b'), /--role once for each/);
+});
+
+test('an expiry is one moment on every machine, or is refused', () => {
+  const nowMs = Date.UTC(2027, 0, 1);
+  const local = new Date(2030, 11, 31).toISOString();
+  for (const [text, stored] of [
+    ['2030-01-02', '2030-01-02'],
+    ['2030-01-02T03:04:05+01:00', '2030-01-02T03:04:05+01:00'],
+    ['2030-12-31T00:00', local],
+    ['12/31/2030', local],
+    ['31.12.2030', local],
+    ['31 Dec 2030', local],
+    ['Tue, 31 Dec 2030 10:00:00 GMT', '2030-12-31T10:00:00.000Z'],
+    ['2d', '2027-01-03T00:00:00.000Z'],
+  ]) {
+    assert.equal(expiryOf(text, nowMs), stored, text);
+  }
+  assert.throws(() => expiryOf('01/02/2030', nowMs), /2030-01-02 or 2030-02-01/);
+  assert.throws(() => expiryOf('2020-01-01', nowMs), /2020-01-01T.*which has passed/);
+  for (const text of ['2030-02-30', 'Feb 30 2030', '45', 'soon 2030', '']) {
+    assert.throws(() => expiryOf(text, nowMs), /expected a time/, text);
+  }
+});
+
+test('a new role means what was meant; a stored one gains nothing, and is pointed out', async () => {
+  const old = { name: 'old', hash: 'a'.repeat(64), roles: ['write:cart:*'], expires: '01/02/2030' };
+  const path = file('t.json', JSON.stringify({ tokens: [old] }));
+  const { code, stderr } = await run(
+    "coterie token add --file t.json --name new --role 'WRITE:cart:*'",
+  );
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /is stored as write:cart:, for the keys that begin with cart:/);
+  assert.match(stderr, /token old: write:cart:\* matches only keys with a literal \*/);
+  const content = JSON.parse(readFileSync(path, 'utf8'));
+  assert.deepEqual(content.tokens[0], old);
+  const need = { type: 'role', role: 'write', key: 'cart:alice' };
+  assert.deepEqual(
+    parseTokens(content).map(({ grants }) => allows(grants, need)),
+    [false, true],
+  );
+  assert.match(openCredentials({ tokensFile: path }).doubts()[1], /read as 2030-01-02/);
+});
+
+test('a ~ that the shell left alone is the home folder in any command', async () => {
+  mkdirSync(join(dir, 'home'));
+  await run("coterie token add '--file=~/t.json' --name a --role read");
+  assert.ok(existsSync(join(dir, 'home', 't.json')));
+});
+
+test('a file that cannot be used is refused with the cause', async () => {
+  const [cert, key] = [file('cert', N1_CERT), file('key', N1_KEY)];
+  for (const [files, message] of [
+    [{ tlsCert: key, tlsKey: cert }, /the certificate and the key are swapped/],
+    [{ tlsCert: cert, tlsKey: cert }, /private key in tls.key, found CERTIFICATE/],
+    [{ tokensFile: file('t', '{"tokens": [\n{},\n]}') }, /line 2, column 3: .*no comma before \]/],
+    [{ secretFile: file('s', Buffer.from('\n\xe9', 'latin1')) }, /another encoding in line 2/],
+  ]) {
+    assert.throws(() => openCredentials(files), message);
+  }
+  file('c.json', '{\n  "id": "a"\n  "n": 3\n}');
+  const { code, stderr } = await run('coterie config --config c.json');
+  assert.equal(code, 2);
+  assert.match(stderr, /c\.json: line 3, column 3: expected a comma/);
+});
+
+test('a manifest may begin with a byte-order mark', async () => {
+  file('manifest.json', '\ufeff{"format": 1, "partitions": 4, "files": []}\r\n');
+  assert.equal((await manifestOf(dir)).partitions, 4);
+});
+
+test.run();
