@@ -80,6 +80,10 @@ export const lockDataDirectory = (dataDir: string): (() => void) => {
   }
 };
 
+/** The living process that has locked `dataDir`, if it is known. This takes no lock. */
+export const holderOfDataDirectory = (dataDir: string): number | undefined =>
+  holderOf(resolve(dataDir, 'LOCK'));
+
 /** Undefined on systems without abstract sockets. */
 const takeSocket = (dataDir: string): Server | 'taken' | undefined => {
   if (process.platform !== 'linux') return undefined;

@@ -9,6 +9,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { holderOfDataDirectory, lockDataDirectory } from '../adapters/data-lock.ts';
 import type { ProcessFault, ProcessState } from '../inspector/records.ts';
 import { freePorts } from './free-ports.ts';
 import { NODE_FLAGS } from './node-flags.ts';
@@ -41,12 +42,16 @@ export type Seat = {
 
 const HOST = '127.0.0.1';
 const NODES_MAX = 64;
+/** How often the directories of dead nodes are checked for a node that was started by hand. */
+const LOOK_MS = 250;
 
 export class LocalCluster {
   readonly #options: LocalClusterOptions;
   readonly #seats: Seat[] = [];
   readonly #gone: (() => void)[] = [];
   #leaving = false;
+  /** Faults are applied one by one: nodes expect the answers in order. */
+  #applying = Promise.resolve();
 
   private constructor(options: LocalClusterOptions) {
     this.#options = options;
@@ -58,6 +63,7 @@ export class LocalCluster {
     for (let i = 1; i <= options.founders; i++) await cluster.#addSeat(`n${i}`);
     for (const id of joinedBefore(options)) await cluster.#addSeat(id);
     for (const seat of cluster.#seats) cluster.#spawn(seat);
+    if (options.faults === 'allowed') setInterval(() => cluster.#findExternal(), LOOK_MS).unref();
     return cluster;
   }
 
@@ -141,8 +147,10 @@ export class LocalCluster {
     seat.next = undefined;
     this.#say(seat, 'starting');
     child.on('message', (message: Message) => {
-      if (message.fault !== undefined) void this.#applyFor(child, message.fault);
-      else {
+      const { fault } = message;
+      if (fault !== undefined) {
+        this.#applying = this.#applying.then(() => this.#applyFor(child, fault));
+      } else {
         seat.inspector = message.inspector;
         this.#say(seat, 'running');
       }
@@ -160,14 +168,37 @@ export class LocalCluster {
   }
 
   async #applyFor(asker: ChildProcess, fault: ProcessFault): Promise<void> {
-    await this.#apply(fault);
-    this.#send(asker, { processes: this.#states(), applied: true });
+    const refused = await this.#apply(fault).then(
+      () => ({}),
+      (error: Error) => ({ refusal: error.message }),
+    );
+    this.#send(asker, { processes: this.#states(), applied: true, ...refused });
   }
 
-  /** Applies a fault that a node's inspector asks for; ignores impossible ones. */
+  /** Notices nodes that were started by hand in place of dead ones, and that they have ended. */
+  #findExternal(): void {
+    for (const seat of this.#seats) {
+      if (seat.process !== undefined) continue;
+      const state = this.#holderOf(seat) === undefined ? 'dead' : 'external';
+      if (state !== seat.state) this.#say(seat, state);
+    }
+  }
+
+  #holderOf({ id }: Seat): number | undefined {
+    return holderOfDataDirectory(join(this.#options.data, id));
+  }
+
+  /** Applies a fault that a node's inspector asks for; ignores pointless ones. Rejects with why not. */
   async #apply({ type, node }: ProcessFault): Promise<void> {
     if (this.#leaving || this.#options.faults === 'refused') return;
     const seat = this.#seats.find(({ id }) => id === node);
+    const holder = seat && seat.process === undefined ? this.#holderOf(seat) : undefined;
+    if (holder !== undefined) {
+      throw new Error(
+        `${node} was not started by coterie cluster: its directory is in use by process ${holder}. ` +
+          'Stop that one first',
+      );
+    }
     if (type === 'add') return this.#add(node, seat);
     if (seat === undefined) return;
     switch (type) {
@@ -177,7 +208,7 @@ export class LocalCluster {
         return this.#end(seat, 'start');
       case 'wipe':
         await this.#end(seat, 'nothing');
-        rmSync(join(this.#options.data, seat.id), { recursive: true, force: true });
+        wipe(join(this.#options.data, seat.id));
         return this.#end(seat, 'start');
       case 'pause':
         if (seat.state === 'running' && seat.process?.kill('SIGSTOP')) this.#say(seat, 'paused');
@@ -227,13 +258,29 @@ export class LocalCluster {
   }
 }
 
-/** What a node is told of the processes; `applied`: the fault it asked for is in force. */
+/**
+ * What a node is told of the processes. `applied`: the fault it asked for is in force, unless there
+ * is a `refusal`.
+ */
 export type ClusterMessage = {
   readonly processes?: readonly ProcessState[];
   readonly applied?: true;
+  readonly refusal?: string;
 };
 
 type Message = { readonly inspector?: string; readonly fault?: ProcessFault };
+
+/** Empties a data directory under its lock. Throws DataDirectoryError if it is in use. */
+const wipe = (dataDir: string): void => {
+  const unlock = lockDataDirectory(dataDir);
+  try {
+    for (const name of readdirSync(dataDir)) {
+      if (name !== 'LOCK') rmSync(join(dataDir, name), { recursive: true, force: true });
+    }
+  } finally {
+    unlock();
+  }
+};
 
 /** Nodes that joined in an earlier run: they have folders, but are no founders. */
 const joinedBefore = ({ data, founders }: LocalClusterOptions): readonly string[] => {

@@ -93,10 +93,10 @@ const parentAsHost = (): 'allowed' | ProcessHost => {
   if (process.send === undefined) return 'allowed';
   let states: readonly ProcessState[] = [];
   /** Called in the order of the faults they wait for. */
-  const waiting: (() => void)[] = [];
-  process.on('message', ({ processes, applied }: ClusterMessage) => {
+  const waiting: ((refusal?: string) => void)[] = [];
+  process.on('message', ({ processes, applied, refusal }: ClusterMessage) => {
     states = processes ?? states;
-    if (applied === true) waiting.shift()?.();
+    if (applied === true) waiting.shift()?.(refusal);
   });
   // Or listening to the parent would keep this process alive, even if the node cannot start.
   process.channel?.unref();

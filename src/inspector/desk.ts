@@ -111,8 +111,9 @@ export class Desk {
         return this.#operate(ask.operation, answer);
       case 'fault': {
         if (faults === undefined) return refuse('faults need --allow-faults');
-        const refusal = this.#apply(faults, ask.fault);
-        return refusal === undefined ? answer('done') : refuse(refusal);
+        const done = (refusal?: string): void =>
+          refusal === undefined ? answer('done') : refuse(refusal);
+        return this.#apply(faults, ask.fault, done);
       }
       default:
         return refuse('unknown question');
@@ -120,16 +121,17 @@ export class Desk {
   }
 
   /** An added node is started and joined; a leaving one hands over first and stops by itself. */
-  #apply(faults: Faults, fault: Fault): string | undefined {
+  #apply(faults: Faults, fault: Fault, done: (refusal?: string) => void): void {
     const { node } = this.#parts;
     if (fault.type === 'leave') {
-      return node.changeMembership({ type: 'leave', node: nodeId(fault.node) });
+      return done(node.changeMembership({ type: 'leave', node: nodeId(fault.node) }));
     }
-    if (fault.type !== 'add') return faults.apply(fault);
-    const joined = nodeId(fault.node);
-    const refusal = faults.apply(fault);
-    if (refusal !== undefined) return refusal;
-    return node.changeMembership({ type: 'join', node: joined, zone: 'default', weight: 1 });
+    const added = fault.type === 'add' ? nodeId(fault.node) : undefined;
+    const refusal = faults.apply(fault, (refused) => {
+      if (refused !== undefined || added === undefined) return done(refused);
+      done(node.changeMembership({ type: 'join', node: added, zone: 'default', weight: 1 }));
+    });
+    if (refusal !== undefined) done(refusal);
   }
 
   /** Makes one client request, which is always recorded. */

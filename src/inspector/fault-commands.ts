@@ -23,7 +23,12 @@ export const faultCommands = (self: NodeId, faults: Faults | undefined): AdminCo
       if (fault === undefined || !TYPES.includes(fault['type'] as string)) {
         throw badArgument('the argument fault', `a map with a type: ${TYPES.join(', ')}`, fault);
       }
-      const tell = () => answer({ node: self, ...desk.view() });
+      const tell = (refused?: string): void =>
+        answer(
+          refused === undefined
+            ? { node: self, ...desk.view() }
+            : new CoterieError('BAD_ARGUMENT', refused),
+        );
       const refusal = desk.apply(fault as unknown as Fault, tell);
       if (refusal !== undefined) throw new CoterieError('BAD_ARGUMENT', refusal);
     },

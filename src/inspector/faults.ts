@@ -41,8 +41,11 @@ export class Faults {
     };
   }
 
-  /** Returns why not, if so. `done`: `view` now shows it. Pages may send anything. */
-  apply(fault: Fault, done: () => void = () => undefined): string | undefined {
+  /**
+   * Returns why not, if that is known at once. Otherwise `done` follows: `view` now shows the fault,
+   * or the host of the processes has refused it. Pages may send anything.
+   */
+  apply(fault: Fault, done: (refusal?: string) => void = () => undefined): string | undefined {
     switch (fault.type) {
       case 'cut':
         if (fault.peer === this.#self) return 'a node has no link to itself';
@@ -127,7 +130,7 @@ export class Faults {
     };
   }
 
-  #applyToProcess(fault: ProcessFault, done: () => void): string | undefined {
+  #applyToProcess(fault: ProcessFault, done: (refusal?: string) => void): string | undefined {
     if (!PROCESS_FAULTS.includes(fault.type)) return 'no such fault';
     const host = this.#host;
     const known = host?.states().map(({ id }) => id) ?? [];

@@ -148,7 +148,8 @@ export type FaultsView = {
 
 export type ProcessState = {
   readonly id: string;
-  readonly state: 'starting' | 'running' | 'paused' | 'dead';
+  /** `external`: a process that somebody else started runs on its directory. */
+  readonly state: 'starting' | 'running' | 'paused' | 'dead' | 'external';
 };
 
 /** Faults that only the parent of the processes can cause. */
@@ -163,8 +164,8 @@ export type ProcessFault = {
 
 /** The parent of this cluster's processes. */
 export type ProcessHost = {
-  /** Returns why not, if so. `done`: `states` now show it. */
-  apply(fault: ProcessFault, done: () => void): string | undefined;
+  /** Returns why not, if that is known at once. `done`: `states` now show it, or it was refused. */
+  apply(fault: ProcessFault, done: (refusal?: string) => void): string | undefined;
   states(): readonly ProcessState[];
 };
 

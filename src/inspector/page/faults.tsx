@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { Fault, FaultsView, Operation } from '../records.ts';
 import { Empty, NodeName, Panel } from './bits.tsx';
-import { breakIt, nextId, operate, processes, serving, trouble } from './hands.ts';
+import { breakIt, nextId, operate, processOf, serving, trouble } from './hands.ts';
 import type { Written } from './hands.ts';
 import { openStory } from './story.tsx';
 import { isSilent, memberIds, nodes, recording, stories, welcome } from './store.ts';
@@ -88,12 +88,14 @@ const run = (node: string, fault: Fault): Promise<void> =>
   breakIt(node, fault).catch(() => undefined);
 
 const NodeRow = ({ id }: { readonly id: string }) => {
-  const state = processes().find((each) => each.id === id)?.state;
+  const state = processOf(id);
   const own = id === serving();
   const faults = faultsOf(id);
   const process = (type: 'kill' | 'pause' | 'resume' | 'restart' | 'wipe') => () =>
     void run(serving(), { type, node: id });
-  const notHere = own ? 'it serves this page: open it at another node' : undefined;
+  const external = state === 'external';
+  const byHand = external ? 'coterie cluster did not start it: stop it where it runs' : undefined;
+  const notHere = own ? 'it serves this page: open it at another node' : byHand;
   const dead = state === 'dead';
   return (
     <tr data-process={id} data-state={state}>
@@ -101,8 +103,8 @@ const NodeRow = ({ id }: { readonly id: string }) => {
         <NodeName id={id} />
       </th>
       <td>
-        <span class={`tag ${dead ? 'failed' : state === 'running' ? 'ok' : 'slow'}`}>
-          {state ?? 'not ours'}
+        <span class={`tag ${dead ? 'failed' : state === 'running' || external ? 'ok' : 'slow'}`}>
+          {external ? 'started by hand' : (state ?? 'not ours')}
         </span>
       </td>
       <td>
@@ -114,7 +116,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
           ) : (
             <button
               class="danger"
-              disabled={own || state === undefined}
+              disabled={own || external || state === undefined}
               title={notHere}
               onClick={process('kill')}
             >
@@ -143,7 +145,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
           </button>
           <button
             class="danger"
-            disabled={own || state === undefined}
+            disabled={own || external || state === undefined}
             title={notHere ?? 'kill it, empty its disk, start it'}
             onClick={process('wipe')}
           >

@@ -43,5 +43,12 @@ export const breakIt = async (node: string, fault: Fault): Promise<void> => {
   }
 };
 
-export const processes = (): readonly ProcessState[] =>
+export const processOf = (id: string): ProcessState['state'] | undefined =>
+  processes().find((each) => each.id === id)?.state;
+
+/** A node that was started by hand may take neither faults nor requests from the page. */
+export const allowsFaults = (id: string): boolean =>
+  nodes.value.get(id)?.gauges.faults !== undefined;
+
+const processes = (): readonly ProcessState[] =>
   nodes.value.get(welcome.value?.node ?? '')?.gauges.faults?.processes ?? [];

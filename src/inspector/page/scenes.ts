@@ -1,7 +1,8 @@
 /** The scenes of the tour: each step acts on the cluster, then waits until the effect is seen. */
 import type { KeyPicture } from '../records.ts';
-import { breakIt, nextId, operate, processes, serving } from './hands.ts';
+import { allowsFaults, breakIt, nextId, operate, processOf, serving } from './hands.ts';
 import { lookUp, refreshKey, replicas } from './key.tsx';
+import { heal, inject } from './scene-faults.ts';
 import { playStory, selectStory } from './story.tsx';
 import { SILENT_MS, ask, memberIds, nodes, stories } from './store.ts';
 import { show } from './views.ts';
@@ -56,12 +57,25 @@ const hintsFor = (id: string): number =>
     .filter(({ target }) => target === id)
     .reduce((sum, { count }) => sum + count, 0);
 
-/** A node to break: not the one that serves this page. */
-const victim = (owners: readonly string[] = memberIds.value): string => {
-  const spared = owners.filter((id) => id !== serving() && heard(id));
-  if (spared[0] === undefined) throw new Error('this scene needs a second node that is alive');
+/** A node to kill: one that `coterie cluster` runs, and not the one that serves this page. */
+const victim = (): string => {
+  const spared = memberIds.value.filter(
+    (id) => id !== serving() && heard(id) && processOf(id) === 'running',
+  );
+  if (spared[0] === undefined) {
+    throw new Error('this scene needs a second node that is alive and run by coterie cluster');
+  }
   return spared[spared.length - 1]!;
 };
+
+/** Starts a killed node, unless somebody has done so by hand. */
+const revive = async (node: string): Promise<void> => {
+  if (processOf(node) !== 'external') await breakIt(serving(), { type: 'restart', node });
+};
+
+/** The first of `candidates` that takes requests from the page, or else the node that serves it. */
+const writerAmong = (candidates: readonly string[]): string =>
+  candidates.find((id) => heard(id) && allowsFaults(id)) ?? serving();
 
 const siblingsAt = (node: string): number =>
   replicas.value.find((each) => each.node === node)?.picture?.siblings.length ?? 0;
@@ -86,8 +100,7 @@ const quorumWrite: Scene = {
           'One put, recorded on every node it touched. Each arrow is a message between nodes, each pill a state of the coordinator. Use ← and →, or press ▶.',
         waits: 'until the coordinator has lingered and is buried',
         act: async () => {
-          const [coordinator] = await ownersOf(key);
-          ({ cause } = await put(coordinator!, key, 'milk'));
+          ({ cause } = await put(writerAmong(await ownersOf(key)), key, 'milk'));
           show('requests');
           selectStory(cause, 0);
         },
@@ -117,8 +130,8 @@ const hints: Scene = {
         act: async () => {
           show('ring');
           await lookUp('');
-          dead = victim();
-          await breakIt(serving(), { type: 'kill', node: dead });
+          const node = (dead = victim());
+          await inject(serving(), { type: 'kill', node }, () => revive(node));
         },
         until: () => !heard(dead) && believedDown(dead),
       },
@@ -133,7 +146,7 @@ const hints: Scene = {
         say: () =>
           `${dead} starts again. Handoff delivers every hint, and forgets it only after ${dead} has it on disk.`,
         waits: 'until no hint is left',
-        act: () => breakIt(serving(), { type: 'restart', node: dead }),
+        act: heal,
         until: () => heard(dead) && hintsFor(dead) === 0,
       },
     ];
@@ -145,7 +158,7 @@ const carts: Scene = {
   about: 'a cut link, two writes at once, two siblings, one merged cart',
   steps: () => {
     const key = 'tour:cart';
-    let [a, b] = ['', ''];
+    let [a, b, second] = ['', '', ''];
     let context: string | undefined;
     return [
       {
@@ -157,24 +170,28 @@ const carts: Scene = {
           // A cut at the node that serves this page would cut off the page's view, too.
           const owners = (await ownersOf(key)).filter((id) => id !== serving() && heard(id));
           if (owners.length < 2) throw new Error('this scene needs three nodes that are alive');
-          [a, b] = [owners[0]!, owners[1]!];
+          const node = owners.find(allowsFaults);
+          if (node === undefined)
+            throw new Error('this scene needs a second node with --allow-faults');
+          const peer = owners.find((id) => id !== node)!;
+          [a, b, second] = [node, peer, writerAmong([peer])];
           await breakIt(a, { type: 'heal', peer: b });
           ({ context } = await operate(a, { type: 'get', key }));
           await put(a, key, 'milk', context);
           ({ context } = await operate(a, { type: 'get', key }));
-          await breakIt(a, { type: 'cut', peer: b });
+          await inject(node, { type: 'cut', peer }, () => breakIt(node, { type: 'heal', peer }));
           show('ring');
           await lookUp(key);
         },
       },
       {
         say: () =>
-          `Two people saw the same cart. One adds eggs at ${a}, the other tea at ${b}. Neither write knows of the other, so neither may overwrite it: both stay, as siblings with a dot each.`,
+          `Two people saw the same cart. One adds eggs at ${a}, the other tea at ${second}. Neither write knows of the other, so neither may overwrite it: both stay, as siblings with a dot each.`,
         waits: 'until a replica holds both',
         act: async () => {
           await Promise.all([
             put(a, key, 'milk, eggs', context),
-            put(b, key, 'milk, tea', context),
+            put(second, key, 'milk, tea', context),
           ]);
           await lookUp(key);
         },
@@ -188,9 +205,9 @@ const carts: Scene = {
           'The link heals. A get shows both carts and gives a context that covers them; the application merges, and its put replaces both, everywhere.',
         waits: 'until every owner holds one value',
         act: async () => {
-          await breakIt(a, { type: 'heal', peer: b });
-          const read = await operate(b, { type: 'get', key });
-          await put(b, key, 'milk, eggs, tea', read.context);
+          await heal();
+          const read = await operate(second, { type: 'get', key });
+          await put(second, key, 'milk, eggs, tea', read.context);
         },
         until: () => {
           void refreshKey();
@@ -225,12 +242,13 @@ const merkle: Scene = {
             : `${wiped} lost its disk and started empty. It knows that it lacks data: until it has caught up, its “not found” does not count, and the others answer.`,
         waits: 'until it is back, and every partition is complete',
         act: async () => {
-          wiped = victim();
-          await breakIt(serving(), { type: 'wipe', node: wiped });
+          const node = victim();
+          await breakIt(serving(), { type: 'wipe', node });
+          wiped = node;
           sinceMs = Date.now() + SILENT_MS;
         },
         until: () => {
-          const running = processes().find(({ id }) => id === wiped)?.state === 'running';
+          const running = processOf(wiped) === 'running';
           return running && heard(wiped, sinceMs) && statusOf(wiped)?.incomplete === 0;
         },
       },
@@ -257,8 +275,10 @@ const join: Scene = {
         act: async () => {
           show('ring');
           await lookUp('');
-          joined = nextId();
-          await breakIt(serving(), { type: 'add', node: joined });
+          const node = (joined = nextId());
+          await inject(serving(), { type: 'add', node }, () =>
+            breakIt(serving(), { type: 'leave', node }),
+          );
         },
         until: () => {
           const status = statusOf(serving());
@@ -270,7 +290,7 @@ const join: Scene = {
         say: () =>
           `${joined} owns its share. Now it leaves again: the others take over its partitions, and it stops once they have confirmed everything it holds.`,
         waits: 'until it owns nothing',
-        act: () => breakIt(serving(), { type: 'leave', node: joined }),
+        act: heal,
         until: () => {
           const status = statusOf(serving());
           const gone = status?.nodes.every(({ id }) => id !== joined) === true;

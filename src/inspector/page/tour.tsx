@@ -1,5 +1,6 @@
 /** The guided tour: scenes on the live cluster, played beside the view that they change. */
 import { signal } from '@preact/signals';
+import { healOrGiveUp } from './scene-faults.ts';
 import { SCENES } from './scenes.ts';
 import type { Step } from './scenes.ts';
 
@@ -20,30 +21,51 @@ const CHOOSING: Playing = { scene: undefined, steps: [], step: 0, phase: 'ready'
 export const tour = signal<Playing | undefined>(undefined);
 /** Counts the steps begun, so that an abandoned one changes nothing any more. */
 let turn = 0;
+/** Steps and healing act one after another, so that no fault comes after its remedy. */
+let acting: Promise<void> = Promise.resolve();
+
+const act = (task: () => Promise<void> | undefined): Promise<void> => {
+  const done = acting.then(task);
+  acting = done.catch(() => undefined);
+  return done;
+};
+
+/** Abandons the scene under way, heals its fault, and shows `next`. */
+const leaveScene = (next: Playing | undefined): void => {
+  turn += 1;
+  tour.value = next;
+  void act(healOrGiveUp);
+};
+
+// A page that is closed or reloaded cannot wait for anything.
+addEventListener('pagehide', () => {
+  void healOrGiveUp();
+  closeTour();
+});
 
 export const openTour = (): void => {
   if (tour.value === undefined) tour.value = CHOOSING;
   else closeTour();
 };
 
-export const closeTour = (): void => {
-  turn += 1;
-  tour.value = undefined;
-};
+export const closeTour = (): void => leaveScene(undefined);
 
-const playScene = (scene: number): void => begin(scene, SCENES[scene]!.steps(), 0);
+const playScene = (scene: number): void => {
+  leaveScene(CHOOSING);
+  begin(scene, SCENES[scene]!.steps(), 0);
+};
 
 const begin = (scene: number, steps: readonly Step[], step: number): void => {
   const mine = ++turn;
   const at = { scene, steps, step };
   tour.value = { ...at, phase: 'doing' };
-  const { act, until } = steps[step]!;
+  const { act: task, until } = steps[step]!;
   const settle = (phase: Phase, trouble?: string): void => {
     if (mine !== turn) return;
     tour.value = { ...at, phase, ...(trouble === undefined ? {} : { trouble }) };
   };
   const wait = async (): Promise<void> => {
-    await act?.();
+    await act(() => (mine === turn ? task?.() : undefined));
     const deadline = Date.now() + PATIENCE_MS;
     while (until !== undefined && !until()) {
       if (mine !== turn) return;
@@ -98,7 +120,7 @@ export const TourCard = () => {
               {phase === 'doing' ? `, ${steps[step]!.waits ?? 'under way'}` : ''}
             </span>
             <span class="buttons">
-              <button onClick={() => (tour.value = CHOOSING)}>scenes</button>
+              <button onClick={() => leaveScene(CHOOSING)}>scenes</button>
               {phase === 'failed' ? (
                 <button onClick={() => begin(scene, steps, step)}>again</button>
               ) : null}
