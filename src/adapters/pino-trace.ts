@@ -1,9 +1,9 @@
 /** Structured logs, one JSON object per line. */
 import { pino } from 'pino';
-import type { DestinationStream } from 'pino';
-import type { LogLevels, LogThreshold, Trace } from '../ports/trace.ts';
+import type { LogLevel, LogLevels, LogThreshold, Trace } from '../ports/trace.ts';
+import { DroppedLines, outputTo, standardOutput } from './log-output.ts';
+import type { LogDestination } from './log-output.ts';
 
-const FILE_DESCRIPTORS = { stdout: 1, stderr: 2 } as const;
 const RANKS: Readonly<Record<LogThreshold, number>> = {
   debug: 0,
   info: 1,
@@ -14,15 +14,26 @@ const RANKS: Readonly<Record<LogThreshold, number>> = {
 
 /**
  * A trace that logs at `level` and above, with the fields of `base` in each line. By default it
- * writes to stderr, since the commands print their answers on stdout.
+ * writes to stderr, since the commands print their answers on stdout. Lines that the reader does not
+ * take are dropped, and `onDrop` is called for each.
  */
 export const pinoTrace = (
   level: LogThreshold,
   base: Readonly<Record<string, string>> = {},
-  to: keyof typeof FILE_DESCRIPTORS | DestinationStream = 'stderr',
+  to?: LogDestination,
+  onDrop?: () => void,
 ): Trace & { readonly levels: LogLevels } => {
-  const stream = typeof to === 'string' ? linesTo(FILE_DESCRIPTORS[to]) : to;
-  const logger = pino({ level: 'debug', base }, stream);
+  const output = to === undefined ? standardOutput('stderr') : outputTo(to);
+  let isTaken = true;
+  const logger = pino(
+    { level: 'debug', base },
+    { write: (line) => (isTaken = output.write(line)) },
+  );
+  const write = (at: LogLevel, fields: object): boolean => {
+    logger[at](fields);
+    return isTaken;
+  };
+  const dropped = new DroppedLines((lines) => write('warn', { event: 'log.dropped', lines }));
   const subjects = new Map<string, LogThreshold>();
   let general = level;
   const levels: LogLevels = {
@@ -40,21 +51,12 @@ export const pinoTrace = (
     levels,
     log: (at, event, facts = {}) => {
       const narrower = subjects.size === 0 ? undefined : subjects.get(subjectOf(event, facts));
-      if (RANKS[at] >= RANKS[narrower ?? general]) logger[at]({ event, ...facts });
+      if (RANKS[at] < RANKS[narrower ?? general]) return;
+      if (write(at, { event, ...facts })) return;
+      dropped.add();
+      onDrop?.();
     },
   };
-};
-
-/** Writes synchronously: the last line before an exit matters most. */
-const linesTo = (fd: number): DestinationStream => {
-  const open = () => {
-    const opened = pino.destination({ fd, sync: true });
-    // After an error, such as a full disk, pino would buffer all further lines or, with a limit,
-    // never write again. A new stream loses only the failed ones.
-    return opened.once('error', () => (stream = open()));
-  };
-  let stream = open();
-  return { write: (line) => void stream.write(line) };
 };
 
 const subjectOf = (event: string, { actor }: Readonly<Record<string, unknown>>): string =>

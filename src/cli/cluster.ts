@@ -1,6 +1,7 @@
 /** `coterie cluster`: several nodes as child processes on this machine, with one readable log. */
 import { relative } from 'node:path';
 import type { Command } from 'commander';
+import { DroppedLines, standardOutput } from '../adapters/log-output.ts';
 import { connect } from '../client/index.ts';
 import type { Status } from '../index.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
@@ -40,6 +41,10 @@ const runCluster = async (flags: ClusterFlags): Promise<void> => {
   if (flags.port < 0 || flags.port + flags.nodes > 65536) {
     throw usage(`--port is 0-65535 with room for ${flags.nodes} nodes, found ${flags.port}`);
   }
+  const log = standardOutput('stderr');
+  const dropped = new DroppedLines((lines) =>
+    log.write(`coterie: ${lines} lines of this log were dropped, since it was not read\n`),
+  );
   const cluster = await LocalCluster.start({
     founders: flags.nodes,
     data: flags.data,
@@ -48,9 +53,8 @@ const runCluster = async (flags: ClusterFlags): Promise<void> => {
     faults: flags.allowFaults === true ? 'allowed' : 'refused',
     values: flags.showValues === true ? 'shown' : 'hidden',
     log: (id, line) => {
-      if (flags.json !== true || !line.startsWith('{')) {
-        process.stderr.write(`${readable(id, line)}\n`);
-      }
+      if (flags.json === true && line.startsWith('{')) return;
+      if (!log.write(`${readable(id, line)}\n`)) dropped.add();
     },
   });
   const leave = (): void => cluster.leave();
@@ -137,12 +141,12 @@ const announce = (seats: readonly Seat[], { json }: ClusterFlags): void => {
     inspector,
   }));
   if (json === true) {
-    process.stdout.write(`${JSON.stringify({ ready: true, nodes })}\n`);
+    standardOutput('stdout').write(`${JSON.stringify({ ready: true, nodes })}\n`);
     return;
   }
   const me = `node ${relative(process.cwd(), process.argv[1] ?? 'coterie')}`;
   const url = nodes[0]!.url;
-  process.stdout.write(
+  standardOutput('stdout').write(
     [
       '',
       'The cluster is ready. Nodes:',
