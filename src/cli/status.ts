@@ -2,6 +2,8 @@
 import type { Command } from 'commander';
 import type { Client } from '../client/index.ts';
 import type { Status } from '../index.ts';
+import { cutLinkNotes, seenByAll } from './cut-links.ts';
+import type { NodeSeenByAll } from './cut-links.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { byName, tableText } from './table.ts';
@@ -9,7 +11,7 @@ import { byName, tableText } from './table.ts';
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
     .description('nodes, their health, partitions and hints, as the asked node sees them')
-    .option('--every-node', 'with the notes of all nodes, not only of the one of --url')
+    .option('--every-node', 'with the views and notes of all nodes, not only of the one of --url')
     .action((flags: OperatorFlags) =>
       showing(
         flags,
@@ -33,7 +35,8 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
     const { cluster } = each.answer;
     return isOfOther(each.answer) ? [`${each.node} runs in another cluster, ${cluster}`] : [];
   });
-  return { ...status, notes: [...noted, ...silent] };
+  const notes = [...cutLinkNotes(ours), ...noted, ...silent];
+  return { ...status, nodes: seenByAll(status, ours), notes };
 };
 
 const tableOf = (status: Status): string => {
@@ -41,7 +44,7 @@ const tableOf = (status: Status): string => {
   const rows = status.nodes.map((node) => [
     node.id + (node.id === status.node ? ' *' : ''),
     node.state,
-    node.health,
+    healthText(node),
     node.zone,
     String(node.weight),
     String(node.partitions),
@@ -58,6 +61,11 @@ const tableOf = (status: Status): string => {
     '',
   ].join('\n');
 };
+
+const healthText = ({ health, notHealthyFor = [] }: Partial<NodeSeenByAll>): string =>
+  health === 'suspect' && notHealthyFor.length > 0
+    ? `suspect (for ${notHealthyFor.join(', ')})`
+    : String(health);
 
 /** How much time background work gets, and what for. */
 const backgroundOf = ({ node, admission }: Status): readonly string[] => {
