@@ -60,6 +60,25 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.constant('commit' as const) },
 );
 
+audits('sound rows that a damaged page leads to are not taken for misplaced ones', () => {
+  const bench = filled();
+  const { partition } = rowOf(bench, KEYS[0]!);
+  const others = bench.storage
+    .range('records', { limit: KEYS.length })
+    .filter(({ key }) => key[1] !== partition);
+  bench.storage.range = () => others.slice(0, 3);
+  const { misplaced, miscounted } = bench.store.audit.look(partition, 0, 1000);
+  assert.deepEqual(misplaced, []);
+  assert.ok(miscounted.length > 0, 'the rows that it hides are missed');
+});
+
+audits('a row that a read did not find counts as lost, though a look meets it', () => {
+  const bench = filled();
+  const { partition, leaf } = rowOf(bench, KEYS[0]!);
+  assert.deepEqual(bench.store.audit.look(partition, leaf, 1).miscounted, []);
+  assert.equal(bench.store.audit.look(partition, leaf, 1, KEYS[0]).miscounted[0]?.leaf, leaf);
+});
+
 audits('a look at large rows ends after few of them, and so does one at their leaves', () => {
   const bench = new StoreBench();
   const [partition] = PARTS as [PartitionId];

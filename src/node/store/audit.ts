@@ -18,6 +18,7 @@ import {
   keyOfRecordKey,
   leafRange,
   partitionRange,
+  placeOf,
   positionOfRecordKey,
   recordKey,
   workOf,
@@ -54,8 +55,11 @@ export class Audit {
     this.#parts = parts;
   }
 
-  /** Looks at the leaves of a partition from `leaf` on until it has done the work of so many rows. */
-  look(partition: PartitionId, leaf: number, workMax: number): Findings {
+  /**
+   * Looks at the leaves of a partition from `leaf` on until it has done the work of so many rows.
+   * `unfound`: a key that a read has just missed. Its row counts as lost, even if it is met here.
+   */
+  look(partition: PartitionId, leaf: number, workMax: number, unfound?: Key): Findings {
     const { storage, digest, ring, memtable } = this.#parts;
     const { partitions } = ring.inForce;
     const leaves = this.#changesIn(partition);
@@ -68,7 +72,9 @@ export class Audit {
     const entries = eachEntry(storage, 'records', this.#from(partition, leaf), PAGE);
     for (const { key: name, value } of entries) {
       const at = leafOf(positionOfRecordKey(name), partitions);
-      const inPlace = this.#isInPlace(partition, name);
+      const inPlace = this.#isInPlace(name);
+      // A damaged page can lead to sound rows of another place, which must not be removed.
+      if (inPlace && (placeOf(name, partitions).partition !== partition || at < leaf)) continue;
       // Never stop within a leaf: its hash covers all its rows.
       if (inPlace && work >= workMax && at !== last) {
         next = at;
@@ -82,7 +88,7 @@ export class Audit {
       }
       last = at;
       const key = keyOfRecordKey(name);
-      if (memtable.record(key) !== undefined) continue;
+      if (key === unfound || memtable.record(key) !== undefined) continue;
       const hash = hashOfRow(digest, value);
       if (hash !== 'corrupt') countOf(leaves, at).held ^= hash;
       else {
@@ -153,12 +159,12 @@ export class Audit {
   }
 
   /** Compares a row's name with the one its key should have. */
-  #isInPlace(partition: PartitionId, name: Uint8Array): boolean {
+  #isInPlace(name: Uint8Array): boolean {
     if (!isRecordKey(name)) return false;
     const key = keyOfRecordKey(name);
     const place = this.#parts.ring.placeOf(key);
     const should = recordKey(place.partition, place.position, key);
-    return place.partition === partition && should.every((byte, i) => byte === name[i]);
+    return should.every((byte, i) => byte === name[i]);
   }
 }
 
