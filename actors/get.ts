@@ -10,6 +10,7 @@
  *    ├──too few left──▶ lingering
  *    └──timeout──▶ done (repairs)
  *
+ * A read that may degrade (RULES A13) also replies with fewer answers, once nobody is left to ask.
  * The same machine runs in a client that coordinates its own reads.
  */
 import { assign, setup } from 'xstate';
@@ -19,9 +20,12 @@ import {
   answersLacking,
   askNext,
   countedAnswers,
+  isDegraded,
+  readAwaited,
   readMissing,
   readVerdict,
   recordAnswer,
+  recordReadLoss,
   recordReadRefusal,
   valuesAwaited,
   withoutAnswers,
@@ -41,15 +45,23 @@ export type GetEvent =
       readonly record: RecordOfKey | undefined;
     }
   | { readonly type: 'replica.refused'; readonly node: NodeId }
-  /** The link to `node` is gone, so it will not answer any more. */
+  /** The link to `node` is gone, or the node is down, so it will not answer any more. */
   | { readonly type: 'replica.lost'; readonly node: NodeId };
 
 export type GetReply =
-  { readonly type: 'value'; readonly record: RecordOfKey; readonly fastest: NodeId } | FailedReply;
+  | {
+      readonly type: 'value';
+      readonly record: RecordOfKey;
+      readonly fastest: NodeId;
+      readonly degraded?: true;
+    }
+  | FailedReply;
 
 export type GetPorts = {
   /** Answers with `replica.answered` or `replica.refused`, or not at all. */
   read(request: RequestId, key: Key, from: NodeId, want: 'with-values' | 'header'): void;
+  /** Answers with `replica.lost` if `node` is known to be down. Only reads that may degrade ask. */
+  checkHealth?(request: RequestId, node: NodeId): void;
   repair(key: Key, record: RecordOfKey, to: NodeId, request: RequestId): void;
   reply(request: RequestId, reply: GetReply): void;
 };
@@ -108,6 +120,10 @@ export const getMachine = setup({
       return lacking === 0 ? {} : { tally: askNext(tally, lacking) };
     }),
     askOneMore: ({ context }) => ask(context, 1),
+    checkSilent: ({ context: { tally, input } }) => {
+      if (tally.degradable === undefined) return;
+      for (const node of readAwaited(tally)) input.ports.checkHealth?.(input.request, node);
+    },
     recordOneMore: assign(({ context }) => {
       // The header of a newer value is no answer if that value does not come.
       const tally = withoutAnswers(askNext(context.tally, 1), owing(context));
@@ -119,7 +135,10 @@ export const getMachine = setup({
       return { tally, reconciled: reconcile(tally.answers, context.input.limits) };
     }),
     recordRefusal: assign(({ context, event }) => ({
-      tally: recordReadRefusal(context.tally, event.node),
+      tally:
+        event.type === 'replica.lost'
+          ? recordReadLoss(context.tally, event.node)
+          : recordReadRefusal(context.tally, event.node),
     })),
     fetchMissing: ({ context }) => {
       const { ports, request, key } = context.input;
@@ -133,7 +152,7 @@ export const getMachine = setup({
       const { input, reconciled, tally } = context;
       const fastest = tally.answers.find((answer) => answer.role === 'owner') ?? tally.answers[0];
       const reply = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
-      input.ports.reply(input.request, reply);
+      input.ports.reply(input.request, isDegraded(tally) ? { ...reply, degraded: true } : reply);
     },
     replyFailed: ({ context }) => {
       const { ports, request } = context.input;
@@ -182,7 +201,13 @@ export const getMachine = setup({
             patience: {
               target: 'waiting',
               reenter: true,
-              actions: ['askOneMore', 'recordOneMore', 'fetchMissing', 'recordFetching'],
+              actions: [
+                'askOneMore',
+                'recordOneMore',
+                'fetchMissing',
+                'recordFetching',
+                'checkSilent',
+              ],
             },
           },
         },

@@ -14,7 +14,7 @@
 import { mapOf } from '../wire/fields.ts';
 import { json } from './codecs.ts';
 import type { Codec } from './codecs.ts';
-import { checkedNumber, ownJson } from './mergeable.ts';
+import { checkedNumber, degradable, ownJson } from './mergeable.ts';
 import type { Mergeable, Stamp } from './mergeable.ts';
 import type { Counts } from './own-writers.ts';
 
@@ -31,28 +31,26 @@ export type MapState<V> = {
  * sets wins, by the writers' clocks. A name disappears only if somebody who has seen it deletes it.
  * Values are kept as JSON: a Date comes back as text, NaN as null.
  */
-export const addWinsMap = <V>(): Mergeable<
-  MapState<V>,
-  MapFace<V>,
-  void | boolean | MapFace<V>
-> => ({
-  empty: { seen: {}, entries: new Map() },
-  merge: mergeMaps,
-  codec: mapCodec<V>(),
-  edit: (state, stamp) => {
-    const face = new MapFace(state, stamp);
-    return { face, finish: () => face.state() };
-  },
-});
+export const addWinsMap = <V>(): Mergeable<MapState<V>, MapFace<V>, void | boolean | MapFace<V>> =>
+  degradable({
+    empty: { seen: {}, entries: new Map() },
+    merge: mergeMaps,
+    codec: mapCodec<V>(),
+    edit: (state, stamp) => {
+      const face = new MapFace(state, stamp);
+      return { face, finish: () => face.state() };
+    },
+  });
 
 /** A set in which an add beats a concurrent remove of the same element. */
-export const observedRemoveSet = (): Mergeable<MapState<1>, SetFace, void | boolean | SetFace> => ({
-  ...addWinsMap<1>(),
-  edit: (state, stamp) => {
-    const map = new MapFace<1>(state, stamp);
-    return { face: new SetFace(map), finish: () => map.state() };
-  },
-});
+export const observedRemoveSet = (): Mergeable<MapState<1>, SetFace, void | boolean | SetFace> =>
+  degradable({
+    ...addWinsMap<1>(),
+    edit: (state, stamp) => {
+      const map = new MapFace<1>(state, stamp);
+      return { face: new SetFace(map), finish: () => map.state() };
+    },
+  });
 
 /** An add-wins map as programs read and edit it. */
 export class MapFace<V> implements Iterable<readonly [string, V]> {
@@ -167,45 +165,46 @@ export class SetFace implements Iterable<string> {
 export type CounterState = Readonly<Record<string, readonly [n: number, up: number, down: number]>>;
 
 /** A number that many can count up and down at once without losing a count. */
-export const counter = (): Mergeable<CounterState, CounterFace, void | CounterFace> => ({
-  empty: {},
-  merge: (a, b) => {
-    const merged = { ...a };
-    // Each writer's history is linear: its later entry includes the earlier.
-    for (const [writer, entry] of Object.entries(b)) {
-      if (entry[0] > (merged[writer]?.[0] ?? 0)) merged[writer] = entry;
-    }
-    return merged;
-  },
-  codec: {
-    encode: (state) => json<CounterState>().encode(sorted(state)),
-    decode: (bytes) =>
-      ownJson<CounterState>(
-        bytes,
-        'a counter',
-        (found) =>
-          mapOf(found) !== undefined &&
-          Object.values(found).every((e) => Array.isArray(e) && e.length === 3),
-      ),
-  },
-  edit: (state, stamp) => {
-    const face = new CounterFace(
-      Object.values(state).reduce((sum, [, up, down]) => sum + up - down, 0),
-    );
-    return {
-      face,
-      finish: () => {
-        const counts = Object.fromEntries(Object.entries(state).map(([w, [n]]) => [w, n]));
-        const writer = stamp.writerAfter(counts);
-        const [n, up, down] = state[writer] ?? [0, 0, 0];
-        return {
-          ...state,
-          [writer]: [n + 1, checkedNumber(up + face.up), checkedNumber(down + face.down)],
-        };
-      },
-    };
-  },
-});
+export const counter = (): Mergeable<CounterState, CounterFace, void | CounterFace> =>
+  degradable({
+    empty: {},
+    merge: (a, b) => {
+      const merged = { ...a };
+      // Each writer's history is linear: its later entry includes the earlier.
+      for (const [writer, entry] of Object.entries(b)) {
+        if (entry[0] > (merged[writer]?.[0] ?? 0)) merged[writer] = entry;
+      }
+      return merged;
+    },
+    codec: {
+      encode: (state) => json<CounterState>().encode(sorted(state)),
+      decode: (bytes) =>
+        ownJson<CounterState>(
+          bytes,
+          'a counter',
+          (found) =>
+            mapOf(found) !== undefined &&
+            Object.values(found).every((e) => Array.isArray(e) && e.length === 3),
+        ),
+    },
+    edit: (state, stamp) => {
+      const face = new CounterFace(
+        Object.values(state).reduce((sum, [, up, down]) => sum + up - down, 0),
+      );
+      return {
+        face,
+        finish: () => {
+          const counts = Object.fromEntries(Object.entries(state).map(([w, [n]]) => [w, n]));
+          const writer = stamp.writerAfter(counts);
+          const [n, up, down] = state[writer] ?? [0, 0, 0];
+          return {
+            ...state,
+            [writer]: [n + 1, checkedNumber(up + face.up), checkedNumber(down + face.down)],
+          };
+        },
+      };
+    },
+  });
 
 /** A counter as programs read and edit it. */
 export class CounterFace {

@@ -38,7 +38,7 @@ import type {
 } from './options.ts';
 import { checkEntry, checkOperationOptions } from './option-checks.ts';
 import { Reader } from './reader.ts';
-import { expected, newGet } from './requests.ts';
+import { expected } from './requests.ts';
 import { Session } from './session.ts';
 import { repeated } from './repeated.ts';
 import type { Transport } from './transport.ts';
@@ -96,10 +96,15 @@ export class Client {
     return this.#writer.nowMs();
   }
 
-  /** All concurrent values of `key`. */
+  /**
+   * All concurrent values of `key`. While all but one of its owners are down, the result is that
+   * owner's and says `degraded`, unless the options forbid it.
+   */
   async get(key: KeyInput, options: GetOptions = {}): Promise<Values> {
     const name = keyOf(key);
-    return this.#executor.whole(options, (timed) => this.#reader.read(name, timed));
+    return this.#executor.whole(options, (timed) =>
+      this.#reader.read(this.#reader.newGet(name, timed, 'one-owner'), timed),
+    );
   }
 
   /** Like `get`, with each sibling parsed as JSON. */
@@ -133,7 +138,8 @@ export class Client {
    * within one deadline. If `merge` is a mergeable, `change` edits its face. If it is a function,
    * `change` gets the one merged value, or undefined if there is none. Without `merge`, `change`
    * gets all siblings and merges them itself. What others write meanwhile stays as a sibling.
-   * `change` runs again only if nothing was written.
+   * `change` runs again only if nothing was written. With the library's mergers, except
+   * `lastWriteWins`, it goes through while the key's owners are down, and then says `degraded`.
    */
   update<State, Face, Made>(
     key: KeyInput,
@@ -169,7 +175,7 @@ export class Client {
    */
   getMany(keys: readonly KeyInput[], options: GetOptions = {}): AsyncIterableIterator<GotOne> {
     const timed = this.#executor.timed(options);
-    const gets = keys.map((key) => newGet(keyOf(key), timed));
+    const gets = keys.map((key) => this.#reader.newGet(keyOf(key), timed, 'one-owner'));
     return runMany(planOfGets(gets, this.#reader, timed), this.#executor, timed);
   }
 

@@ -3,11 +3,9 @@ import type { Timed } from './executor.ts';
 import type { GotOne, ManyPlan, PutOne } from './many.ts';
 import type { GetOptions, PutOptions } from './options.ts';
 import type { Reader } from './reader.ts';
-import type { NewPut, newGet } from './requests.ts';
+import type { NewGet, NewPut } from './requests.ts';
 import { Values } from './values.ts';
 import type { Writer } from './writer.ts';
-
-type NewGet = ReturnType<typeof newGet>;
 
 export const planOfGets = (
   gets: readonly NewGet[],
@@ -27,7 +25,7 @@ export const planOfGets = (
   },
   single: async (index, earlier) => ({
     index,
-    values: await reader.read(gets[index]!.key, options, earlier),
+    values: await reader.read(gets[index]!, options, earlier),
   }),
 });
 

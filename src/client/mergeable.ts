@@ -39,6 +39,19 @@ export type Mergeable<State, Face, Made> = {
 
 export type AnyMergeable = Mergeable<unknown, never, never>;
 
+/** By identity, since a mergeable that a program derives from one of these may merge otherwise. */
+const DEGRADABLE = new WeakSet<object>();
+
+/** Marks a kind for which a change to an old or empty state takes nothing from newer states. */
+export const degradable = <Kind extends object>(kind: Kind): Kind => {
+  DEGRADABLE.add(kind);
+  return kind;
+};
+
+/** Whether an update with `merge` may build on a degraded read. */
+export const isDegradable = (merge: object | undefined): boolean =>
+  merge !== undefined && DEGRADABLE.has(merge);
+
 /** All siblings in one state, or `empty`. Throws CoterieError BAD_ARGUMENT on foreign bytes. */
 export const mergedState = <State>(
   { empty, merge, codec }: Pick<Mergeable<State, never, never>, 'empty' | 'merge' | 'codec'>,
@@ -95,19 +108,20 @@ export const unionOfSets = <T extends string | number>(): Mergeable<
   ReadonlySet<T>,
   Set<T>,
   void | ReadonlySet<T>
-> => ({
-  empty: new Set<T>(),
-  merge: (a, b) => new Set([...a, ...b]),
-  codec: {
-    encode: (set) => json<T[]>().encode([...set].sort(inOrder)),
-    decode: (bytes) => new Set(ownJson<T[]>(bytes, 'a set', Array.isArray)),
-  },
-  edit: (state) => {
-    const face = new Set(state);
-    // Elements deleted from the face stay: the set only grows.
-    return { face, finish: (made) => new Set([...state, ...(made ?? face)]) };
-  },
-});
+> =>
+  degradable({
+    empty: new Set<T>(),
+    merge: (a, b) => new Set([...a, ...b]),
+    codec: {
+      encode: (set) => json<T[]>().encode([...set].sort(inOrder)),
+      decode: (bytes) => new Set(ownJson<T[]>(bytes, 'a set', Array.isArray)),
+    },
+    edit: (state) => {
+      const face = new Set(state);
+      // Elements deleted from the face stay: the set only grows.
+      return { face, finish: (made) => new Set([...state, ...(made ?? face)]) };
+    },
+  });
 
 /** The largest number ever written; -Infinity before the first. */
 export const maximum = (): Mergeable<number, number, number> => extreme(Math.max, -Infinity);
@@ -118,21 +132,22 @@ export const minimum = (): Mergeable<number, number, number> => extreme(Math.min
 const extreme = (
   choose: (a: number, b: number) => number,
   empty: number,
-): Mergeable<number, number, number> => ({
-  empty,
-  merge: choose,
-  codec: {
-    // JSON has no infinity.
-    encode: (state) => json<number | null>().encode(Number.isFinite(state) ? state : null),
-    decode: (bytes) =>
-      ownJson<number | null>(
-        bytes,
-        'a number',
-        (found) => found === null || typeof found === 'number',
-      ) ?? empty,
-  },
-  edit: (state) => ({ face: state, finish: (made) => choose(state, checkedNumber(made)) }),
-});
+): Mergeable<number, number, number> =>
+  degradable({
+    empty,
+    merge: choose,
+    codec: {
+      // JSON has no infinity.
+      encode: (state) => json<number | null>().encode(Number.isFinite(state) ? state : null),
+      decode: (bytes) =>
+        ownJson<number | null>(
+          bytes,
+          'a number',
+          (found) => found === null || typeof found === 'number',
+        ) ?? empty,
+    },
+    edit: (state) => ({ face: state, finish: (made) => choose(state, checkedNumber(made)) }),
+  });
 
 /** Throws CoterieError BAD_ARGUMENT on a value of another kind, which an update would destroy. */
 export const ownJson = <T>(bytes: Uint8Array, what: string, isOwn: (found: T) => boolean): T => {

@@ -64,6 +64,8 @@ export type Applied = {
   readonly durable: readonly string[];
   /** What the writer has now seen of the key: the context for its next put. */
   readonly context: Uint8Array;
+  /** Present if an `update` read from fewer than R owners: it removed only what it could see. */
+  readonly degraded?: true;
 };
 
 export type ClientOptions = {

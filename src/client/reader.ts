@@ -4,11 +4,13 @@
  */
 import { CoterieError } from '../core/errors.ts';
 import type { Key } from '../core/ids.ts';
+import type { Degradation } from '../core/read-tally.ts';
 import type { Executor, Timed } from './executor.ts';
 import { jitteredMs } from './operation.ts';
 import type { GetOptions } from './options.ts';
 import { pause } from './pause.ts';
 import { expected, newGet } from './requests.ts';
+import type { NewGet } from './requests.ts';
 import type { Session } from './session.ts';
 import { Values } from './values.ts';
 
@@ -21,9 +23,14 @@ export class Reader {
     this.#session = session;
   }
 
+  /** A get as all its tries repeat it. In a session it never degrades. */
+  newGet(key: Key, options: GetOptions, downTo: Degradation | undefined): NewGet {
+    return newGet(key, options, this.#session === undefined ? downTo : undefined);
+  }
+
   /** `earlier`: how a try before this read failed. */
-  async read(key: Key, options: Timed<GetOptions>, earlier?: CoterieError): Promise<Values> {
-    const get = newGet(key, options);
+  async read(get: NewGet, options: Timed, earlier?: CoterieError): Promise<Values> {
+    const { key } = get;
     for (let round = 1; ; round++) {
       const reply = await this.#executor.run(
         (timeoutMs) => ({ timeoutMs, ...get }),
@@ -37,9 +44,9 @@ export class Reader {
   }
 
   /** Reads what a write is to replace. If this fails nothing was written, whatever the code says. */
-  async readFirst(key: Key, options: Timed<GetOptions>): Promise<Values> {
+  async readFirst(key: Key, options: Timed<GetOptions>, downTo?: Degradation): Promise<Values> {
     try {
-      return await this.read(key, options);
+      return await this.read(this.newGet(key, options, downTo), options);
     } catch (error) {
       if (!(error instanceof CoterieError) || error.outcome === 'refused') throw error;
       const { code, message, details } = error;

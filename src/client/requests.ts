@@ -9,17 +9,23 @@ import type { GetOptions, PutOptions } from './options.ts';
 /** A put, without what differs from try to try. */
 export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
 
+/** `downTo`: how far the get may degrade, unless its options forbid it (RULES A13). */
 export const newGet = (
   key: Key,
-  { r, strict = false, lastWriteWins, traceparent }: GetOptions,
+  { r, strict = false, degraded, lastWriteWins, traceparent }: GetOptions,
+  downTo: GetRequest['degraded'],
 ) => ({
   type: 'get' as const,
   key,
   strict,
   r,
+  degraded: degraded === false || strict || r !== undefined ? undefined : downTo,
   mode: modeOf(lastWriteWins),
   traceparent,
 });
+
+/** A get, without what differs from try to try. */
+export type NewGet = ReturnType<typeof newGet>;
 
 /** `reply` if it is of `type`; throws CoterieError INTERNAL. */
 export const expected = <T extends Answered['type']>(

@@ -4,7 +4,12 @@ import type { Applied, Client, GetOptions, UpdateOptions, WriteOptions } from '.
 import type { KeyInput } from './inputs.ts';
 
 /** All siblings of a key, decoded, and the context that lets a put replace them. */
-export type TypedValues<T> = { readonly values: readonly T[]; readonly context: Uint8Array };
+export type TypedValues<T> = {
+  readonly values: readonly T[];
+  readonly context: Uint8Array;
+  /** Present if fewer than R owners answered. */
+  readonly degraded?: true;
+};
 
 /** Reads and writes values of one type; made by `client.as(codec)`. */
 export class TypedClient<T> {
@@ -19,7 +24,8 @@ export class TypedClient<T> {
   /** All siblings, decoded. Throws CoterieError BAD_ARGUMENT on a value the codec cannot decode. */
   async get(key: KeyInput, options: GetOptions = {}): Promise<TypedValues<T>> {
     const read = await this.#client.get(key, options);
-    return { values: read.decoded(this.#codec), context: read.context };
+    const typed = { values: read.decoded(this.#codec), context: read.context };
+    return read.degraded ? { ...typed, degraded: true } : typed;
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {

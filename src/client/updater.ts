@@ -15,7 +15,7 @@ import type { Key } from '../core/ids.ts';
 import type { Executor, Timed } from './executor.ts';
 import { bytesOf } from './inputs.ts';
 import type { ValueInput } from './inputs.ts';
-import { mergedState } from './mergeable.ts';
+import { isDegradable, mergedState } from './mergeable.ts';
 import type { AnyMergeable } from './mergeable.ts';
 import { jitteredMs } from './operation.ts';
 import type { Applied, Merge, UpdateOptions } from './options.ts';
@@ -90,12 +90,14 @@ export class Updater {
     const { key, merge, options } = update;
     // To merge siblings is to keep them, also where the key's prefix says that the last write wins.
     const all = { ...options, lastWriteWins: options.lastWriteWins ?? (merge && false) };
-    const { values, context } = await this.#reader.readFirst(key, all);
+    const downTo = mayDegrade(update) ? 'no-owner' : undefined;
+    const { values, context, degraded } = await this.#reader.readFirst(key, all, downTo);
     const taken = new Map<string, number>();
     let value: Uint8Array | undefined;
     try {
       value = await this.#next(update, values, taken);
-      return await this.#writer.write(key, value, { ...all, context });
+      const applied = await this.#writer.write(key, value, { ...all, context });
+      return degraded ? { ...applied, degraded } : applied;
     } catch (error) {
       const refused = error instanceof CoterieError && error.outcome === 'refused';
       // Without a value, it was the change that failed.
@@ -173,6 +175,10 @@ export class Updater {
 
 export const mergedOf = (siblings: readonly Uint8Array[], merge: Merge): Uint8Array | undefined =>
   siblings.length < 2 ? siblings[0] : bytesOf(merge(siblings));
+
+/** Whether the write neither depends on what its read missed, nor replaces it (RULES A13). */
+const mayDegrade = ({ merge, options: { ifAbsent, ifContext, lastWriteWins } }: Update): boolean =>
+  isDegradable(merge) && !ifAbsent && !ifContext && !lastWriteWins;
 
 /** Whether nothing was written, and a fresh read may help. */
 const mayHelp = (error: unknown, { ifAbsent }: UpdateOptions): boolean =>

@@ -16,12 +16,15 @@ export class Values {
   readonly context: Uint8Array;
   /** The node that answered, if it said so. */
   readonly node: string | undefined;
+  /** Fewer than R owners answered, so this may lack writes that were applied earlier. */
+  readonly degraded: boolean;
 
-  constructor({ state, values, context, node }: ValueReply) {
+  constructor({ state, values, context, node, degraded }: ValueReply) {
     this.state = state;
     this.values = values;
     this.context = context;
     this.node = node;
+    this.degraded = degraded === true;
   }
 
   /** The one value, or undefined. Throws CoterieError BAD_ARGUMENT if there are siblings. */

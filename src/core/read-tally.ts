@@ -18,6 +18,17 @@ export type ReadTally = {
   readonly r: number;
   /** Only owners count. */
   readonly strict: boolean;
+  /** Undefined if the read must have R answers that count. */
+  readonly degradable: Degradable | undefined;
+};
+
+/** The fewest owners that a degraded read may rest on (A13). */
+export type Degradation = 'one-owner' | 'no-owner';
+
+export type Degradable = {
+  readonly downTo: Degradation;
+  /** The owners that are not known to be down. */
+  readonly owners: readonly NodeId[];
 };
 
 /** A replica's answer; `counts` is false for a fallback that holds nothing (paper § 4.6). */
@@ -29,7 +40,16 @@ export type CountedAnswer = ReplicaAnswer & {
 export const startRead = (
   candidates: readonly NodeId[],
   { r, strict }: Pick<ReadTally, 'r' | 'strict'>,
-): ReadTally => ({ candidates, asked: NOBODY, answers: NO_ANSWERS, refused: NOBODY, r, strict });
+  degradable?: Degradable,
+): ReadTally => ({
+  candidates,
+  asked: NOBODY,
+  answers: NO_ANSWERS,
+  refused: NOBODY,
+  r,
+  strict,
+  degradable,
+});
 
 /** Moves the next `count` candidates to the end of `asked`. */
 export const askNext = (tally: ReadTally, count: number): ReadTally => {
@@ -41,6 +61,7 @@ export const askNext = (tally: ReadTally, count: number): ReadTally => {
     refused: tally.refused,
     r: tally.r,
     strict: tally.strict,
+    degradable: tally.degradable,
   };
 };
 
@@ -63,6 +84,7 @@ export const recordAnswer = (
     refused: tally.refused,
     r: tally.r,
     strict: tally.strict,
+    degradable: tally.degradable,
   };
 };
 
@@ -72,6 +94,15 @@ export const recordReadRefusal = (tally: ReadTally, node: NodeId): ReadTally => 
   candidates: tally.candidates.filter((candidate) => candidate !== node),
   refused: tally.refused.includes(node) ? tally.refused : [...tally.refused, node],
 });
+
+/** Like a refusal, but `node` is known to be down, so that a read may degrade without it. */
+export const recordReadLoss = (tally: ReadTally, node: NodeId): ReadTally => {
+  const { degradable } = tally;
+  const refused = recordReadRefusal(tally, node);
+  if (degradable === undefined) return refused;
+  const owners = degradable.owners.filter((owner) => owner !== node);
+  return { ...refused, degradable: { ...degradable, owners } };
+};
 
 /** Waits for these nodes again. */
 export const withoutAnswers = (tally: ReadTally, nodes: readonly NodeId[]): ReadTally => ({
@@ -92,8 +123,21 @@ export const answersLacking = (tally: ReadTally): number =>
 export const readVerdict = (tally: ReadTally): Verdict => {
   const counted = countedAnswers(tally);
   if (counted >= tally.r) return 'won';
-  return counted + outstanding(tally) + tally.candidates.length < tally.r ? 'lost' : 'pending';
+  const toCome = outstanding(tally) + tally.candidates.length;
+  if (counted + toCome >= tally.r) return 'pending';
+  if (!mayDegrade(tally)) return 'lost';
+  // Any fallback may hold the newest write, so a degraded read hears all of them.
+  if (toCome > 0) return 'pending';
+  return tally.answers.length > 0 ? 'won' : 'lost';
 };
+
+/** Whether a read that was won must be marked as degraded (A13). */
+export const isDegraded = (tally: ReadTally): boolean =>
+  tally.degradable !== undefined && ownerAnswers(tally) < tally.r;
+
+/** Who was asked and may still answer. */
+export const readAwaited = (tally: ReadTally): readonly NodeId[] =>
+  tally.asked.filter((node) => isAwaited(tally, node));
 
 /** Who was asked and has not answered, or refused to. */
 export const readMissing = (tally: ReadTally): readonly NodeId[] =>
@@ -109,6 +153,23 @@ export const allAnswered = (tally: ReadTally): boolean => outstanding(tally) ===
 export const valuesAwaited = (tally: ReadTally): boolean => {
   const [first] = tally.asked;
   return first !== undefined && countedAnswers(tally) < tally.r && isAwaited(tally, first);
+};
+
+/** Whether the owners that have answered, or still may, are enough for a degraded read. */
+const mayDegrade = (tally: ReadTally): boolean => {
+  const { degradable, refused } = tally;
+  if (degradable === undefined) return false;
+  if (degradable.downTo === 'no-owner') return true;
+  const silent = degradable.owners.filter((node) => !hasAnswered(tally, node));
+  // An owner that refuses is not down.
+  if (silent.some((node) => refused.includes(node))) return false;
+  return ownerAnswers(tally) + silent.length > 0;
+};
+
+const ownerAnswers = ({ answers }: ReadTally): number => {
+  let owners = 0;
+  for (const { role } of answers) if (role === 'owner') owners += 1;
+  return owners;
 };
 
 const outstanding = (tally: ReadTally): number => {

@@ -86,12 +86,13 @@ const recordFacts = (record: unknown): Facts => {
 
 /** The answer to a request, in few words. */
 export const replyFacts = (reply: unknown): Facts => {
-  const { type, code, message, acks, durable, record } = reply as Record<string, unknown>;
+  const { type, code, message, acks, durable, record, degraded } = reply as Record<string, unknown>;
   return {
     outcome: String(code ?? type),
     ...(message === undefined ? {} : { message: String(message) }),
     ...(Array.isArray(acks) ? { acks: acks as string[] } : {}),
     ...(Array.isArray(durable) ? { durable: durable as string[] } : {}),
+    ...(degraded === true ? { degraded } : {}),
     ...(record === undefined ? {} : recordFacts(record)),
   };
 };
@@ -162,6 +163,8 @@ const callParts = (
       return ['list', String(given[1]), undefined];
     case 'repair':
       return ['repair', String(given[2]), undefined];
+    case 'checkHealth':
+      return ['check health', undefined, { of: String(given[1]) }];
     case 'keepHint':
       return ['keep hint', undefined, { hintFor: String(given[1]) }];
     case 'reply':

@@ -10,6 +10,7 @@
  */
 import type { CoterieError } from '../core/errors.ts';
 import type { Key, NodeId } from '../core/ids.ts';
+import type { Degradation } from '../core/read-tally.ts';
 import type { KeyState } from '../core/record.ts';
 import type { FailedReply, PutCommand } from './peer-messages.ts';
 
@@ -73,6 +74,8 @@ export type GetRequest = {
   readonly key: Key;
   readonly r?: number | undefined;
   readonly strict: boolean;
+  /** Absent: the get fails unless R answers count. */
+  readonly degraded?: Degradation | undefined;
   readonly timeoutMs: number;
   /** Absent: the default of the key's prefix. */
   readonly mode?: PutCommand['mode'] | undefined;
@@ -161,6 +164,8 @@ export type ValueReply = {
   readonly context: Uint8Array;
   /** The node that coordinated the read. */
   readonly node?: NodeId;
+  /** Fewer than R owners answered. Only a get that allowed it is told so. */
+  readonly degraded?: true;
 };
 export type AppliedReply = {
   readonly type: 'applied';

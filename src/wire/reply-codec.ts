@@ -53,10 +53,14 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       writer.array(reply.values.length);
       for (const value of reply.values) writer.bytes(value);
       writer.bytes(reply.context);
-      writer.map(reply.node === undefined ? 0 : 1);
+      writer.map(Number(reply.node !== undefined) + Number(reply.degraded === true));
       if (reply.node !== undefined) {
         writer.ascii('node');
         writer.ascii(reply.node);
+      }
+      if (reply.degraded === true) {
+        writer.ascii('degraded');
+        writer.item(encodeCbor(true));
       }
       return;
     case 'applied':
@@ -246,13 +250,14 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
         nowMs: uintOf(optionsAt(fields, 7)['now']),
       };
     case OPS.value: {
-      const node = optionsAt(fields, 5)['node'];
+      const { node, degraded } = optionsAt(fields, 5);
       return {
         type: 'value',
         state: stateAt(fields, 2),
         values: bytesListAt(fields, 3, 'the values'),
         context: bytesAt(fields, 4, 'the context'),
         ...(isNodeId(node) ? { node } : {}),
+        ...(degraded === true ? { degraded } : {}),
       };
     }
     case OPS.applied: {

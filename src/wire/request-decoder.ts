@@ -64,7 +64,7 @@ export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): D
 };
 
 /** Options of most requests. V8 has to look a new string up before it can name a property. */
-const USUAL_NAMES = ['timeout', 'dw', 'w', 'r'];
+const USUAL_NAMES = ['timeout', 'dw', 'w', 'r', 'degraded'];
 
 const nameOrText = (bytes: Uint8Array, from: number, to: number): string | undefined => {
   for (const name of USUAL_NAMES) {
@@ -161,6 +161,11 @@ const getOf = (key: Key, options: Options, limits: RequestLimits): GetRequest =>
   readShared(options, get);
   const r = quorumIn(options, 'r');
   if (r !== undefined) get.r = r;
+  const { degraded } = options;
+  if (degraded === 'one-owner' || degraded === 'no-owner') get.degraded = degraded;
+  else if (degraded !== undefined) {
+    throw badArgument('the option degraded', 'one-owner or no-owner', degraded);
+  }
   return get;
 };
 

@@ -138,13 +138,14 @@ const valueReply = (
   const { fastest } = reply;
   const record = withoutExpired(reply.record, clocks.nowMs());
   const values = shownValues(record, mode);
-  return {
+  const value: ValueReply = {
     type: 'value',
     state: keyStateOf(record, values),
     values,
     context: replica.readerContext(key, record, fastest),
     node: self,
   };
+  return reply.degraded === true ? { ...value, degraded: true } : value;
 };
 
 /** Answers as this replica alone, with a context. */

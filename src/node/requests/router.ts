@@ -7,16 +7,17 @@
  *                                               └▶ owner elsewhere ─────▶ forward
  *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
  */
-import type { GetReply } from '../../../actors/get.ts';
+import type { GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
-import type { Key, NodeId } from '../../core/ids.ts';
+import type { Key, NodeId, PartitionId } from '../../core/ids.ts';
 import { LastSeen } from '../../core/last-seen.ts';
 import { turnAt } from '../../core/preference.ts';
 import { startWrite } from '../../core/quorum.ts';
 import { startRead } from '../../core/read-tally.ts';
+import type { Degradable } from '../../core/read-tally.ts';
 import { EMPTY_RECORD } from '../../core/record.ts';
 import type { RecordOfKey } from '../../core/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -63,6 +64,7 @@ export type RouterParts = {
 export class Router {
   readonly #parts: RouterParts;
   readonly #throttle: Throttle;
+  readonly #getPorts: GetPorts;
   readonly #crowds = new Crowds();
   /** Puts that other nodes forwarded. */
   readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
@@ -74,6 +76,13 @@ export class Router {
     const { clock, config, nursery, busyMs } = parts;
     const [waiting, begun] = [() => this.waiting, () => nursery.upcoming];
     this.#throttle = new Throttle({ clock, config, waiting, begun, busyMs });
+    this.#getPorts = {
+      ...parts.ports.get,
+      checkHealth: (request, node) => {
+        if (parts.ring.healthOf(node) !== 'down') return;
+        nursery.deliver(request, { type: 'replica.lost', node });
+      },
+    };
   }
 
   put(put: ClientPut, reply: (reply: PutReply) => void): void {
@@ -300,14 +309,17 @@ export class Router {
       get.strict ? 'owners' : 'anyone',
       turnAt(clock.wallMs()),
     );
-    const refusal = quorumRefusal({ r }, n, false) ?? reachRefusal(owners, candidates, r);
+    const degradable = this.#degradable(get, partition);
+    const refusal =
+      quorumRefusal({ r }, n, false) ??
+      reachRefusal(owners, candidates, degradable === undefined ? r : 1);
     if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
     const request = ports.getReplies.expect(this.#counted('read', get.key, reply));
     const input = {
       request,
       key: get.key,
-      tally: startRead(candidates, { r, strict: get.strict }),
-      ports: ports.get,
+      tally: startRead(candidates, { r, strict: get.strict }, degradable),
+      ports: this.#getPorts,
       limits: config.replica.record,
       timeoutMs: get.timeoutMs,
       patienceMs: config.patienceMs,
@@ -318,6 +330,14 @@ export class Router {
       input,
       onCrash: () => ports.get.reply(request, crashed('refused')),
     });
+  }
+
+  /** A13: a get degrades only if it asks to, and neither it nor its prefix says who must answer. */
+  #degradable(get: GetCommand, partition: PartitionId): Degradable | undefined {
+    const { ring, prefixDefaults } = this.#parts;
+    if (get.degraded === undefined || get.strict) return undefined;
+    if ((get.r ?? defaultsOf(prefixDefaults, get.key).r) !== undefined) return undefined;
+    return { downTo: get.degraded, owners: ring.readersIn(partition, 'owners') };
   }
 
   /** R of a get that names none, with `n` owners. */
