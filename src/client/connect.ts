@@ -1,4 +1,5 @@
 /** Builds a client from its platform's sockets, clock, randomness and digest. */
+import { CoterieError } from '../core/errors.ts';
 import type { Digest } from '../ports/digest.ts';
 import { Client } from './client.ts';
 import type { ClientOptions, ClientParts } from './client.ts';
@@ -25,6 +26,13 @@ export type ConnectOptions = ClientOptions & {
   readonly coordination?: 'server' | 'owner' | 'client' | undefined;
   /** `given`: uses only the addresses given, to ask one particular node. */
   readonly addresses?: 'learnt' | 'given' | undefined;
+  /**
+   * The id of the cluster, as `coterie status` shows it. Nodes of other clusters are never asked.
+   * Default: the cluster of the first node that answers.
+   */
+  readonly cluster?: string | undefined;
+  /** With `addresses: 'given'`: the id of the node that must answer there. */
+  readonly node?: string | undefined;
 };
 
 export type Platform = Omit<ClientParts, 'events'> & {
@@ -42,12 +50,25 @@ export const connectOn = (
   given: ConnectOptions,
 ): Client => {
   checkConnectOptions(given);
-  const { name, token, queueMax, coordination, addresses: known, ...options } = given;
+  const {
+    name,
+    token,
+    queueMax,
+    coordination,
+    addresses: known,
+    cluster,
+    node,
+    ...options
+  } = given;
+  if (node !== undefined && (known !== 'given' || (coordination ?? 'server') !== 'server')) {
+    const message = "node needs addresses: 'given', and no other coordination than 'server'";
+    throw new CoterieError('BAD_ARGUMENT', message);
+  }
   const coordinator = coordination ?? (known === 'given' ? 'server' : usual);
   // As text, a list has commas too, and a variable that is not set is no address.
   const addresses = String(seeds).split(',');
   const parts = { clock, random, heed, events: new Events() };
-  const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known };
+  const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
   const common = { sockets, ...parts, ...asked };
   const transport =
     coordinator === 'server'

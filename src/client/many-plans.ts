@@ -35,9 +35,9 @@ export const planOfPuts = (
   options: Timed<PutOptions>,
 ): ManyPlan<PutOne> => ({
   sizes: puts.map(({ key, value }) => key.length + value.length),
-  request: (indexes, timeoutMs) => ({
+  request: (indexes, timeoutMs, attempt) => ({
     type: 'put-many',
-    requests: indexes.map((index) => writer.tryOf(puts[index]!, timeoutMs, 1)),
+    requests: indexes.map((index) => writer.tryOf(puts[index]!, timeoutMs, attempt)),
   }),
   take: (index, answer) =>
     answer.type === 'applied'

@@ -23,7 +23,11 @@ export type PutOne = OneOf<'applied', Applied>;
 export type ManyPlan<One> = {
   /** Approximate bytes of each, to keep batches far below the frame limit. */
   readonly sizes: readonly number[];
-  readonly request: (indexes: readonly number[], timeoutMs: number) => HandledRequest;
+  readonly request: (
+    indexes: readonly number[],
+    timeoutMs: number,
+    attempt: number,
+  ) => HandledRequest;
   /** The result in an answer; undefined if it must be asked for again. */
   readonly take: (
     index: number,
@@ -38,6 +42,9 @@ const BATCH_BYTES = 1024 * 1024;
 const LANES = [1, 2, 3, 4];
 /** Keys in each of the first batches: together, what a connection may ask one by one. */
 const BATCH_FIRST = 32;
+
+const asUnknown = (error = new CoterieError('CONNECTION_LOST', 'no answer')): CoterieError =>
+  new CoterieError(error.code, error.message, { ...error.details, outcome: 'unknown' });
 
 /**
  * Begins at once, whether anybody iterates or not, and yields results as they arrive. A drained
@@ -85,7 +92,11 @@ export const runMany = <One extends GotOne | PutOne>(
       left.delete(index);
       say(one);
     };
-    const build = (timeoutMs: number): HandledRequest => request(indexes, timeoutMs);
+    let tries = 0;
+    const build = (timeoutMs: number, attempt: number): HandledRequest => {
+      tries += 1;
+      return request(indexes, timeoutMs, attempt);
+    };
     try {
       await executor.run(build, options, { part: hear, tries: 'one' });
     } catch (error) {
@@ -94,6 +105,8 @@ export const runMany = <One extends GotOne | PutOne>(
         for (const [index, own] of left) left.set(index, own ?? error);
       }
     }
+    // After silence the batch went to another node as well: what one refused, the other may write.
+    if (tries > 1) for (const [index, own] of left) left.set(index, asUnknown(own));
     batchMax = refused > 0 ? indexes.length - refused / 2 : Math.min(MANY_MAX, batchMax * 1.05);
     const alone = [...left].map(([index, earlier]) =>
       single(index, earlier).then(say, (error: unknown) => say({ index, error })),

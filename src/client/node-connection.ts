@@ -6,6 +6,7 @@
  */
 import { CoterieError } from '../core/errors.ts';
 import type { ErrorCode, ErrorDetails } from '../core/errors.ts';
+import type { NodeId } from '../core/ids.ts';
 import { NumberMap } from '../core/number-map.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
@@ -21,6 +22,7 @@ import type {
 import { decodeServerReply } from '../wire/reply-codec.ts';
 import { encodeClientRequest } from '../wire/request-encoder.ts';
 import type { Events } from './events.ts';
+import type { KnownCluster, Mismatch } from './known-cluster.ts';
 
 /** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */
 export type Socket = Pick<Connection, 'send' | 'close'>;
@@ -49,6 +51,9 @@ export type ConnectionOptions = {
 
 export type ConnectionParts = ConnectionOptions & {
   readonly address: string;
+  readonly knownCluster: KnownCluster;
+  /** The node that must answer, if any one will not do. */
+  readonly node?: string | undefined;
   readonly ready: (welcome: WelcomeReply) => void;
   /** Gets the nodes' new addresses. */
   readonly moved?: (addresses: readonly string[]) => void;
@@ -91,7 +96,10 @@ export class NodeConnection {
   /** Requests at once that the node seems to keep up with, at most `#inFlightMax`. */
   #room = IN_FLIGHT_MAX;
   #frameBytesMax = Infinity;
-  #wasReady = false;
+  #node: NodeId | undefined;
+  #mismatch: Mismatch | undefined;
+  /** Whether the node named no cluster in its WELCOME. */
+  #isJoining = false;
   /** Heartbeats since the node was last heard. */
   #silentBeats = 0;
   /** Bytes, either way, that may not have arrived yet; and how many the next pong confirms. */
@@ -122,7 +130,17 @@ export class NodeConnection {
 
   /** Whether the node ever sent WELCOME. */
   get wasReady(): boolean {
-    return this.#wasReady;
+    return this.#node !== undefined;
+  }
+
+  /** The node that sent WELCOME. */
+  get node(): NodeId | undefined {
+    return this.#node;
+  }
+
+  /** Set if the connection was closed because the wrong node answered. */
+  get mismatch(): Mismatch | undefined {
+    return this.#mismatch;
   }
 
   /** Whether the node can take one more request now. */
@@ -199,6 +217,8 @@ export class NodeConnection {
         return this.leave();
       case 'ring-changed': {
         const { type, ringVersion, addresses } = reply;
+        // It may be in a cluster now, and only a new WELCOME tells in which.
+        if (this.#isJoining) return this.leave();
         this.#parts.moved?.(addresses);
         return this.#parts.events?.emit({ type, ringVersion });
       }
@@ -225,9 +245,12 @@ export class NodeConnection {
 
   #welcomed(welcome: WelcomeReply): void {
     if (this.#state !== 'opening') return;
+    this.#mismatch = this.#parts.knownCluster.check(welcome, this.#parts.node);
+    if (this.#mismatch !== undefined) return this.#abandon(this.#mismatch.reason);
     this.#endTimer();
     this.#state = 'ready';
-    this.#wasReady = true;
+    this.#isJoining = welcome.cluster === '';
+    this.#node = welcome.node;
     const { inFlightMax = IN_FLIGHT_MAX, frameBytesMax = Infinity } = welcome.limits;
     this.#inFlightMax = this.#room = Math.max(1, inFlightMax);
     this.#frameBytesMax = frameBytesMax;

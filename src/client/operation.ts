@@ -2,18 +2,19 @@
  * One operation of a client: tries a request until it gets a final answer or the deadline passes,
  * and always knows what became of the write.
  *
- *   trying ──answer──▶ done
+ *   trying ──answer──▶ done         (after silence another node is tried as well)
  *    │  ▲ └─ lost, or a failure that may pass ─▶ resting (full jitter)
  *    │  └────────────────────────────────────────┘
  *    └─ deadline, signal, close ─▶ failed: refused if nothing was sent or every node that answered
  *                                  wrote nothing, else unknown
  *
  * A retry repeats the put id and the time of writing, so it never makes a sibling (A7). After one
- * try of unknown outcome the operation ends applied or unknown, never refused.
+ * try of unknown outcome the operation ends applied or unknown, never refused. While a try is still
+ * open, the failure of another ends nothing.
  */
 import { CoterieError } from '../core/errors.ts';
 import type { ErrorDetails } from '../core/errors.ts';
-import type { Key } from '../core/ids.ts';
+import type { Key, NodeId } from '../core/ids.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { FailedReply } from '../wire/peer-messages.ts';
@@ -39,7 +40,7 @@ export type OperationPlan = {
   readonly retriesMax: number;
   /** The same for a quorum refused because too few nodes can be reached. */
   readonly quorumRetriesMax: number;
-  /** Never retry once a try was sent, even if its connection breaks. */
+  /** Never retry after a try that was sent has ended, even by a broken connection. */
   readonly tries?: 'one';
   readonly signal?: AbortSignal | undefined;
   /** How a try before this operation failed. */
@@ -68,6 +69,22 @@ const MARGIN_MS_MAX = 50;
  */
 const WORTHWHILE = 0.9;
 
+/**
+ * A try that is silent for this share of the time gets a speculative retry at another node, since
+ * its node may be cut off from the others. Each further one waits twice as long.
+ */
+const SILENCE = 1 / 4;
+const SILENCE_MS_MIN = 50;
+/** The requests that any node answers alike. */
+const FOR_ANY_NODE: readonly string[] = ['get', 'put', 'get-many', 'put-many', 'scan'];
+
+type Try = {
+  call: Call | undefined;
+  isSent: boolean;
+  /** Whether it began while another was open. */
+  readonly isSpeculative: boolean;
+};
+
 /** How a try fails that got no answer. */
 const UNANSWERED: readonly string[] = ['CONNECTION_LOST', 'CANCELLED'];
 
@@ -78,6 +95,16 @@ const tooLate = (): CoterieError =>
 export const jitteredMs = (random: Random, failures: number): number =>
   random.fraction() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** Math.min(failures - 1, 10));
 
+/** How a try failed; undefined if it never left this process. */
+const errorOf = ({ isSent }: Try, ending: Ending): CoterieError | undefined => {
+  if (ending.type === 'replied' && ending.reply.type === 'failed') {
+    const { code, message, details } = ending.reply;
+    return new CoterieError(code, message, details);
+  }
+  if (ending.type !== 'lost' || !isSent) return undefined;
+  return new CoterieError('CONNECTION_LOST', `no answer: ${ending.reason}`);
+};
+
 class Operation {
   readonly #parts: OperationParts;
   readonly #plan: OperationPlan;
@@ -85,12 +112,14 @@ class Operation {
   readonly #reject: (error: CoterieError) => void;
   readonly #onAbort = (): void => this.#cancelled('cancelled by its caller');
   #state: 'trying' | 'resting' | 'done' = 'resting';
-  #call: Call | undefined;
+  /** Oldest first. */
+  #open: readonly Try[] = [];
   #deadline: Timer | undefined;
   #pause: Timer | undefined;
-  /** Tries that left this process, and whether the one under way did. */
+  #silence: Timer | undefined;
+  #silenceMs = 0;
+  /** Tries that left this process. */
   #sent = 0;
-  #current: 'unsent' | 'sent' = 'unsent';
   #failures = 0;
   /** Whether a retry was taken from the budget. */
   #budgeted = false;
@@ -118,6 +147,7 @@ class Operation {
     if (leftMs <= 0) return this.#fail(earlier ?? tooLate());
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     this.#deadline = this.#parts.clock.setTimeout(() => this.#late(), leftMs * WORTHWHILE);
+    this.#silenceMs = Math.max(SILENCE_MS_MIN, Math.floor(leftMs * SILENCE));
     // If no node answered the earlier try, ask another at once.
     if (earlier === undefined || UNANSWERED.includes(earlier.code)) this.#try();
     else this.#failed(earlier);
@@ -127,52 +157,93 @@ class Operation {
     return this.#plan.deadlineMs - this.#parts.clock.monotonicMs();
   }
 
-  #try(): void {
-    this.#state = 'trying';
-    this.#current = 'unsent';
-    const call = this.#parts.transport.request(
-      () => {
-        this.#current = 'sent';
-        const leftMs = this.#leftMs();
-        const timeoutMs = Math.floor(leftMs - Math.min(MARGIN_MS_MAX, leftMs / 10));
-        this.#sent += 1;
-        // If all earlier tries were refused, nothing is written: this still counts as the first
-        // try, which may replace (A8).
-        const attempt = this.#unknown === undefined ? 1 : Math.max(2, this.#sent);
-        return this.#plan.build(Math.max(1, timeoutMs), attempt);
-      },
-      (ending) => this.#ended(ending),
-      this.#plan.part,
-      this.#plan.key,
-    );
-    // The call itself may have ended the try.
-    if (this.#state === 'trying') this.#call = call;
+  /** Whether a node may still answer. */
+  get #isAwaited(): boolean {
+    return this.#open.some(({ isSent }) => isSent);
   }
 
-  #ended(ending: Ending): void {
-    if (this.#state !== 'trying') return;
-    this.#call = undefined;
-    switch (ending.type) {
-      case 'closed':
-        return this.#cancelled('the client was closed');
-      case 'lost':
-        if (this.#current === 'sent') {
-          this.#last = new CoterieError('CONNECTION_LOST', `no answer: ${ending.reason}`);
-          this.#unknown = this.#last;
-          if (this.#plan.tries === 'one') return this.#fail(this.#last);
-        }
-        return this.#rest(0, 'free');
-      case 'full':
-        return this.#crowded(ending.waiting);
-      case 'replied':
-        if (ending.reply.type !== 'failed') {
-          if (this.#budgeted) this.#parts.budget.giveBack();
-          this.#stop();
-          return this.#resolve(ending.reply);
-        }
-        const { code, message, details } = ending.reply;
-        return this.#failed(new CoterieError(code, message, details));
+  /** `silent`: the nodes of the tries that stay open. */
+  #try(silent?: readonly NodeId[]): void {
+    this.#state = 'trying';
+    const { transport } = this.#parts;
+    const { part, key } = this.#plan;
+    const one: Try = { call: undefined, isSent: false, isSpeculative: silent !== undefined };
+    this.#open = [...this.#open, one];
+    one.call = transport.request(
+      () => this.#build(one),
+      (ending) => this.#ended(one, ending),
+      part &&
+        ((answer) => {
+          if (this.#state !== 'done') this.#awaitSilence();
+          part(answer);
+        }),
+      key,
+      silent,
+    );
+  }
+
+  #build(one: Try): HandledRequest {
+    const leftMs = this.#leftMs();
+    const timeoutMs = Math.floor(leftMs - Math.min(MARGIN_MS_MAX, leftMs / 10));
+    this.#sent += 1;
+    // If all earlier tries were refused, nothing is written: this still counts as the first try,
+    // which may replace (A8).
+    const isFirst = this.#unknown === undefined && !this.#isAwaited;
+    one.isSent = true;
+    const request = this.#plan.build(Math.max(1, timeoutMs), isFirst ? 1 : Math.max(2, this.#sent));
+    if (FOR_ANY_NODE.includes(request.type)) this.#awaitSilence();
+    return request;
+  }
+
+  #awaitSilence(ms = this.#silenceMs): void {
+    this.#endSilence();
+    this.#silence = this.#parts.clock.setTimeout(() => this.#speculate(), ms);
+  }
+
+  #endSilence(): void {
+    if (this.#silence !== undefined) this.#parts.clock.clearTimeout(this.#silence);
+    this.#silence = undefined;
+  }
+
+  /** Asks another node as well, within the retry budget. */
+  #speculate(): void {
+    const { clock, random, budget, events } = this.#parts;
+    const silent = this.#open.flatMap(({ call }) => call?.asked?.() ?? []);
+    if (silent.length === 0 || this.#open.some(({ isSent }) => !isSent)) return;
+    if (budget.spend(clock.monotonicMs()) === 'denied') {
+      events.emit({ type: 'retry-held-back', attempt: this.#sent });
+      return this.#awaitSilence(PAUSE_MS + jitteredMs(random, 3));
     }
+    this.#silenceMs *= 2;
+    this.#try(silent);
+  }
+
+  #ended(one: Try, ending: Ending): void {
+    if (!this.#open.includes(one)) return;
+    if (ending.type === 'closed') return this.#cancelled('the client was closed');
+    this.#open = this.#open.filter((other) => other !== one);
+    if (ending.type === 'replied' && ending.reply.type !== 'failed') {
+      if (this.#budgeted || one.isSpeculative) this.#parts.budget.giveBack();
+      // The nodes of tries that began later than the one that was served are not to blame.
+      this.#stop(one.isSpeculative ? undefined : 'unwanted');
+      return this.#resolve(ending.reply);
+    }
+    const error = errorOf(one, ending);
+    if (error !== undefined) this.#last = error;
+    if (error?.outcome === 'unknown') this.#unknown = error;
+    if (this.#isAwaited) {
+      if (error?.retryable === false) this.#endSilence();
+      else
+        this.#awaitSilence(
+          Number(error?.details['retryAfterMs'] ?? 0) + jitteredMs(this.#parts.random, this.#sent),
+        );
+      return;
+    }
+    this.#endTries('unwanted');
+    if (ending.type === 'full') return this.#crowded(ending.waiting);
+    if (ending.type === 'replied') return this.#failed(error!);
+    if (error !== undefined && this.#plan.tries === 'one') return this.#fail(error);
+    this.#rest(0, 'free');
   }
 
   #failed(error: CoterieError): void {
@@ -213,7 +284,8 @@ class Operation {
 
   #late(): void {
     const { transport, clock } = this.#parts;
-    if (this.#current === 'unsent' && transport.problem() === undefined) return this.#expired();
+    const isQueued = this.#state === 'trying' && !this.#isAwaited;
+    if (isQueued && transport.problem() === undefined) return this.#expired();
     this.#deadline = clock.setTimeout(() => this.#expired(), this.#leftMs());
   }
 
@@ -225,11 +297,10 @@ class Operation {
       const message = `no node could be asked ${waited} (${problem})`;
       return this.#fail(this.#withEarlier(new CoterieError('UNREACHABLE', message)));
     }
-    const isAwaited = this.#state === 'trying' && this.#current === 'sent';
     const last = this.#last;
     // A node's own error says more than a timeout.
     const said = last !== undefined && last.code !== 'CONNECTION_LOST';
-    if (!isAwaited && said && (this.#unknown === undefined || last.outcome === 'unknown')) {
+    if (!this.#isAwaited && said && (this.#unknown === undefined || last.outcome === 'unknown')) {
       return this.#fail(last);
     }
     const lastCode = last === undefined ? {} : { lastCode: last.code };
@@ -247,11 +318,9 @@ class Operation {
   }
 
   #cancelled(message: string): void {
-    const mayBeWritten =
-      this.#unknown !== undefined || (this.#state === 'trying' && this.#current === 'sent');
+    const mayBeWritten = this.#unknown !== undefined || this.#isAwaited;
     const outcome = mayBeWritten ? 'unknown' : 'refused';
-    this.#call?.cancel('unwanted');
-    this.#call = undefined;
+    this.#endTries('unwanted');
     this.#fail(this.#withEarlier(new CoterieError('CANCELLED', message, { outcome })));
   }
 
@@ -274,13 +343,22 @@ class Operation {
     this.#reject(error);
   }
 
-  #stop(): void {
+  #stop(why?: 'unwanted'): void {
     this.#state = 'done';
     const { clock } = this.#parts;
     if (this.#deadline !== undefined) clock.clearTimeout(this.#deadline);
     if (this.#pause !== undefined) clock.clearTimeout(this.#pause);
     this.#plan.signal?.removeEventListener('abort', this.#onAbort);
-    this.#call?.cancel();
-    this.#call = undefined;
+    this.#endTries(why);
+  }
+
+  #endTries(why: 'unwanted' | undefined): void {
+    const open = this.#open;
+    this.#open = [];
+    this.#endSilence();
+    for (const { call, isSent, isSpeculative } of open) {
+      if (isSpeculative && !isSent) this.#parts.budget.giveBack();
+      call?.cancel(why);
+    }
   }
 }

@@ -36,6 +36,8 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   queueMax: number(1),
   coordination: oneOf('server', 'owner', 'client'),
   addresses: oneOf('learnt', 'given'),
+  cluster: TEXT,
+  node: TEXT,
   timeoutMs: CHECKED_WHERE_USED,
   retriesMax: number(0),
   quorumRetriesMax: number(0),

@@ -63,7 +63,7 @@ type Open = {
 
 export class RingTransport implements Transport {
   readonly #options: RingTransportOptions;
-  readonly #servers: Transport;
+  readonly #servers: SocketTransport;
   readonly #peers = new Map<NodeId, Peer>();
   /** All open connections, including those that only finish their answers. */
   readonly #connections = new Set<NodeConnection>();
@@ -96,16 +96,19 @@ export class RingTransport implements Transport {
     ended: (ending: Ending) => void,
     part?: (part: PartReply) => void,
     key?: Key,
+    silent?: readonly NodeId[],
   ): Call {
     if (this.#state === 'open' && this.#options.clock.monotonicMs() > this.#askAtMs) {
       this.#askForRing();
     }
     const owners =
-      key === undefined ? [] : this.#ownersOf(key).filter((node) => this.#canAsk(node));
+      key === undefined
+        ? []
+        : this.#ownersOf(key).filter((node) => this.#canAsk(node) && !silent?.includes(node));
     // The request may have to wait there, so it is not built yet: it counts as sent once it is.
-    if (owners.length === 0) return this.#servers.request(build, ended, part);
+    if (owners.length === 0) return this.#servers.request(build, ended, part, key, silent);
     const request = build() as GetRequest | PutRequest;
-    return request.type === 'get' && this.#options.gets === 'client'
+    return request.type === 'get' && this.#options.gets === 'client' && silent === undefined
       ? this.#get(request, owners, ended)
       : this.#toOwner(request, owners, ended);
   }
@@ -158,6 +161,7 @@ export class RingTransport implements Transport {
         read.cancel();
         call?.cancel(why);
       },
+      asked: () => (call === undefined ? ready : (call.asked?.() ?? [])),
     };
   }
 
@@ -177,6 +181,9 @@ export class RingTransport implements Transport {
       if (answer.type === 'part' || !this.#open.delete(open)) return;
       // An owner that failed is no longer preferred.
       if (answer.type === 'lost' || answer.reply.type === 'failed') this.#forget(key, chosen);
+      // It takes owners for down that this client reaches, so it may be the one that is cut off.
+      else if (verdictOn(answer.reply) === 'degraded' && owners.length > 1)
+        this.#breakers.failed(chosen, address);
       else if (type === 'get') this.#fastest.set(key, chosen);
       ended(answer);
     });
@@ -187,6 +194,7 @@ export class RingTransport implements Transport {
         // The deadline passed while the node was silent.
         if (call?.cancel() === true && why !== 'unwanted') this.#breakers.failed(chosen, address);
       },
+      asked: () => [chosen],
     };
   }
 
@@ -213,8 +221,9 @@ export class RingTransport implements Transport {
       if (answer.type === 'replied') {
         const tookMs = clock.monotonicMs() - fromMs;
         peer.meanMs += (tookMs - peer.meanMs) / 8;
-        if (verdictOn(answer.reply) === 'served') this.#breakers.served(node);
-        else this.#breakers.failed(node, peer.address);
+        const verdict = verdictOn(answer.reply);
+        if (verdict === 'served') this.#breakers.served(node);
+        if (verdict === 'failed') this.#breakers.failed(node, peer.address);
       }
       answered(answer);
     });
@@ -297,17 +306,16 @@ export class RingTransport implements Transport {
     const gone = (): void => {
       if (this.#peers.get(node)?.connection !== connection) return;
       this.#peers.delete(node);
-      // All are gone: they may return as another cluster, whose ring versions start over.
+      // All are gone: they may return founded anew, with the same id and ring versions that start over.
       if (this.#peers.size === 0) this.#ring = undefined;
       this.#askForRing();
     };
     const connection: NodeConnection = new NodeConnection({
       ...this.#options,
       address,
-      ready: (welcome) => {
-        // Another node has this address now, and owns other partitions.
-        if (welcome.node !== node) connection.close();
-      },
+      knownCluster: this.#servers.knownCluster,
+      node,
+      ready: () => undefined,
       leaving: gone,
       closed: () => {
         this.#connections.delete(connection);

@@ -3,11 +3,17 @@
  * known node when that one fails or goes away. If a node is slow to welcome, the next is dialled
  * too, and the first to welcome is kept. Requests wait here until they can be sent. Those in flight
  * on a connection that breaks are lost, and their operation decides what that means.
+ *
+ * A node that is silent, or answers degraded, may be cut off from the others. Then another is
+ * dialled; once that one welcomes, it takes all new requests, and the first only finishes its own.
  */
+import type { ErrorCode, ErrorDetails } from '../core/errors.ts';
+import type { Key, NodeId } from '../core/ids.ts';
 import { Line } from '../core/line.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { FinalReply, HandledRequest, PartReply } from '../wire/client-messages.ts';
+import { KnownCluster } from './known-cluster.ts';
 import { NodeConnection, checkedAddresses, isAddress } from './node-connection.ts';
 import type { ConnectionOptions } from './node-connection.ts';
 import { jitteredMs } from './operation.ts';
@@ -20,11 +26,16 @@ export type SocketTransportOptions = ConnectionOptions & {
   readonly queueMax?: number | undefined;
   /** `given`: only the seeds are ever asked. */
   readonly addresses?: 'learnt' | 'given' | undefined;
+  /** The id of the cluster, and of the node, that must answer. */
+  readonly cluster?: string | undefined;
+  readonly node?: string | undefined;
 };
 
 const QUEUE_MAX = 10_000;
 /** How long before the next node is dialled too; distant ones take this long to welcome. */
 const BESIDE_MS = 500;
+/** How often a degraded answer makes the client try another node. */
+const DEGRADED_MOVE_EVERY_MS = 2000;
 /** Close code of a node that refuses our token, or wants one. */
 const UNAUTHORIZED = 4401;
 
@@ -33,17 +44,22 @@ type Waiting = {
   readonly ended: (ending: Ending) => void;
   readonly part: ((part: PartReply) => void) | undefined;
   readonly sinceMs: number;
+  /** Where it waited last. */
+  line: Line<Waiting> | undefined;
   call: Call | undefined;
   before: Waiting | undefined;
   after: Waiting | undefined;
 };
 
 export class SocketTransport implements Transport {
+  readonly knownCluster: KnownCluster;
   readonly #options: SocketTransportOptions;
   readonly #seeds: readonly string[];
   /** The seeds, and the addresses the nodes told last. */
   #addresses: readonly string[];
   readonly #waiting = new Line<Waiting>();
+  /** Speculative retries that wait for another node than the current one. */
+  readonly #speculative = new Line<Waiting>();
   /** All open ones: being dialled, current, or only finishing their answers. */
   readonly #connections = new Set<NodeConnection>();
   /** By address. */
@@ -60,6 +76,9 @@ export class SocketTransport implements Transport {
   /** The address that welcomed last. */
   #home: string | undefined;
   #failures = 0;
+  /** Dials in a row that led to no other node than the current one. */
+  #vainMoves = 0;
+  #degradedMoveAtMs = -Infinity;
   #pause: Timer | undefined;
   /** Why nothing can be sent; undefined while connected. */
   #problem: string | undefined = 'no connection was ready';
@@ -69,6 +88,7 @@ export class SocketTransport implements Transport {
   constructor(addresses: readonly string[], options: SocketTransportOptions) {
     const seeds = checkedAddresses(addresses);
     this.#options = options;
+    this.knownCluster = new KnownCluster(options.cluster);
     this.#seeds = seeds;
     this.#addresses = seeds;
     this.#breakers = new Breakers(options.clock, options.events);
@@ -80,6 +100,8 @@ export class SocketTransport implements Transport {
     build: () => HandledRequest,
     ended: (ending: Ending) => void,
     part?: (part: PartReply) => void,
+    _key?: Key,
+    silent?: readonly NodeId[],
   ): Call {
     if (this.#state === 'closed') {
       ended({ type: 'closed' });
@@ -94,19 +116,24 @@ export class SocketTransport implements Transport {
       ended,
       part,
       sinceMs: this.#options.clock.monotonicMs(),
+      line: undefined,
       call: undefined,
       before: undefined,
       after: undefined,
     };
-    if (this.#waiting.size === 0 && this.#current?.hasRoom) this.#send(waiting, this.#current);
+    const current = this.#current;
+    const isElsewhere = current !== undefined && silent?.includes(current.node!) === true;
+    if (!isElsewhere && this.#waiting.size === 0 && current?.hasRoom) this.#send(waiting, current);
     else {
-      this.#waiting.add(waiting);
+      waiting.line = isElsewhere ? this.#speculative : this.#waiting;
+      waiting.line.add(waiting);
       this.#sendWaiting();
     }
     return {
       cancel: (why) => {
-        if (!this.#waiting.delete(waiting)) waiting.call?.cancel(why);
+        if (waiting.line?.delete(waiting) !== true) waiting.call?.cancel(why);
       },
+      asked: () => waiting.call?.asked?.() ?? [],
     };
   }
 
@@ -122,7 +149,16 @@ export class SocketTransport implements Transport {
   }
 
   #endWaiting(ending: Ending): void {
+    this.#releaseSpeculative();
     for (const { ended } of this.#waiting.takeAll()) ended(ending);
+  }
+
+  /** Lets the speculative retries go to whichever node is current next. */
+  #releaseSpeculative(): void {
+    for (const waiting of this.#speculative.takeAll()) {
+      waiting.line = this.#waiting;
+      this.#waiting.add(waiting);
+    }
   }
 
   #sendWaiting(): void {
@@ -133,6 +169,7 @@ export class SocketTransport implements Transport {
       if (isWanted && this.#pause === undefined) this.#dial();
       return;
     }
+    if (this.#speculative.size > 0 && this.#pause === undefined) this.#dial();
     while (this.#waiting.size > 0 && this.#current.hasRoom) {
       const waiting = this.#waiting.first!;
       this.#waiting.delete(waiting);
@@ -153,6 +190,7 @@ export class SocketTransport implements Transport {
       this.#sendWaiting();
     });
     waiting.call = {
+      asked: () => [connection.node!],
       cancel: (why) => {
         // If the node is silent until the deadline, and that repeats, we leave it.
         if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed', isFair);
@@ -163,12 +201,20 @@ export class SocketTransport implements Transport {
   }
 
   /** Leaves a node that welcomes clients but keeps failing them. */
-  #judge(connection: NodeConnection, verdict: 'served' | 'failed', isFair: boolean): void {
+  #judge(connection: NodeConnection, verdict: Verdict, isFair: boolean): void {
     const { address } = connection;
+    if (verdict === 'degraded') return this.#moveIfDue(connection);
     if (verdict === 'served') return this.#breakers.served(address);
     if (!isFair) return;
     this.#breakers.failed(address, address);
     if (this.#breakers.isOpen(address) && this.#addresses.length > 1) connection.leave();
+  }
+
+  #moveIfDue(connection: NodeConnection): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (connection !== this.#current || nowMs < this.#degradedMoveAtMs) return;
+    this.#degradedMoveAtMs = nowMs + DEGRADED_MOVE_EVERY_MS;
+    this.#dial();
   }
 
   /**
@@ -179,8 +225,10 @@ export class SocketTransport implements Transport {
     const nowMs = this.#options.clock.monotonicMs();
     const all = this.#addresses;
     const next = all.indexOf(this.#last!) + 1;
+    // While a node is current, only a node without any connection is another one.
+    const taken = this.#current === undefined ? this.#dialled : [...this.#connections];
     const turn = [...all.slice(next), ...all.slice(0, next)].filter((address) =>
-      this.#dialled.every((each) => each.address !== address),
+      taken.every((each) => each.address !== address),
     );
     // Addresses told by nodes may be unreachable from here. So every other dial goes back to the
     // one that welcomed last, and those between go to the others in turn.
@@ -200,13 +248,20 @@ export class SocketTransport implements Transport {
   #dial(): void {
     const address = this.#choose();
     if (address === undefined) return;
-    if (address !== this.#home) this.#tried.add(address);
+    if (address !== this.#home && this.#current === undefined) this.#tried.add(address);
     const connection: NodeConnection = new NodeConnection({
       ...this.#options,
       address,
+      knownCluster: this.knownCluster,
       ready: (welcome) => {
+        const before = this.#current;
+        // One node may have several addresses.
+        if (before?.node === welcome.node) return connection.close();
         this.#endPause();
         this.#current = connection;
+        this.#releaseSpeculative();
+        before?.leave();
+        this.#vainMoves = 0;
         this.#home = address;
         for (const slower of this.#dialled) slower.close();
         this.#failures = 0;
@@ -219,7 +274,8 @@ export class SocketTransport implements Transport {
       },
       moved: (addresses) => this.#learn(addresses),
       leaving: () => {
-        if (this.#current === connection) this.#current = undefined;
+        if (this.#current !== connection) return;
+        this.#current = undefined;
         this.#problem = `${address}: it is going away`;
         this.#redialSoon();
       },
@@ -227,13 +283,30 @@ export class SocketTransport implements Transport {
         this.#connections.delete(connection);
         this.#options.events?.emit({ type: 'disconnected', address, reason });
         const isNew = !connection.wasReady;
+        if (
+          this.#speculative.size > 0 &&
+          this.#current !== undefined &&
+          this.#current !== connection
+        ) {
+          return this.#sendLater(jitteredMs(this.#options.random, ++this.#vainMoves));
+        }
         // Ignore a connection that we left, or that was too slow.
         if (this.#current !== (isNew ? undefined : connection)) return;
         if (isNew) this.#breakers.failed(address, address);
         this.#current = undefined;
         this.#problem = `${address}: ${reason}`;
         if (code === UNAUTHORIZED && this.#tried.add(address).size >= this.#addresses.length) {
-          this.#giveUp();
+          // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
+          const hasToken = this.#options.token !== undefined;
+          this.#giveUp(
+            'FORBIDDEN',
+            hasToken ? 'no node accepts this token' : 'the nodes require a token',
+          );
+        }
+        const found = connection.mismatch?.found;
+        // The right node cannot come back while another one holds the only address.
+        if (found !== undefined && found.cluster !== '' && this.#addresses.length === 1) {
+          this.#giveUp('UNREACHABLE', this.#problem, { ...found, retryable: false });
         }
         this.#redialSoon();
       },
@@ -243,19 +316,16 @@ export class SocketTransport implements Transport {
     this.#sendLater(address === this.#home ? 0 : BESIDE_MS);
   }
 
-  /** Nodes reload their tokens one by one, so a refusal is final only if no other node is left. */
-  #giveUp(): void {
+  /** Fails all requests that wait, and dials no more until the next one. */
+  #giveUp(code: ErrorCode, message: string, details: ErrorDetails = {}): void {
     this.#tried.clear();
     this.#home = undefined;
-    const { token } = this.#options;
-    const message =
-      token === undefined ? 'the nodes require a token' : 'no node accepts this token';
-    const reply = { type: 'failed', code: 'FORBIDDEN', message, details: {} } as const;
-    this.#endWaiting({ type: 'replied', reply });
+    this.#endWaiting({ type: 'replied', reply: { type: 'failed', code, message, details } });
   }
 
   /** Jittered: clients that lost the same node must not all come to the next one at once. */
   #redialSoon(): void {
+    this.#releaseSpeculative();
     this.#failures += 1;
     this.#sendLater(jitteredMs(this.#options.random, this.#failures));
   }
@@ -281,11 +351,15 @@ export class SocketTransport implements Transport {
   }
 }
 
+type Verdict = 'served' | 'degraded' | 'failed';
+
 /**
- * Whether an answer shows that the node serves. QUORUM_NOT_MET does not: the node may be the one
- * that is cut off.
+ * Whether an answer shows that the node serves. QUORUM_NOT_MET does not, nor does a degraded
+ * answer: the node may be the one that is cut off.
  */
-export const verdictOn = (reply: FinalReply): 'served' | 'failed' =>
-  reply.type === 'failed' && /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code)
+export const verdictOn = (reply: FinalReply): Verdict => {
+  if (reply.type === 'value' && reply.degraded === true) return 'degraded';
+  return reply.type === 'failed' && /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code)
     ? 'failed'
     : 'served';
+};

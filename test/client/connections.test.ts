@@ -173,7 +173,10 @@ connections('dials no node twice at once, and leaves those that never welcome', 
   assert.equal(dialled[0]!.state, 'closed');
   behaviour.set('ws://b:1', 'welcome');
   await clock.advance(3000);
-  answer(dialled.at(-1), value('x'));
+  answer(
+    dialled.findLast(({ heard }) => heard.length > 0),
+    value('x'),
+  );
   assert.equal((await reading).text(), 'x');
 });
 
@@ -236,7 +239,10 @@ connections('waits for the node that took its token where the others do not', as
   await clock.advance(2000);
   behaviour.set('ws://a:1', 'welcome');
   await clock.advance(2000);
-  answer(dialled.at(-1), value('x'));
+  answer(
+    dialled.findLast(({ heard }) => heard.length > 0),
+    value('x'),
+  );
   assert.equal((await reading).text(), 'x');
 });
 
@@ -504,9 +510,10 @@ connections('does not hold it against a node that callers lose interest', async 
 connections('leaves a node that lets one deadline after the other pass', async () => {
   const { client: store, clock, dialled } = world();
   for (let i = 0; i < 5; i++) {
-    const reading = errorOf(store.get('cart', { timeoutMs: 100 }));
+    // A get would go to another node before its deadline.
+    const repairing = errorOf(store.repair('cart', { timeoutMs: 100 }));
     await clock.advance(100);
-    assert.equal((await reading).code, 'TIMEOUT');
+    assert.equal((await repairing).code, 'TIMEOUT');
   }
   const reading = store.get('cart');
   await clock.advance(100);
@@ -598,7 +605,7 @@ connections(
 );
 
 connections('sends what waits when a request before it is given up', async () => {
-  const { client: store, clock, dialled, limitInFlight } = world();
+  const { client: store, clock, dialled, limitInFlight } = world(['ws://a:1']);
   limitInFlight(1);
   const first = errorOf(store.get('a', { timeoutMs: 1000 }));
   const second = store.get('b');
@@ -613,13 +620,13 @@ connections(
   async () => {
     const { client: store, clock, dialled, limitInFlight } = world();
     limitInFlight(6);
-    const slow = Array.from({ length: 5 }, () => errorOf(store.get('a')));
+    const slow = Array.from({ length: 5 }, () => errorOf(store.repair('a')));
     await clock.advance(0);
     const quick = store.get('b');
     await clock.advance(100);
     answer(dialled[0], value('x'));
     await quick;
-    void store.get('c', { timeoutMs: 60_000 }).catch(() => undefined);
+    void store.repair('c', { timeoutMs: 60_000 }).catch(() => undefined);
     const error = errorOf(store.get('d'));
     await clock.advance(4500);
     const { code, outcome, message } = await error;
@@ -646,10 +653,10 @@ for (const [what, waitedMs, dials] of [
 ] as const) {
   connections(`${what}: it fails them`, async () => {
     const { client: store, clock, dialled } = crowded(1);
-    const first = store.get('a');
-    const later = Array.from({ length: 6 }, () => errorOf(store.get('b')));
+    const first = store.repair('a');
+    const later = Array.from({ length: 6 }, () => errorOf(store.repair('b')));
     await clock.advance(waitedMs);
-    answer(dialled[0], value('x'));
+    answer(dialled[0], { type: 'done' });
     await first;
     for (const each of later.slice(0, 5)) {
       answer(dialled[0], failed('TIMEOUT'));
@@ -662,8 +669,8 @@ for (const [what, waitedMs, dials] of [
   connections(`${what}: it is silent`, async () => {
     const { client: store, clock, dialled } = crowded(5);
     const over = new AbortController();
-    for (let i = 0; i < 5; i++) void errorOf(store.get('a', { signal: over.signal }));
-    const later = Array.from({ length: 5 }, () => errorOf(store.get('b')));
+    for (let i = 0; i < 5; i++) void errorOf(store.repair('a', { signal: over.signal }));
+    const later = Array.from({ length: 5 }, () => errorOf(store.repair('b')));
     await clock.advance(waitedMs);
     over.abort();
     await clock.advance(6000);
@@ -675,7 +682,7 @@ for (const [what, waitedMs, dials] of [
 connections('a request that is served ends a row of failures, however long it waited', async () => {
   const { client: store, clock, dialled } = crowded(1);
   const fail = async (afterMs: number, meanwhile = (): unknown => undefined): Promise<void> => {
-    const error = errorOf(store.get('a'));
+    const error = errorOf(store.repair('a'));
     meanwhile();
     await clock.advance(afterMs);
     answer(dialled[0], failed('TIMEOUT'));

@@ -150,7 +150,7 @@ many('asks for fewer at a time after a busy node refused some', async () => {
 });
 
 many('sends nothing again once the deadline has passed', async () => {
-  const w = world();
+  const w = world(['ws://a:1']);
   const results = putting(w);
   await w.clock.advance(5000);
   assert.deepEqual(await results, ['TIMEOUT unknown', 'TIMEOUT unknown']);

@@ -129,7 +129,7 @@ operation('never calls a write refused once one try of it may have been applied'
 });
 
 operation('ends with TIMEOUT, outcome unknown, when the deadline passes after a send', async () => {
-  const { client: store, clock, dialled } = world();
+  const { client: store, clock, dialled } = world(['ws://a:1']);
   const error = errorOf(store.put('cart', 'milk', { timeoutMs: 700 }));
   await clock.advance(699);
   assert.equal(dialled[0]!.heard.length, 1);
