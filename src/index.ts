@@ -4,6 +4,7 @@
  */
 import { openCredentials } from './adapters/credentials.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
+import { standardOutput } from './adapters/log-output.ts';
 import { pinoTrace } from './adapters/pino-trace.ts';
 import { nodeDigest } from './adapters/node-digest.ts';
 import { once } from './adapters/once.ts';
@@ -35,6 +36,7 @@ import { configWith } from './node/settings/settings.ts';
 import type { Ring } from './node/membership/ring-view.ts';
 import { OF_THE_CLUSTER } from './node/settings/live-settings.ts';
 import { parsePrefixDefaults } from './node/requests/prefix-defaults.ts';
+import { Incidents } from './node/operators/incidents.ts';
 import { rateLimitedTrace } from './node/operators/log-rate.ts';
 import { joinCommand } from './node/operators/status-of.ts';
 import type { Status } from './node/operators/status.ts';
@@ -96,6 +98,14 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
   try {
     storage = openStorage(options.dataDir);
     const { id, founders } = claimDataDirectory(storage, claim);
+    const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>
+      incidents.add('logLinesDropped'),
+    );
+    const faults = faultsOf(id, options);
+    const inspector = inspectorOf(id, options, faults, config);
+    const spared = rateLimitedTrace(log, systemClock);
+    const trace = inspector?.recorder.listening(spared) ?? spared;
+    const incidents: Incidents = new Incidents(systemClock, trace);
     const tls = credentials.tls();
     links = await openWsLinks({
       host,
@@ -103,15 +113,11 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       limits: config.links,
       tls,
       origins: options.origins,
+      crowded: (how) => incidents.add(how),
       ...hostsOf(host, options),
     });
     const { renewTls } = links;
     const url = links.address();
-    const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo);
-    const faults = faultsOf(id, options);
-    const inspector = inspectorOf(id, options, faults, config);
-    const spared = rateLimitedTrace(log, systemClock);
-    const trace = inspector?.recorder.listening(spared) ?? spared;
     if (options.advertise === undefined && isWildcard(host)) {
       trace.log('warn', 'advertise.missing', { url, why: 'nobody on another machine can dial it' });
     }
@@ -130,6 +136,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       links: faults?.links(links) ?? links,
       trace,
       logLevels: log.levels,
+      incidents,
       commands: { ...faultCommands(id, faults), ...storyCommands(id, inspector?.recorder) },
       advertise: options.advertise ?? url,
       place: { zone: options.zone, weight: options.weight },
@@ -301,7 +308,7 @@ const openDoors = ({ tlsCa, secretFile, tokensFile }: SecurityFiles): readonly s
 const EXIT = { failed: 3, retired: 5 } as const;
 
 const exitWith = (reason: string, end: keyof typeof EXIT): void => {
-  process.stderr.write(`coterie: the node stopped: ${reason}\n`);
+  standardOutput('stderr').write(`coterie: the node stopped: ${reason}\n`);
   process.exit(EXIT[end]);
 };
 

@@ -9,6 +9,7 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from 'node:timer
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Connection, LinkPurpose, Links } from '../ports/links.ts';
 import { SUBPROTOCOL } from '../wire/client-messages.ts';
+import { areDescriptorsLow } from './descriptors.ts';
 import { HEADER_BYTES_MAX, listening, refuseUpgrade, strangeName } from './strangers.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import { certificateOf, dialOptionsOf, openServer, renewServer } from './tls.ts';
@@ -49,6 +50,8 @@ export type WsLinksOptions = {
   /** Absent: connections are not encrypted. */
   readonly tls?: TlsMaterial | undefined;
   readonly limits: WsLimits;
+  /** Called when there is no room for connections, and for each one that is refused for that. */
+  readonly crowded?: (how: 'descriptorsLow' | 'refusedForDescriptors' | 'refusedAtLimit') => void;
 };
 
 export type WsLinks = Links & {
@@ -63,11 +66,14 @@ export type WsLinks = Links & {
 const STRANGER_BYTES_MAX = 16 * 1024;
 /** Time for all connections to close when the node stops. */
 const LEAVE_TIMEOUT_MS = 500;
+/** The program around the node may use up the descriptors, and then no connection arrives to tell. */
+const DESCRIPTOR_CHECK_MS = 1000;
+const TRY_AGAIN_LATER = 1013;
 const SECRET_PARAMETERS = ['token', 'access_token', 'auth', 'secret'];
 
 /** Rejects with the system's error if it cannot listen there. */
 export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => {
-  const { limits } = options;
+  const { limits, crowded } = options;
   const { pingsPerSecondMax } = limits;
   let { tls } = options;
   const http = plainServer(limits, tls);
@@ -91,12 +97,20 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
   });
+  http.on('drop', () => crowded?.('refusedAtLimit'));
   http.on('upgrade', (request, socket, head) => {
     socket.on('error', () => socket.destroy());
     const verdict = judge(request, options);
     if (typeof verdict !== 'string') return refuseUpgrade(socket, ...verdict);
     if (accept === undefined) return refuseUpgrade(socket, 503, 'not listening yet');
     servers[verdict].handleUpgrade(request, socket, head, (ws) => {
+      if (verdict === 'client' && areDescriptorsLow()) {
+        // Clients show the reason of a close frame, but not that of a refused handshake.
+        ws.on('error', () => undefined);
+        ws.close(TRY_AGAIN_LATER, 'the node is out of file descriptors');
+        ws.terminate();
+        return crowded?.('refusedForDescriptors');
+      }
       const { remoteAddress, remotePort } = request.socket;
       const connection = keep(
         new WsConnection(ws, `${remoteAddress}:${remotePort}`, pingsPerSecondMax),
@@ -112,6 +126,9 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
   const heartbeat = setInterval(() => {
     for (const connection of open) connection.beat();
   }, limits.heartbeatMs).unref();
+  const descriptorCheck = setInterval(() => {
+    if (areDescriptorsLow()) crowded?.('descriptorsLow');
+  }, DESCRIPTOR_CHECK_MS).unref();
 
   return {
     port,
@@ -142,6 +159,7 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
     close: (done) => {
       accept = undefined;
       clearInterval(heartbeat);
+      clearInterval(descriptorCheck);
       // Connections that do not answer the close frame must not delay us.
       const cut = setTimeout(() => {
         for (const each of open) each.terminate();

@@ -8,6 +8,7 @@ import type { Storage } from '../ports/storage.ts';
 import type { LogLevels, Trace } from '../ports/trace.ts';
 import type { Watch } from '../ports/watch.ts';
 import type { AdminCommands } from './operators/admin-commands.ts';
+import type { Incidents } from './operators/incidents.ts';
 import type { Place } from './operators/status-of.ts';
 import type { Founding } from './store/book-store.ts';
 import type { Admit } from './clients/client-access.ts';
@@ -31,6 +32,8 @@ export type NodeParts = {
   readonly trace: Trace;
   /** The levels of that trace, if they may be changed while it runs. */
   readonly logLevels?: LogLevels | undefined;
+  /** Given where adapters count incidents, too. */
+  readonly incidents?: Incidents | undefined;
   /** Where others reach this node, `ws://host:port`. */
   readonly advertise: string;
   readonly seeds: readonly string[];

@@ -20,6 +20,8 @@ import type { DeskParts } from './healing/desk-parts.ts';
 import { ExchangeDesk } from './healing/exchange-desk.ts';
 import { HandoffDesk } from './healing/handoff-desk.ts';
 import type { NodeParts } from './node-parts.ts';
+import { countingFailedReads } from './operators/disk-damage.ts';
+import { Incidents } from './operators/incidents.ts';
 import { Meters } from './operators/meters.ts';
 import { showingKeys } from './operators/shown-keys.ts';
 import { CoordinatorPorts } from './requests/coordinator-ports.ts';
@@ -47,6 +49,7 @@ import { Witness } from './store/witness.ts';
 
 export type Organs = {
   readonly meters: Meters;
+  readonly incidents: Incidents;
   readonly map: ClusterMap;
   readonly ring: RingView;
   readonly witness: Witness;
@@ -91,8 +94,10 @@ export type OrganHooks = {
 export type Life = { readonly start: StartId; readonly incarnation: number };
 
 export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): Organs => {
-  const { self, config, clock, random, digest, storage, links } = parts;
+  const { self, config, clock, random, digest, links } = parts;
   const trace = showingKeys(parts.trace, parts.logKeys ?? 'escaped', digest);
+  const incidents = parts.incidents ?? new Incidents(clock, trace);
+  const storage = countingFailedReads(parts.storage, incidents);
   const { tell } = hooks;
   const { start, incarnation } = life;
   const meters = new Meters();
@@ -272,6 +277,7 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     ...{ map, ring, clocks, witness, store, completeness, replica, nursery, admission, rounds },
     ...{ peers, router, coordinators, readRepairs, scans, handoff, exchanges },
     ...{ transfers, scrub, reaping, meters },
+    incidents,
     committer: new Committer({ ...{ store, clock, random, config, tell }, failed: hooks.failed }),
     stalledMoves: new StalledMoves({ self, clock, ring, completeness, transfers }),
     returnWindows: new ReturnWindows({ self, clock, storage, map, config, failed: hooks.failed }),

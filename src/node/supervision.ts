@@ -49,7 +49,7 @@ export const superviseOrgans = (
             tell('handoff', { type: 'peer.recovered' });
             exchanges.want([node]);
           },
-          fell: (node) => trace.log('info', 'peer.down', { peer: node }),
+          fell: (node) => trace.log('warn', 'peer.down', { peer: node }),
         },
       },
       writeBuffer: {
