@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs';
 import type { Command } from 'commander';
 import { textOfFile } from '../adapters/text-file.ts';
 import { CoterieError, connect } from '../client/index.ts';
-import type { Applied, Client, Values } from '../client/index.ts';
+import type { Applied, Client, ConnectOptions, Values } from '../client/index.ts';
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../core/ids.ts';
 import { parseNodeAddress } from '../core/input/addresses.ts';
 import { parseList } from '../core/input/words.ts';
@@ -23,6 +23,7 @@ type DataFlags = KeyFlags & {
   readonly dw?: number;
   readonly timeout?: number;
   readonly strict?: boolean;
+  readonly degraded?: boolean;
   readonly context?: string;
   readonly ifAbsent?: boolean;
   readonly ifContext?: boolean;
@@ -41,6 +42,7 @@ export const addDataCommands = (program: Command): void => {
     .description('print all concurrent values of a key; exit 1 if there is none')
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count real owners only')
+    .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
     .option(
       '--raw',
       'print the bytes of the one value and no newline; exit 3 if there are siblings',
@@ -89,7 +91,10 @@ export const withConnection = (command: Command, ...examples: readonly string[])
       'after',
       `\nExample${examples.length > 1 ? 's' : ''}:\n  coterie ${examples.join('\n  coterie ')}\n`,
     )
-    .option('--url <url>', 'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)')
+    .option(
+      '--url <url>',
+      'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)',
+    )
     .option('--token-file <file>', 'file with the token (or the token itself in COTERIE_TOKEN)')
     .option('--timeout <duration>', 'deadline of the whole operation: 5s, or ms', durationIn('ms'))
     .option('--json', 'print JSON');
@@ -113,18 +118,30 @@ export const withClient = async (
 };
 
 /** The addresses that the flags or the environment name. */
-export const urlsOf = (flags: ConnectionFlags): readonly string[] =>
-  (flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL).split(',');
+export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
+  const text = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
+  const typed = parseList(text) ?? [];
+  return (typed.length === 0 ? [text] : typed).map((each) => {
+    const url = parseNodeAddress(each);
+    if (url === undefined) throw usage(`expected ws://host:port, found ${each}`);
+    return url;
+  });
+};
 
-/** A client of the node that the flags or the environment name. Throws a usage failure. */
-export const openClient = (flags: ConnectionFlags): Client => {
+/**
+ * A client of the node that the flags or the environment name; `meant` says who must answer there.
+ * Throws a usage failure.
+ */
+export const openClient = (
+  flags: ConnectionFlags,
+  meant: Pick<ConnectOptions, 'cluster' | 'node'> = {},
+): Client => {
   const urls = urlsOf(flags);
-  const wrong = urls.find((each) => !isAddress(each));
-  if (wrong !== undefined) throw usage(`expected ws://host:port, found ${wrong}`);
   if (flags.timeout !== undefined && (flags.timeout < 1 || flags.timeout > 600_000)) {
     throw usage(`--timeout is 1-600000 ms, found ${flags.timeout}`);
   }
   return connect(urls, {
+    ...meant,
     name: 'coterie-cli',
     token: tokenOf(flags),
     timeoutMs: flags.timeout,
@@ -172,7 +189,7 @@ const takenAsTyped = (text: string): string =>
 
 /** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
 const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
-  const options = { r: flags.r, strict: flags.strict };
+  const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded };
   const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
   if (printed === undefined) return client.get(typed, options);
   if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
@@ -193,6 +210,8 @@ const readKey = async (client: Client, text: string, flags: DataFlags): Promise<
 const get = async (client: Client, key: string, flags: DataFlags): Promise<void> => {
   if (flags.raw === true && flags.json === true) throw usage('--raw or --json, not both');
   const read = await readKey(client, key, flags);
+  if (read.degraded)
+    note('degraded: too few owners of this key answered, so newer writes may be missing');
   if (flags.raw === true && read.values.length > 1) {
     throw new CommandFailure(
       `${key} has ${read.values.length} siblings, and --raw prints one value: ` +
@@ -204,7 +223,8 @@ const get = async (client: Client, key: string, flags: DataFlags): Promise<void>
     const texts = read.values.map(utf8Of);
     const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
     const values = encoding === undefined ? texts : read.values.map(base64);
-    print({ values, encoding, state: read.state, context: base64(read.context) });
+    const degraded = read.degraded ? true : undefined;
+    print({ values, encoding, state: read.state, context: base64(read.context), degraded });
   } else {
     for (const value of read.values) {
       writeValue(value);

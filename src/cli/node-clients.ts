@@ -33,7 +33,7 @@ export const reachNode = async (
   cluster: string,
   { id, address }: Pick<Status['nodes'][number], 'id' | 'address'>,
 ): Promise<Reached> => {
-  const direct = (url: string) => () => openClient({ ...flags, url });
+  const direct = (url: string) => () => openClient({ ...flags, url }, { cluster, node: id });
   const routes = [
     ...(address === '' ? [] : [direct(address)]),
     () => relayedClient(via, id, flags),
@@ -48,7 +48,7 @@ export const reachNode = async (
     for (const route of routes) {
       const client = route();
       opened.push(client);
-      const attempt = checked(client, id, cluster);
+      const attempt = client.status().then(() => client);
       tries.push(attempt);
       const pause = sleep(NEXT_ROUTE_MS, undefined, { ref: false });
       found = await Promise.race([Promise.any(tries), attempt, pause]).catch(() => undefined);
@@ -59,24 +59,19 @@ export const reachNode = async (
   } catch (error) {
     // The advertised address is what an operator expects to hear about.
     const first: unknown = error instanceof AggregateError ? error.errors[0] : error;
-    if (first instanceof WrongNode) return { unreachable: first.message };
     if (!(first instanceof CoterieError)) throw first;
-    return { unreachable: `${first.code}: ${first.message}` };
+    return { unreachable: whyUnreachable(first, cluster) };
   } finally {
     await Promise.all(opened.filter((each) => each !== found).map((each) => each.close('now')));
   }
 };
 
-class WrongNode extends Error {}
-
-/** Resolves to `client` if it leads to that node. A node that waits to join may know no cluster yet. */
-const checked = async (client: Client, id: string, cluster: string): Promise<Client> => {
-  const status = (await client.status()) as unknown as Status;
-  if (![cluster, ''].includes(status.cluster)) {
-    throw new WrongNode(`its address leads to another cluster, ${status.cluster}`);
-  }
-  if (status.node !== id) throw new WrongNode(`its address leads to ${status.node}`);
-  return client;
+/** If the wrong node answered, the details of the error name it and its cluster. */
+const whyUnreachable = ({ code, message, details }: CoterieError, cluster: string): string => {
+  const { node, cluster: found } = details;
+  if (typeof node !== 'string' || typeof found !== 'string') return `${code}: ${message}`;
+  const isOfOther = found !== '' && found !== cluster;
+  return `its address leads to ${isOfOther ? `another cluster, ${found}` : node}`;
 };
 
 /** A client whose operator's commands and status requests `via` passes on to `node`. */

@@ -25,16 +25,12 @@ export const addStatusCommand = (program: Command): void => {
 const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status> => {
   const status = await statusOf(client);
   const all = await askEveryNode(client, flags, statusOf);
-  // Who founded a cluster of its own at an address of this one would advise against healthy nodes.
-  const isOfOther = ({ cluster }: Status): boolean => ![status.cluster, ''].includes(cluster);
-  const ours = answered(all).filter((each) => !isOfOther(each));
+  const ours = answered(all);
   const noted = new Set([status, ...ours].flatMap(({ notes }) => notes));
   // A node may be healthy for the others and out of reach from here, while it is being refilled.
-  const silent = all.flatMap((each) => {
-    if ('unreachable' in each) return [`${each.node} could not be asked: ${each.unreachable}`];
-    const { cluster } = each.answer;
-    return isOfOther(each.answer) ? [`${each.node} runs in another cluster, ${cluster}`] : [];
-  });
+  const silent = all.flatMap((each) =>
+    'unreachable' in each ? [`${each.node} could not be asked: ${each.unreachable}`] : [],
+  );
   const notes = [...cutLinkNotes(ours), ...noted, ...silent];
   return { ...status, nodes: seenByAll(status, ours), notes };
 };

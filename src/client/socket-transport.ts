@@ -304,8 +304,9 @@ export class SocketTransport implements Transport {
           );
         }
         const found = connection.mismatch?.found;
-        // The right node cannot come back while another one holds the only address.
-        if (found !== undefined && found.cluster !== '' && this.#addresses.length === 1) {
+        // A node without a cluster may yet join ours; any other keeps the right one from its address.
+        const isForGood = found?.cluster !== '' || this.#options.node !== undefined;
+        if (found !== undefined && isForGood && this.#addresses.length === 1) {
           this.#giveUp('UNREACHABLE', this.#problem, { ...found, retryable: false });
         }
         this.#redialSoon();
