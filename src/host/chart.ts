@@ -6,13 +6,17 @@
  *
  *   machine ──compiled once──▶ chart ──per request──▶ context, place, timers   (light-host.ts)
  *
- * It supports what coordinators use: one active state at a time, nested or not, with `entry`, `on`,
- * `always`, `after`, guards, and actions that are functions or `assign`. For a machine with
- * anything else `chartOf` returns undefined, and it runs as a stock XState actor.
+ * It supports what coordinators use: one active state at a time, nested or not, with `entry`, `exit`,
+ * `on`, `always`, `after`, top-level final states, named guards, named actions that are functions
+ * or `assign`, and `self.send`. For a machine with anything else `chartOf` returns undefined, and
+ * XState runs it. `test/host/random-charts.test.ts` compares the two on random machines.
  */
 import type { AnyActorLogic } from 'xstate';
 
-type Arguments = { readonly context: object; readonly event: { readonly type: string } };
+export type Event = { readonly type: string };
+/** The part of XState's actor reference that a compiled machine has. */
+export type Self = { readonly send: (event: Event) => void };
+export type Arguments = { readonly context: object; readonly event: Event; readonly self: Self };
 type Call = (args: Arguments, params: unknown) => unknown;
 /** A delay in ms, or a function that computes it. */
 export type Delay = number | Call;
@@ -34,6 +38,8 @@ export type Way = {
   readonly steps: readonly Step[];
   /** Where it leads; undefined if the state stays. */
   readonly to: Place | undefined;
+  /** Whether it assigns or ends in another state. XState looks for a further `always` only then. */
+  readonly changes: boolean;
 };
 
 /** An innermost state, with the transitions of its ancestors included. */
@@ -46,14 +52,16 @@ export type Place = {
 };
 
 export type Chart = {
-  readonly contextOf: (args: { readonly input: unknown }) => object;
+  readonly contextOf: (args: { readonly input: unknown; readonly self: Self }) => object;
   readonly start: { readonly steps: readonly Step[]; readonly place: Place };
 };
 
 // The parts of XState's state nodes and definitions that are read here; all are public.
 export type StateNode = {
   readonly id: string;
+  readonly key: string;
   readonly type: string;
+  readonly output?: unknown;
   readonly parent?: StateNode | undefined;
   readonly initial: { readonly target: readonly StateNode[]; readonly actions: readonly unknown[] };
   readonly states: Readonly<Record<string, StateNode>>;
@@ -72,7 +80,7 @@ export type Transition = {
 };
 export type Machine = {
   readonly root: StateNode;
-  readonly config: { readonly context?: unknown; readonly output?: unknown };
+  readonly config: { readonly context?: unknown; readonly options?: unknown };
   readonly implementations: Readonly<
     Record<'actions' | 'guards' | 'delays', Readonly<Record<string, unknown>>>
   >;
@@ -112,14 +120,15 @@ class Compiler {
   chart(): Chart {
     const { root, config } = this.#machine;
     const { context } = config ?? {};
-    if (root === undefined || typeof context !== 'function' || config.output !== undefined) {
+    if (root === undefined || typeof context !== 'function' || config.options !== undefined) {
       throw new NotUnderstood();
     }
+    checkStates(root);
     const entered = [root, ...descent(root)];
     return {
-      contextOf: context as Chart['contextOf'],
+      contextOf: checked(context) as unknown as Chart['contextOf'],
       start: {
-        steps: entered.flatMap((state) => this.#steps(state.entry)),
+        steps: this.#entering(entered),
         place: this.#placeOf(entered.at(-1)!),
       },
     };
@@ -130,14 +139,10 @@ class Compiler {
     const known = this.#places.get(leaf);
     if (known !== undefined) return known;
     const path = [leaf, ...ancestors(leaf)];
-    if (path.some(({ type, invoke }) => type === 'parallel' || invoke.length > 0)) {
-      throw new NotUnderstood();
-    }
     const isFinal = leaf.type === 'final';
-    if (isFinal && leaf.parent !== this.#machine.root) throw new NotUnderstood();
     const on = new Map<string, readonly Way[]>();
     const always: Way[] = [];
-    const place: Place = { name: leaf.id, on, always, isFinal };
+    const place: Place = { name: nameOf(leaf), on, always, isFinal };
     this.#places.set(leaf, place);
     if (isFinal) return place;
     for (const state of path) {
@@ -156,9 +161,12 @@ class Compiler {
     const path = [leaf, ...ancestors(leaf)];
     const between = this.#steps(actions);
     const { guard: call, guardParams } = this.#guard(guard);
-    if (target === undefined) return { guard: call, guardParams, steps: between, to: undefined };
+    if (target === undefined) {
+      return { guard: call, guardParams, steps: between, to: undefined, changes: assigns(between) };
+    }
     const [aim, ...others] = target;
-    if (aim === undefined || others.length > 0) throw new NotUnderstood();
+    // XState can enter the root again without leaving it, which would start its delays twice.
+    if (aim?.parent === undefined || others.length > 0) throw new NotUnderstood();
     const inside = aim === source || ancestors(aim).includes(source);
     const domain = !reenter && inside ? source : commonAncestor(source, aim);
     const left = path.slice(0, domain === undefined ? path.length : path.indexOf(domain));
@@ -169,9 +177,20 @@ class Compiler {
     const steps = [
       ...left.flatMap((state) => this.#steps(state.exit)),
       ...between,
-      ...entered.flatMap((state) => this.#steps(state.entry)),
+      ...this.#entering(entered),
     ];
-    return { guard: call, guardParams, steps, to: this.#placeOf(to) };
+    const changes = to !== leaf || assigns(steps);
+    return { guard: call, guardParams, steps, to: this.#placeOf(to), changes };
+  }
+
+  /** The entry actions of `states`. A final state ends the machine, which exits it and the root. */
+  #entering(states: readonly StateNode[]): Step[] {
+    const last = states.at(-1);
+    const exited = last?.type === 'final' ? [last, ...ancestors(last)] : [];
+    return this.#steps([
+      ...states.flatMap((state) => state.entry),
+      ...exited.flatMap((state) => state.exit),
+    ]);
   }
 
   #guard(guard: unknown): Pick<Way, 'guard' | 'guardParams'> {
@@ -191,10 +210,10 @@ class Compiler {
     const { type, params } = named(action);
     const call = this.#machine.implementations.actions[type];
     if (typeof call !== 'function') throw new NotUnderstood();
-    if (!('resolve' in call)) return { type: 'run', call: call as Call, params };
+    if (!('resolve' in call)) return { type: 'run', call: checked(call), params };
     const { assignment } = call as { readonly assignment?: unknown };
     if (typeof assignment === 'function') {
-      return { type: 'assign', call: assignment as Call, params };
+      return { type: 'assign', call: checked(assignment), params };
     }
     if (typeof assignment !== 'object' || assignment === null) throw new NotUnderstood();
     return { type: 'assign', call: fieldwise(assignment), params };
@@ -202,18 +221,54 @@ class Compiler {
 
   /** XState turns `after` into two actions of its own: raise an event later, and cancel that. */
   #timing(action: object): Step {
-    const { type, event, delay, sendId } = action as Readonly<Record<string, unknown>>;
-    if (type === 'xstate.cancel' && typeof sendId === 'string') {
+    const { type, event, id, delay, sendId } = action as Readonly<Record<string, unknown>>;
+    if (type === 'xstate.cancel' && isAfter(sendId)) {
       return { type: 'stop-waiting', event: sendId };
     }
-    if (type !== 'xstate.raise' || typeof event !== 'object' || delay === undefined) {
+    if (type !== 'xstate.raise' || !isAfter(id) || (event as Event).type !== id) {
       throw new NotUnderstood();
     }
     const wait = typeof delay === 'string' ? this.#machine.implementations.delays[delay] : delay;
     if (typeof wait !== 'number' && typeof wait !== 'function') throw new NotUnderstood();
-    return { type: 'wait', delay: wait as Delay, event: event as { type: string } };
+    return {
+      type: 'wait',
+      delay: typeof wait === 'number' ? wait : checked(wait),
+      event: event as Event,
+    };
   }
 }
+
+/** Declines parallel, history and nested final states, invoked actors and outputs. */
+const checkStates = (state: StateNode): void => {
+  const children = Object.values(state.states);
+  const isTopLevel = ancestors(state).length === 1;
+  const leafTypes = isTopLevel ? ['atomic', 'final'] : ['atomic'];
+  const types = children.length > 0 ? ['compound'] : leafTypes;
+  if (!types.includes(state.type) || state.invoke.length > 0 || state.output !== undefined) {
+    throw new NotUnderstood();
+  }
+  for (const child of children) checkStates(child);
+};
+
+const NEEDS_AN_ACTOR = /\b(system|spawn|getSnapshot|sessionId|subscribe)\b|\bself\.(?!send\b)/;
+
+/**
+ * Declines a function whose text names what only an XState actor has. The text is all that can be
+ * known before a call, so a use inside another function that it calls is not found.
+ */
+const checked = (call: unknown): Call => {
+  if (NEEDS_AN_ACTOR.test(String(call))) throw new NotUnderstood();
+  return call as Call;
+};
+
+const isAfter = (id: unknown): id is string =>
+  typeof id === 'string' && id.startsWith('xstate.after.');
+
+const assigns = (steps: readonly Step[]): boolean => steps.some(({ type }) => type === 'assign');
+
+/** The machine's id and the keys down to `state`, whatever id the state itself was given. */
+const nameOf = ({ id, key, parent }: StateNode): string =>
+  parent === undefined ? id : `${nameOf(parent)}.${key}`;
 
 const named = (reference: unknown): { readonly type: string; readonly params: unknown } => {
   if (typeof reference === 'string') return { type: reference, params: undefined };
@@ -225,6 +280,7 @@ const named = (reference: unknown): { readonly type: string; readonly params: un
 /** The form of `assign` with an object: each field has a value, or a function that returns it. */
 const fieldwise = (assignment: object): Call => {
   const fields = Object.entries(assignment);
+  for (const [, value] of fields) if (typeof value === 'function') checked(value);
   if (fields.every(([, value]) => typeof value !== 'function')) return () => assignment;
   return (args, params) =>
     Object.fromEntries(

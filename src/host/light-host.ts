@@ -4,12 +4,12 @@
  * (snapshots, inspection, observers). `test/contract/hosts.test.ts` checks both hosts alike.
  *
  * Events that arrive while another is handled wait until that is done, also those that the initial
- * actions cause. Effects run at once, in the order of the chart.
+ * actions cause. As in XState, effects run at once, except the initial ones, which run when the
+ * initial state is known; and delays begin when an event has been handled.
  */
 import type { Clock, Timer } from '../ports/clock.ts';
-import type { Chart, Delay, Place, Step, Way } from './chart.ts';
+import type { Arguments, Chart, Delay, Event, Place, Step, Way } from './chart.ts';
 
-type Event = { readonly type: string };
 type WaitingClock = Pick<Clock, 'setTimeout' | 'clearTimeout'>;
 
 export type LifeEnds = {
@@ -17,17 +17,22 @@ export type LifeEnds = {
   readonly crashed: (error: unknown) => void;
 };
 
-const INIT: Event = { type: 'xstate.init' };
+/** A delay of `after`. It has no timer until the event that caused it has been handled. */
+type Wait = { readonly event: Event; readonly delayMs: number; timer: Timer | undefined };
+
+const NO_CONTEXT: object = {};
 
 export class LightLife {
   readonly #chart: Chart;
   readonly #input: unknown;
   readonly #clock: WaitingClock;
   readonly #ends: LifeEnds;
-  readonly #waits: { event: string; timer: Timer }[] = [];
+  readonly #waits: Wait[] = [];
   readonly #mail: Event[] = [];
-  /** The argument of all guards and actions; reused, so they must not keep it. */
-  readonly #view: { context: object; event: Event } = { context: {}, event: INIT };
+  /** The argument of guards and actions. It is replaced, never changed, so they may keep it. */
+  #view: Arguments;
+  /** The initial effects, from `prepare` until `start`. */
+  #deferred: (() => unknown)[] | undefined;
   #place: Place;
   #state: 'busy' | 'at rest' | 'over' = 'busy';
 
@@ -37,6 +42,8 @@ export class LightLife {
     this.#clock = clock;
     this.#ends = ends;
     this.#place = chart.start.place;
+    const init = { type: 'xstate.init', input };
+    this.#view = { context: NO_CONTEXT, event: init, self: { send: (event) => this.send(event) } };
   }
 
   /** The current state, by XState's id: `put.minting`. */
@@ -44,12 +51,27 @@ export class LightLife {
     return this.#place.name;
   }
 
-  /** Runs the initial actions. */
+  get context(): object {
+    return this.#view.context;
+  }
+
+  /** Computes the initial state, without effects. Throws what a guard or an assignment throws. */
+  prepare(): void {
+    this.#deferred = [];
+    const { event, self } = this.#view;
+    this.#view = { context: this.#chart.contextOf({ input: this.#input, self }), event, self };
+    this.#do(this.#chart.start.steps);
+    this.#settle();
+  }
+
+  /** Runs the initial effects, after `prepare` if nobody has called that. */
   start(): void {
     try {
-      this.#view.context = this.#chart.contextOf({ input: this.#input });
-      this.#do(this.#chart.start.steps);
-      this.#settle();
+      if (this.#deferred === undefined) this.prepare();
+      const effects = this.#deferred!;
+      this.#deferred = undefined;
+      for (const effect of effects) effect();
+      this.#finishEvent();
     } catch (error) {
       this.#crash(error);
     }
@@ -66,7 +88,7 @@ export class LightLife {
   stop(): void {
     this.#state = 'over';
     for (let wait = this.#waits.pop(); wait !== undefined; wait = this.#waits.pop()) {
-      this.#clock.clearTimeout(wait.timer);
+      if (wait.timer !== undefined) this.#clock.clearTimeout(wait.timer);
     }
     // Setting an array's length is slow in V8, even if nothing changes.
     if (this.#mail.length > 0) this.#mail.length = 0;
@@ -78,9 +100,10 @@ export class LightLife {
     this.#state = 'busy';
     for (let event = first; event !== undefined; event = this.#mail.shift()) {
       try {
-        this.#view.event = event;
+        this.#view = { context: this.#view.context, event, self: this.#view.self };
         this.#take(this.#place.on.get(event.type));
         this.#settle();
+        this.#finishEvent();
       } catch (error) {
         this.#crash(error);
       }
@@ -93,35 +116,45 @@ export class LightLife {
     return this.#state === 'over';
   }
 
-  /** Takes `always` transitions as long as there are any. */
+  /** Takes `always` transitions until there is none, or one has changed nothing. */
   #settle(): void {
-    while (!this.#place.isFinal && this.#take(this.#place.always) === 'taken');
-    if (!this.#place.isFinal) return;
-    this.stop();
-    this.#ends.done();
+    while (this.#take(this.#place.always)?.changes === true);
   }
 
-  #take(ways: readonly Way[] | undefined): 'taken' | 'none' {
-    if (ways === undefined) return 'none';
-    for (const { guard, guardParams, steps, to } of ways) {
+  /** Ends in a final state; otherwise starts the timers of new delays. */
+  #finishEvent(): void {
+    if (this.#place.isFinal) {
+      this.stop();
+      this.#ends.done();
+    } else if (!this.#isOver()) {
+      for (const wait of this.#waits) wait.timer ??= this.#timerOf(wait);
+    }
+  }
+
+  /** Takes the first of `ways` that its guard allows, and returns it. */
+  #take(ways: readonly Way[] | undefined): Way | undefined {
+    if (ways === undefined) return undefined;
+    for (const way of ways) {
+      const { guard, guardParams, steps, to } = way;
       if (guard !== undefined && !guard(this.#view, guardParams)) continue;
       this.#do(steps);
       if (to !== undefined) this.#place = to;
-      return 'taken';
+      return way;
     }
-    return 'none';
+    return undefined;
   }
 
   #do(steps: readonly Step[]): void {
-    const view = this.#view;
     for (const step of steps) {
+      const view = this.#view;
       switch (step.type) {
         case 'run':
-          step.call(view, step.params);
+          if (this.#deferred === undefined) step.call(view, step.params);
+          else this.#deferred.push(deferred(step, view));
           break;
         case 'assign': {
-          const change = step.call(view, step.params);
-          assignTo(view.context as Record<string, unknown>, change as Record<string, unknown>);
+          const context = assigned(view.context, step.call(view, step.params));
+          this.#view = { context, event: view.event, self: view.self };
           break;
         }
         case 'wait':
@@ -138,20 +171,24 @@ export class LightLife {
 
   #wait(event: Event, delay: Delay): void {
     const delayMs = typeof delay === 'number' ? delay : (delay(this.#view, undefined) as number);
+    this.#waits.push({ event, delayMs, timer: undefined });
+  }
+
+  #timerOf({ event, delayMs }: Wait): Timer {
     const elapsed = (): void => {
       this.#takeWait(event.type);
       this.send(event);
     };
-    this.#waits.push({ event: event.type, timer: this.#clock.setTimeout(elapsed, delayMs) });
+    return this.#clock.setTimeout(elapsed, delayMs);
   }
 
   #takeWait(event: string): Timer | undefined {
     const waits = this.#waits;
     for (let at = 0; at < waits.length; at++) {
       const { event: awaited, timer } = waits[at]!;
-      if (awaited !== event) continue;
-      // The order of waits does not matter.
-      waits[at] = waits.at(-1)!;
+      if (awaited.type !== event) continue;
+      // The others keep their order, which decides between delays that end at the same time.
+      for (let next = at + 1; next < waits.length; next++) waits[next - 1] = waits[next]!;
       waits.pop();
       return timer;
     }
@@ -164,7 +201,11 @@ export class LightLife {
   }
 }
 
-/** Changes the context in place, unlike XState: here nobody keeps the old one. */
-const assignTo = (context: Record<string, unknown>, change: Record<string, unknown>): void => {
-  for (const name in change) context[name] = change[name];
-};
+const deferred =
+  ({ call, params }: Extract<Step, { type: 'run' }>, view: Arguments) =>
+  (): unknown =>
+    call(view, params);
+
+/** A copy of `context` with `change`: an effect may have kept the old one, and it may be the input. */
+const assigned = (context: object, change: unknown): object =>
+  Object.assign({ ...context }, change);

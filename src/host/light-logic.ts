@@ -7,7 +7,7 @@
 import type { ActorLogic, AnyActorLogic, AnyEventObject, AnyStateMachine, Snapshot } from 'xstate';
 import type { Clock } from '../ports/clock.ts';
 import { chartOf } from './chart.ts';
-import type { Chart, Step, Way } from './chart.ts';
+import type { Chart } from './chart.ts';
 import { LightLife } from './light-host.ts';
 import type { LifeEnds } from './light-host.ts';
 
@@ -42,8 +42,9 @@ export const lightly = <Machine extends AnyStateMachine>(
   const logic = {
     id,
     getInitialSnapshot: ({ self }, input) => {
-      const begun = prepared(chart, input);
-      return snapshotOf(new LifeWithin(begun, clock, (event) => self.send(event)));
+      const life = new LifeWithin(chart, input, clock, (event) => self.send(event));
+      life.prepare();
+      return snapshotOf(life);
     },
     // XState publishes the first snapshot only after this.
     start: (snapshot) => {
@@ -65,13 +66,12 @@ export const lightly = <Machine extends AnyStateMachine>(
 
 /** A life that sends its events, also those of delays, to the surrounding actor first. */
 class LifeWithin extends LightLife {
-  readonly context: object;
   readonly #mail: (event: AnyEventObject) => void;
   readonly #ends: { isDone: boolean } & LifeEnds;
-  readonly #beginning: { isOver: boolean };
 
   constructor(
-    { chart, context, beginning }: Prepared,
+    chart: Chart,
+    input: unknown,
     clock: Pick<Clock, 'setTimeout' | 'clearTimeout'>,
     mail: (event: AnyEventObject) => void,
   ) {
@@ -85,20 +85,13 @@ class LifeWithin extends LightLife {
         throw error;
       },
     };
-    super(chart, undefined, clock, ends);
-    this.context = context;
-    this.#beginning = beginning;
+    super(chart, input, clock, ends);
     this.#mail = mail;
     this.#ends = ends;
   }
 
   get isDone(): boolean {
     return this.#ends.isDone;
-  }
-
-  override start(): void {
-    super.start();
-    this.#beginning.isOver = true;
   }
 
   override send(event: AnyEventObject): void {
@@ -110,56 +103,3 @@ class LifeWithin extends LightLife {
     super.send(event);
   }
 }
-
-type Prepared = {
-  readonly chart: Chart;
-  readonly context: object;
-  /** Over once the initial actions have run. */
-  readonly beginning: { isOver: boolean };
-};
-
-const INIT = { type: 'xstate.init' };
-
-/**
- * Computes the initial state as XState does when it creates an actor: guards see the context before
- * any effect, and effects wait for the start.
- */
-const prepared = ({ contextOf, start }: Chart, input: unknown): Prepared => {
-  let context = { ...contextOf({ input }) };
-  let { place } = start;
-  const steps: Step[] = [];
-  const pass = (some: readonly Step[]): void => {
-    for (const step of some) {
-      const seen = { context, event: INIT };
-      if (step.type === 'assign') {
-        context = { ...context, ...(step.call(seen, step.params) as object) };
-      } else if (step.type === 'run') {
-        steps.push({ ...step, call: (_, params) => step.call(seen, params) });
-      } else if (step.type === 'wait' && typeof step.delay === 'function') {
-        const { delay } = step;
-        steps.push({ ...step, delay: () => delay(seen, undefined) });
-      } else steps.push(step);
-    }
-  };
-  pass(start.steps);
-  while (!place.isFinal) {
-    const way = place.always.find(
-      ({ guard, guardParams }) =>
-        guard === undefined || Boolean(guard({ context, event: INIT }, guardParams)),
-    );
-    if (way === undefined) break;
-    pass(way.steps);
-    place = way.to ?? place;
-  }
-  // A life checks `always` again after its initial effects; XState does not.
-  const beginning = { isOver: false };
-  const later = ({ guard, ...way }: Way): Way => ({
-    ...way,
-    guard: (seen, params) =>
-      beginning.isOver && (guard === undefined || Boolean(guard(seen, params))),
-  });
-  const resting = { ...place, always: place.always.map(later) };
-  const begun = context;
-  const chart = { contextOf: () => begun, start: { steps, place: resting } };
-  return { context, chart, beginning };
-};
