@@ -144,6 +144,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       seeds,
       stopping: options.stopping,
       logKeys: options.logKeys,
+      actorHost: options.coordinators === 'xstate' ? 'stock' : 'light',
       peerTrust: {
         secrets: () => credentials.secrets(),
         certificates: security.tlsCa === undefined ? 'not-asked' : 'required',

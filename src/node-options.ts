@@ -52,6 +52,11 @@ export type NodeOptions = {
   readonly logTo?: { write(line: string): void } | undefined;
   /** How keys appear in the log: as escaped text (the default) or hashed. */
   readonly logKeys?: 'escaped' | 'hashed' | undefined;
+  /**
+   * What runs the state machines of requests: code compiled from them (the default), or XState
+   * itself, which gives the same results for more CPU.
+   */
+  readonly coordinators?: 'compiled' | 'xstate' | undefined;
   /** `hand-over`: a stopping node first delivers its hints for reachable nodes. */
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
   /** Certificate, cluster secret and tokens (src/ops/README.md). */
@@ -98,6 +103,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   logLevel: LOG_LEVELS,
   logTo: 'any',
   logKeys: OPTIONS.logKeys.choices,
+  coordinators: OPTIONS.coordinators.choices,
   stopping: ['at-once', 'hand-over'],
   security: 'any',
   insecure: 'any',

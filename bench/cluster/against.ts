@@ -29,6 +29,8 @@ const CASES = [
 export type AgainstOptions = {
   /** A checkout with the other build in `dist`. */
   readonly dir: string;
+  /** Settings of each cluster, by their names in the environment. */
+  readonly settings?: Readonly<Record<Whose, Readonly<Record<string, string>>>>;
   /** Whose client library asks the other cluster; by default ours. */
   readonly clients?: 'ours' | 'of each';
   /** By default in turns. */
@@ -122,7 +124,12 @@ const inOneStart = async (
     for (const whose of order) {
       const isOwn = whose === 'other' && options.clients === 'of each';
       const generator = new LoadGenerator(isOwn ? { path: resolve(options.dir, GENERATOR) } : {});
-      const nodes = await Nodes.start({ nodes: 3, ...(whose === 'other' ? { program } : {}) });
+      const settings = options.settings?.[whose] ?? {};
+      const nodes = await Nodes.start({
+        nodes: 3,
+        settings,
+        ...(whose === 'other' ? { program } : {}),
+      });
       sides.push({ whose, nodes, generator });
       await generator.open(nodes.addresses, options.connections);
       await generator.fill(options.keys, options.valueBytes);

@@ -1,5 +1,6 @@
 /** `npm run bench:cluster`: real clusters under load; `-- --help` lists the options. */
 import { writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { InvalidArgumentError, Option } from 'commander';
 import { wakefulCommand } from '../support/awake.ts';
 import { pageHtml } from '../support/page.ts';
@@ -36,6 +37,7 @@ type Flags = {
   readonly only?: string;
   readonly profile?: string;
   readonly against?: string;
+  readonly coordinators?: true;
   readonly ownClients?: true;
   readonly together?: true;
   readonly rounds: number;
@@ -90,6 +92,7 @@ const program = wakefulCommand('bench:cluster')
   .option('--only <name>', 'quick, against: only cases whose name has this in it')
   .option('--profile <dir>', 'quick: leave one CPU profile of each node there')
   .option('--against <dir>', 'CPU beside that of another checkout that was built')
+  .option('--coordinators', 'as --against, for this build with coordinators: xstate and compiled')
   .option('--together', 'against: ask both clusters at once, not in turns; for small differences')
   .option('--own-clients', 'against: each cluster is asked by the client library of its build')
   .option('--rounds <count>', 'against: pairs of turns of each operation', positive, 12)
@@ -115,15 +118,23 @@ const runQuick = async (): Promise<void> => {
   if (flags.json !== undefined) writeJson(flags.json, result);
 };
 
+const COORDINATORS = {
+  ours: { COTERIE_COORDINATORS: 'xstate' },
+  other: { COTERIE_COORDINATORS: 'compiled' },
+};
+const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+
 const runAgainst = async (dir: string): Promise<void> => {
   const { only, rounds, starts, connections, inFlight, keys, valueBytes } = flags;
   const { rows, overall } = await against({
     ...{ dir, only, rounds, starts, connections, inFlight, keys, valueBytes },
+    ...(flags.coordinators ? { settings: COORDINATORS } : {}),
     asked: flags.together ? 'together' : 'in turns',
     clients: flags.ownClients ? 'of each' : 'ours',
     warmSeconds: flags.warm ?? 5,
-    seconds: flags.seconds ?? 2,
+    seconds: flags.seconds ?? (flags.coordinators ? 0.5 : 2),
   });
+  if (flags.coordinators) process.stdout.write('ours: xstate; other: compiled\n');
   console.table(rows);
   if (starts > 1) console.table(overall);
   if (flags.json !== undefined) writeJson(flags.json, { other: dir, rows, overall });
@@ -174,6 +185,7 @@ const runOne = async (workload: string): Promise<void> => {
 
 try {
   if (flags.against !== undefined) await runAgainst(flags.against);
+  else if (flags.coordinators) await runAgainst(THIS_CHECKOUT);
   else if (flags.ycsb === true) await runYcsb();
   else if (flags.workload === undefined || flags.quick === true) await runQuick();
   else await runOne(flags.workload);

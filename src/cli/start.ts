@@ -63,6 +63,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     insecure: values.get('insecure') === true,
     showValues: values.get('showValues') === true,
     logKeys: texts['logKeys'] === 'hashed' ? 'hashed' : 'escaped',
+    coordinators: texts['coordinators'] === 'xstate' ? 'xstate' : 'compiled',
     faults: values.get('allowFaults') === true ? parentAsHost() : undefined,
     security: {
       tlsCert: texts['tls.cert'],

@@ -93,6 +93,14 @@ export const OPTIONS = {
     ...{ kind: 'choice', value: 'escaped', choices: ['escaped', 'hashed'], change: 'restart' },
     about: 'How keys appear in the log: as escaped text, or hashed (equal keys stay equal).',
   },
+  coordinators: {
+    kind: 'choice',
+    value: 'compiled',
+    choices: ['compiled', 'xstate'],
+    change: 'restart',
+    about:
+      'What runs the state machines of requests and of the write buffer: code compiled from them, or XState itself, which gives the same results for more CPU.',
+  },
   drain: flag('When stopped, deliver the hints kept for reachable nodes first.'),
   insecure: flag(
     'Allow a listen address beyond loopback where strangers could join, read or write.',
