@@ -37,6 +37,7 @@ import type {
   WriteOptions,
 } from './options.ts';
 import { checkEntry, checkOperationOptions } from './option-checks.ts';
+import { ORDERED_WRITES, OrderedWrites } from './ordered-writes.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
@@ -60,6 +61,8 @@ export class Client {
   readonly #reader: Reader;
   readonly #writer: Writer;
   readonly #updater: Updater;
+  /** For the stores of Keyv and express-session. */
+  readonly [ORDERED_WRITES]: OrderedWrites;
 
   /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
   constructor(transport: Transport, parts: ClientParts, options: ClientOptions = {}) {
@@ -67,6 +70,7 @@ export class Client {
     this.#executor = new Executor(transport, parts, options);
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
+    this[ORDERED_WRITES] = new OrderedWrites(this.#executor, this.#reader, this.#writer);
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
   }
 

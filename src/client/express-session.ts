@@ -5,18 +5,24 @@
  *   app.use(session({ store: new CoterieStore(connect('ws://127.0.0.1:7400')), … }));
  *
  * A session lives as long as its cookie, or `ttlMs` if the cookie names no end; each request that
- * touches it restarts that time. If two requests change a session at once, the later one by the
- * clocks wins, as with every store of express-session.
+ * touches it restarts that time. `set` and `destroy` come after what is stored, whatever the clocks
+ * say, and `touch` beats neither. If two servers change a session at once, the later one by the
+ * clocks wins.
  */
 import { CoterieError } from '../core/errors.ts';
 import type { Client } from './client.ts';
 import { json } from './codecs.ts';
+import { CLOCK_SKEW_MS_MAX, ORDERED_WRITES, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };
 export type SessionData = {
-  /** Unless `maxAge` is a number, it lasts until the browser is closed. */
-  readonly cookie: { readonly maxAge?: number | false | null | undefined };
+  /** Without a number in `maxAge` or a date in `expires`, it lasts until the browser is closed. */
+  readonly cookie: {
+    readonly maxAge?: number | false | null | undefined;
+    /** Text in a session that was read from the store, which has no `maxAge`. */
+    readonly expires?: Date | string | boolean | null | undefined;
+  };
 };
 
 export type SessionStoreOptions = {
@@ -34,9 +40,6 @@ export type SessionStore = {
 };
 
 const DAY_MS = 86_400_000;
-const NEWEST = { lastWriteWins: true } as const;
-/** Nodes refuse to retry a write dated back by more than 10 minutes: stay well below. */
-const SAVED_AGO_MS_MAX = 300_000;
 /** Touching a session keeps `savedAtMs`, so that it never wins over a save it has not seen. */
 const codec = json<{ readonly savedAtMs: number; readonly session: SessionData }>();
 
@@ -63,7 +66,7 @@ const storeOn = ({
 
     get(sid: string, done: (error: unknown, session?: SessionData | null) => void): void {
       this.#client
-        .get(this.#prefix + sid, NEWEST)
+        .get(this.#prefix + sid, READ_NEWEST)
         .then((read) => read.decoded(codec)[0]?.session ?? null)
         .then(
           (session) => done(undefined, session),
@@ -72,9 +75,11 @@ const storeOn = ({
     }
 
     set(sid: string, session: SessionData, done?: (error?: unknown) => void): void {
-      const options = { ...NEWEST, ttlMs: this.#lifeMs(session) };
-      const value = codec.encode({ savedAtMs: this.#client.nowMs(), session });
-      settled(this.#client.put(this.#prefix + sid, value, options), done);
+      // A copy, since the request may go on changing its session while the key is read.
+      const copy = JSON.parse(JSON.stringify(session)) as SessionData;
+      const valueAt = (savedAtMs: number) => codec.encode({ savedAtMs, session: copy });
+      const write = { type: 'put', valueAt, ttlMs: this.#lifeMs(session) } as const;
+      settled(this.#client[ORDERED_WRITES].write(this.#prefix + sid, write), done);
     }
 
     /** Extends the stored session after a request that changed nothing. */
@@ -83,24 +88,26 @@ const storeOn = ({
     }
 
     destroy(sid: string, done?: (error?: unknown) => void): void {
-      settled(this.#client.delete(this.#prefix + sid), done);
+      settled(this.#client[ORDERED_WRITES].write(this.#prefix + sid, { type: 'delete' }), done);
     }
 
     #lifeMs({ cookie }: SessionData): number {
-      const { maxAge } = cookie;
-      return Math.max(1, Math.ceil(typeof maxAge === 'number' ? maxAge : this.#ttlMs));
+      const { maxAge, expires } = cookie;
+      const endMs = expires instanceof Date ? expires.getTime() : Date.parse(String(expires));
+      const leftMs = typeof maxAge === 'number' ? maxAge : endMs - this.#client.nowMs();
+      return Math.max(1, Math.ceil(Number.isNaN(leftMs) ? this.#ttlMs : leftMs));
     }
 
     async #renew(key: string, session: SessionData): Promise<void> {
-      const read = await this.#client.get(key, NEWEST);
+      const read = await this.#client.get(key, READ_NEWEST);
       const [stored] = read.decoded(codec);
       if (stored === undefined) return;
       const nowMs = this.#client.nowMs();
-      // Saved by a clock that was ahead, it would win over later saves.
-      const savedAtMs = Math.min(stored.savedAtMs, nowMs);
+      // Every save or delete that has seen this session is dated after `lastWriteMs`.
+      const savedAtMs = Math.min(stored.savedAtMs, lastWriteMs(read, nowMs));
       // The cookie holds the end too, and a later request that saves the session uses it.
       const renewed = { savedAtMs, session: { ...stored.session, cookie: session.cookie } };
-      const writtenAtMs = Math.max(savedAtMs, nowMs - SAVED_AGO_MS_MAX);
+      const writtenAtMs = Math.max(savedAtMs, nowMs - CLOCK_SKEW_MS_MAX);
       const options = { ifContext: true, context: read.context, ttlMs: this.#lifeMs(session) };
       try {
         await this.#client.put(key, codec.encode(renewed), { ...options, writtenAtMs });

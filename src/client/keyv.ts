@@ -1,31 +1,75 @@
 /**
- * `coterie/keyv`: a store for Keyv 5.
+ * `coterie/keyv`: a store for Keyv 5 and 6.
  *
  *   const cache = new Keyv({ store: new KeyvCoterie(connect('ws://127.0.0.1:7400')) });
  *
- * Keyv has one value per key, so the newest by the writers' clocks wins. The nodes expire values
- * with a time-to-live. `clear` and `iterator` scan the whole cluster.
+ * Keyv has one value per key. `set` and `delete` come after what is stored, whatever the clocks say;
+ * of writes that overlap, the newest by the writers' clocks wins. The nodes expire values with a
+ * time-to-live. `clear` and `iterator` scan the whole cluster.
  */
+import { textIn } from '../core/bytes.ts';
+import { badArgument } from '../wire/fields.ts';
 import type { Client } from './client.ts';
-import { CoterieError } from '../core/errors.ts';
+import { KeyvKeys } from './keyv-keys.ts';
+import { ORDERED_WRITES, READ_NEWEST } from './ordered-writes.ts';
+
+export type KeyvCoterieOptions = {
+  /**
+   * Goes before every key, and before its namespace. By default only the keys of Keyv 6 without a
+   * namespace get one, `keyv6:`. With `''` they stay bare, as in earlier versions.
+   */
+  readonly prefix?: string | undefined;
+};
 
 type Listener = (error: unknown) => void;
 
-const NEWEST = { lastWriteWins: true } as const;
 /** Keys that `iterator` reads, or `clear` deletes, at once. */
 const BATCH = 128;
+/** Keyv 5 uses `iterator` only of stores that bear one of the names it knows. */
+const OPTS = { url: 'coterie', dialect: 'redis' } as const;
 
+const namespacesOf = new WeakMap<Client, Set<string>>();
+
+/**
+ * It must not have both `setMany` and `hasMany`: Keyv 6 would then leave the namespace to the store,
+ * and caches that share the store would share their keys.
+ */
 export class KeyvCoterie {
-  /** Keyv uses `iterator` only of stores that bear one of the names it knows. */
-  readonly opts = { url: 'coterie', dialect: 'redis' } as const;
-  /** Set by Keyv, which puts it before each key, with a colon. */
-  namespace: string | undefined;
   readonly #client: Client;
+  readonly #keys: KeyvKeys;
   readonly #listeners = new Set<Listener>();
 
-  /** `disconnect` closes `client`. */
-  constructor(client: Client) {
+  /** `disconnect` closes `client`. Throws CoterieError BAD_ARGUMENT. */
+  constructor(client: Client, options: KeyvCoterieOptions = {}) {
+    const { prefix } = options;
+    if (prefix !== undefined && typeof prefix !== 'string') {
+      throw badArgument('prefix', 'text', prefix);
+    }
+    const namespaces = namespacesOf.get(client) ?? new Set();
+    namespacesOf.set(client, namespaces);
     this.#client = client;
+    this.#keys = new KeyvKeys(prefix, namespaces);
+  }
+
+  /** Set by Keyv 5, which puts it before each key, with a colon. */
+  get namespace(): string | undefined {
+    return this.#keys.namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    this.#keys.namespace = namespace;
+  }
+
+  /** Keyv 5 reads this when it takes a store, after it has set the namespace. */
+  get opts(): typeof OPTS {
+    this.#keys.takenBy(5);
+    return OPTS;
+  }
+
+  /** Keyv 6 reads this when it takes a store. Without any, `set` is given a time-to-live. */
+  get capabilities(): undefined {
+    this.#keys.takenBy(6);
+    return undefined;
   }
 
   on(event: string, listener: Listener): this {
@@ -34,18 +78,14 @@ export class KeyvCoterie {
   }
 
   async get<Stored = string>(key: string): Promise<Stored | undefined> {
-    return this.#reporting(async () => (await this.#client.get(key, NEWEST)).text() as Stored);
+    return this.#reporting(async () => {
+      const read = await this.#client.get(this.#keys.stored(key), READ_NEWEST);
+      return read.text() as Stored;
+    });
   }
 
   async getMany<Stored = string>(keys: readonly string[]): Promise<(Stored | undefined)[]> {
-    return this.#reporting(async () => {
-      const found = keys.map((): Stored | undefined => undefined);
-      for await (const { index, values, error } of this.#client.getMany(keys, NEWEST)) {
-        if (error !== undefined) throw error;
-        found[index] = values.text() as Stored;
-      }
-      return found;
-    });
+    return this.#read<Stored>(keys.map((key) => this.#keys.stored(key)));
   }
 
   async has(key: string): Promise<boolean> {
@@ -58,42 +98,41 @@ export class KeyvCoterie {
    */
   async set(key: string, value: string, ttl?: number): Promise<void> {
     const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.ceil(ttl));
-    await this.#client.put(key, value, { ...NEWEST, ttlMs });
+    const write = { type: 'put', valueAt: () => value, ttlMs } as const;
+    await this.#client[ORDERED_WRITES].write(this.#keys.stored(key), write);
   }
 
   /** Returns whether there was something to delete. */
   async delete(key: string): Promise<boolean> {
-    return this.#reporting(async () => {
-      const { values, context } = await this.#client.get(key, NEWEST);
-      if (values.length === 0) return false;
-      // As with `set`, what is older goes too: of many deletes at once each would leave a tombstone.
-      await this.#client.delete(key, { context, ...NEWEST });
-      return true;
-    });
+    return this.#reporting(() => this.#delete(this.#keys.stored(key)));
   }
 
+  /** Returns whether there was something to delete; to Keyv 6 it says so for each key. */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const deleted = await Promise.all(keys.map((key) => this.delete(key)));
-    return deleted.includes(true);
+    // The declared type is the one that Keyv 5 demands of a store; Keyv 6 takes any store.
+    return this.#keys.version === 6 ? (deleted as unknown as boolean) : deleted.includes(true);
   }
 
-  /** Deletes all keys of the namespace. Throws CoterieError BAD_ARGUMENT if there is none. */
+  /**
+   * Deletes all keys of the cache. Throws CoterieError BAD_ARGUMENT, and deletes nothing, if they
+   * cannot be told from other keys.
+   */
   async clear(): Promise<void> {
     return this.#reporting(async () => {
-      const { namespace } = this;
-      if (namespace === undefined) {
-        throw new CoterieError('BAD_ARGUMENT', 'clear() needs a namespace: it would delete all');
+      for await (const keys of this.#batches(this.#keys.toClear())) {
+        await Promise.all(keys.map((key) => this.#delete(key)));
       }
-      for await (const keys of this.#batches(namespace)) await this.deleteMany(keys);
     });
   }
 
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, void> {
-    for await (const keys of this.#batches(namespace)) {
-      const values = await this.getMany(keys);
+    const { prefix, hidden } = this.#keys.toList(namespace);
+    for await (const keys of this.#batches(prefix)) {
+      const values = await this.#read<string>(keys);
       for (const [index, key] of keys.entries()) {
         const value = values[index];
-        if (value !== undefined) yield [key, value];
+        if (value !== undefined) yield [key.slice(hidden), value];
       }
     }
   }
@@ -102,12 +141,27 @@ export class KeyvCoterie {
     await this.#client.close();
   }
 
-  async *#batches(namespace: string | undefined): AsyncGenerator<string[], void, void> {
-    const utf8 = new TextDecoder();
+  #read<Stored>(storedKeys: readonly string[]): Promise<(Stored | undefined)[]> {
+    return this.#reporting(async () => {
+      const found = storedKeys.map((): Stored | undefined => undefined);
+      for await (const { index, values, error } of this.#client.getMany(storedKeys, READ_NEWEST)) {
+        if (error !== undefined) throw error;
+        found[index] = values.text() as Stored;
+      }
+      return found;
+    });
+  }
+
+  #delete(storedKey: string): Promise<boolean> {
+    return this.#client[ORDERED_WRITES].write(storedKey, { type: 'delete-if-found' });
+  }
+
+  async *#batches(prefix: string): AsyncGenerator<string[], void, void> {
     let batch: string[] = [];
-    const prefix = namespace === undefined ? undefined : `${namespace}:`;
-    for await (const key of this.#client.scan({ prefix })) {
-      batch.push(utf8.decode(key));
+    for await (const bytes of this.#client.scan({ prefix })) {
+      // A key that is not UTF-8 is none of Keyv's.
+      const key = textIn(bytes, 0, bytes.length);
+      if (key !== undefined) batch.push(key);
       if (batch.length < BATCH) continue;
       yield batch;
       batch = [];
@@ -115,12 +169,12 @@ export class KeyvCoterie {
     if (batch.length > 0) yield batch;
   }
 
-  /** Keyv swallows failed reads, so `error` listeners are told here. */
+  /** Keyv 5 swallows failed reads, so `error` listeners are told here. Keyv 6 tells its own. */
   async #reporting<T>(task: () => Promise<T>): Promise<T> {
     try {
       return await task();
     } catch (error) {
-      for (const listener of this.#listeners) listener(error);
+      if (this.#keys.version !== 6) for (const listener of this.#listeners) listener(error);
       throw error;
     }
   }

@@ -1,27 +1,60 @@
-/** The store for express-session, without express: what it asks of the nodes, and what it answers. */
+/** The store for express-session, without express, on simulated nodes and clocks. */
 import * as assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
+import { promisify } from 'node:util';
 import { coterieStore } from '../../src/client/express-session.ts';
-import type { PutRequest, ServerReply } from '../../src/wire/client-messages.ts';
+import type { SessionData } from '../../src/client/express-session.ts';
 import { suite } from '../suite.ts';
-import { APPLIED, inProcess, value } from './world.ts';
+import { simulated } from './simulated.ts';
+import type { Simulated } from './simulated.ts';
+import { inProcess, value } from './world.ts';
 
 const sessions = suite('the store for express-session');
 const DAY_MS = 86_400_000;
 
-const storeOver = (...replies: ServerReply[]) => {
-  const { clock, heard, store: client } = inProcess(replies);
+type Session = SessionData & { readonly user?: string | null; readonly count?: number };
+
+/** An application server that uses the node `at`, with a clock that is `skewMs` ahead. */
+const serverOf = (cluster: Simulated, at = 0, skewMs = 0) => {
+  const { client, clock, puts } = cluster.connect(at, skewMs);
   const store = new (coterieStore({ Store: class {} }))(client);
-  return { clock, store, put: (index: number) => heard[index] as PutRequest };
+  return {
+    client,
+    clock,
+    puts,
+    get: () => promisify(store.get.bind(store))('a') as Promise<Session | null>,
+    set: (session: Session) => promisify(store.set.bind(store))('a', session),
+    touch: (session: Session) => promisify(store.touch.bind(store))('a', session),
+    destroy: () => promisify(store.destroy.bind(store))('a'),
+  };
 };
 
-sessions('a cookie that lasts until the browser is closed gives the session a day', async () => {
-  for (const maxAge of [false, null, undefined] as const) {
-    const { clock, store, put } = storeOver(APPLIED);
-    await new Promise((done) => store.set('a', { cookie: { maxAge } }, done));
-    assert.equal(put(0).expiresAt, clock.wallMs() + DAY_MS, String(maxAge));
-  }
-});
+const cookie = {};
+
+sessions('a cookie that lasts until the browser is closed gives the session a day', () =>
+  simulated(async (cluster) => {
+    const { clock, set, puts } = serverOf(cluster);
+    for (const none of [false, null, undefined] as const) {
+      await set({ cookie: { maxAge: none, expires: none } });
+      assert.ok(Math.abs(Number(puts.at(-1)!.expiresAt) - clock.wallMs() - DAY_MS) < 100);
+    }
+  }),
+);
+
+sessions('a session that is read and set again ends when its cookie does', () =>
+  simulated(async (cluster) => {
+    const { clock, get, set, touch, puts } = serverOf(cluster);
+    for (const lifeMs of [30 * DAY_MS, 2000]) {
+      const expires = new Date(clock.wallMs() + lifeMs);
+      await set({ cookie: { expires } });
+      await set((await get())!);
+      await touch((await get())!);
+      for (const put of puts.splice(0)) assert.ok(Math.abs(Number(put.expiresAt) - +expires) < 100);
+    }
+    cluster.world.clock.advance(2100);
+    assert.equal(await get(), null);
+  }),
+);
 
 sessions('it is a store of its module, also for a compiler that knows that one', () => {
   // As @types/express-session has it.
@@ -33,42 +66,100 @@ sessions('it is a store of its module, also for a compiler that knows that one',
 });
 
 sessions('a stored value that is no session is told as an error', async () => {
-  const { store } = storeOver(value('{"cookie":'));
+  const store = new (coterieStore({ Store: class {} }))(inProcess([value('{"cookie":')]).store);
   const error = await new Promise((done) => store.get('a', done));
   assert.match(String(error), /not JSON/);
 });
 
-/** What is stored, as the store writes it. */
-const textOf = (put: PutRequest): string => new TextDecoder().decode(put.value as Uint8Array);
-
-sessions('a touch renews the cookie that is stored, and nothing else', async () => {
-  const saved = { cookie: { maxAge: 1000, path: '/' }, name: 'alice' };
-  const first = storeOver(APPLIED);
-  await new Promise((done) => first.store.set('a', saved, done));
-  const { clock, store, put } = storeOver(value(textOf(first.put(0))), APPLIED);
-  const touched = { cookie: { maxAge: 60_000, path: '/' }, name: 'as this request read it' };
-  await new Promise((done) => store.touch('a', touched, done));
-  const { session } = JSON.parse(textOf(put(1))) as { session: unknown };
-  assert.deepEqual(session, { cookie: touched.cookie, name: 'alice' });
-  assert.equal(put(1).expiresAt, clock.wallMs() + 60_000);
-});
-
-sessions('a touch counts as old as the save that it renews, or as can be retried', async () => {
-  for (const [agoMs, countsMs] of [
-    [7000, 7000],
-    [3_600_000, 300_000],
-    // By a clock that was ahead.
-    [-3_600_000, 0],
-  ] as const) {
-    const first = storeOver(APPLIED);
-    await new Promise((done) => first.store.set('a', { cookie: {} }, done));
-    const nowMs = first.clock.wallMs();
-    const stored = textOf(first.put(0)).replace(`${nowMs}`, `${nowMs - agoMs}`);
-    const { store, put } = storeOver(value(stored), APPLIED);
-    await new Promise((done) => store.touch('a', { cookie: {} }, done));
-    assert.equal(put(1).writtenAt, nowMs - countsMs);
-    assert.equal(put(1).expiresAt, nowMs + DAY_MS, 'its life begins now all the same');
+sessions('no change is lost between two servers, however far their clocks differ', async () => {
+  for (const skewMs of [200, -200, 20 * 60_000, -DAY_MS / 4]) {
+    await simulated(async (cluster) => {
+      const servers = [serverOf(cluster, 0, skewMs), serverOf(cluster, 1)] as const;
+      for (let count = 1; count <= 10; count++) {
+        const { get, set } = servers[count % 2]!;
+        await set({ cookie, user: 'alice', count: ((await get())?.count ?? 0) + 1 });
+      }
+      for (const [one, other] of [servers, servers.toReversed()]) {
+        await one.set({ ...(await one.get())!, user: 'alice' });
+        await other.set({ ...(await other.get())!, user: null });
+        assert.deepEqual(await one.get(), { cookie, user: null, count: 10 }, `${skewMs} ms`);
+      }
+      for (const [one, other] of [servers, servers.toReversed()]) {
+        await one.set({ cookie, user: 'bob' });
+        assert.equal((await other.get())?.user, 'bob');
+        await other.destroy();
+        assert.equal(await one.get(), null);
+      }
+    });
   }
 });
+
+sessions('a touch beats neither a set nor a destroy by a clock that is behind', async () => {
+  let siblings = 0;
+  for (const change of ['set', 'destroy'] as const) {
+    await simulated(async (cluster) => {
+      const [ahead, behind] = [serverOf(cluster, 0, 2000), serverOf(cluster, 1, -2000)];
+      for (let lateMs = -4; lateMs <= 4; lateMs += 0.5) {
+        await ahead.set({ cookie, user: 'alice' });
+        await Promise.all([
+          cluster.after(-lateMs).then(() => ahead.touch({ cookie })),
+          cluster.after(lateMs).then(() => behind[change]({ cookie, user: null })),
+        ]);
+        assert.equal((await ahead.get())?.user ?? null, null, `${change} ${lateMs} ms later`);
+        // Both were written, and only their dates decide.
+        const { values } = await ahead.client.get('session:a', { lastWriteWins: false });
+        siblings += values.length - (change === 'set' ? 1 : 0);
+      }
+    });
+  }
+  assert.ok(siblings > 0, 'some touches were concurrent');
+});
+
+sessions('a touch renews the cookie that is stored, and nothing else', () =>
+  simulated(async (cluster) => {
+    const { clock, get, set, touch, puts } = serverOf(cluster);
+    await set({ cookie: { maxAge: 1000 }, user: 'alice' });
+    await touch({ cookie: { maxAge: 60_000 }, user: 'as this request read it' });
+    assert.ok(Math.abs(Number(puts[1]!.expiresAt) - clock.wallMs() - 60_000) < 100);
+    assert.deepEqual(await get(), { cookie: { maxAge: 60_000 }, user: 'alice' });
+  }),
+);
+
+sessions('a touch counts as old as the save that it renews, or as can be retried', () =>
+  simulated(async (cluster) => {
+    const { clock, set, touch, puts } = serverOf(cluster);
+    await set({ cookie });
+    clock.skewMs += 7000;
+    await touch({ cookie });
+    assert.equal(puts[1]!.writtenAt, puts[0]!.writtenAt);
+    clock.skewMs += 600_000;
+    await touch({ cookie });
+    assert.ok(Math.abs(clock.wallMs() - puts[2]!.writtenAt - 300_000) < 100);
+  }),
+);
+
+sessions('set stores the session as it was at the call, even if the client closes next', () =>
+  simulated(async (cluster) => {
+    const { client, set } = serverOf(cluster);
+    const session = { cookie, count: 1 };
+    const saved = set(session);
+    session.count = 2;
+    await Promise.all([saved, client.close()]);
+    assert.equal((await serverOf(cluster).get())?.count, 1);
+  }),
+);
+
+sessions('with one owner left, nothing is read from it and nothing is written', () =>
+  simulated(async (cluster) => {
+    const { get, set, touch, destroy, puts } = serverOf(
+      cluster,
+      await cluster.leaveOneOwner('session:a'),
+    );
+    for (const call of [get, set, touch, destroy]) {
+      await assert.rejects(call({ cookie }), { name: 'CoterieError', retryable: true });
+    }
+    assert.deepEqual(puts, []);
+  }, 5),
+);
 
 sessions.run();

@@ -3,7 +3,7 @@
  * test suite, unmodified, and an application with sessions. The packages are installed into a
  * temporary folder, because the suite brings more than the rest of the project together.
  *
- * Needs the package registry; run by .ci/run, not by npm test.
+ * Needs the package registry and, for Keyv 6, Node 24 in COTERIE_TEST_NODE24; run by .ci/run, not by npm test.
  */
 import * as assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -28,6 +28,7 @@ const adapters = suite('stores for others');
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const PACKAGES = [
   'keyv@5.6.0',
+  'keyv6@npm:keyv@6.2.0',
   '@keyv/test-suite@2.1.2',
   'express@4.22.1',
   'express-session@1.18.2',
@@ -79,9 +80,11 @@ const expect = Object.assign(
 adapters('Keyv’s types take the store, alone or among options', () => {
   const store = join(ROOT, 'dist/src/client/keyv.js');
   const program = `import Keyv from 'keyv';
+    import Keyv6 from 'keyv6';
     import { KeyvCoterie } from '${store}';
     declare const store: KeyvCoterie;
-    export const caches = [new Keyv(store), new Keyv({ store, namespace: 'cache' })];`;
+    export const caches = [new Keyv(store), new Keyv({ store, namespace: 'cache' })];
+    export const newer = [new Keyv6(store), new Keyv6({ store, namespace: 'cache' })];`;
   writeFileSync(join(folder, 'caches.mts'), program);
   const options =
     '--noEmit --strict --exactOptionalPropertyTypes --target es2022 --module nodenext';
@@ -151,6 +154,14 @@ adapters(
     assert.deepEqual(await keyv.setMany(many), [true, false, true]);
   },
 );
+
+adapters('caches of Keyv 5 and 6 touch only their own keys', () => {
+  const node = process.env['COTERIE_TEST_NODE24'] ?? process.execPath;
+  const version = execFileSync(node, ['--version'], { encoding: 'utf8' });
+  assert.ok(parseInt(version.slice(1)) >= 24, 'set COTERIE_TEST_NODE24 to a binary of Node 24');
+  const program = fileURLToPath(new URL('keyv-caches.js', import.meta.url));
+  execFileSync(node, [program, folder, cluster.urls[0]!], { stdio: 'inherit' });
+});
 
 type Visit = { readonly session: Record<string, unknown> & { cookie: { maxAge: number } } };
 

@@ -1,0 +1,55 @@
+/** Real clients, each with a clock of its own, of a cluster in the simulator. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { clientOver } from '../../src/client/direct-transport.ts';
+import { LifeClock } from '../../src/sim/clock.ts';
+import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
+import { cluster } from '../sim/cluster.ts';
+
+const clusterOf = (nodes: number) => {
+  const { world } = cluster(nodes);
+  let clients = 0;
+  /** A client of the node `at` whose clock is `skewMs` ahead, and the puts that it sends. */
+  const connect = (at: number, skewMs = 0) => {
+    const host = world.hosts[at]!;
+    const clock = new LifeClock(world.clock, skewMs);
+    const puts: PutRequest[] = [];
+    const handler: ClientHandler = {
+      welcome: (...hello) => host.node!.handler.welcome(...hello),
+      handle: (request, reply) => {
+        if (request.type === 'put') puts.push(request);
+        world.ask(host, request, reply);
+      },
+    };
+    const client = clientOver(handler, { clock, random: world.random(`client ${++clients}`) });
+    return { client, clock, puts };
+  };
+  const after = (ms: number) => new Promise<void>((done) => world.clock.schedule(done, ms));
+  /** Kills all owners of `key` but one, waits until it knows, and returns its index. */
+  const leaveOneOwner = async (key: string): Promise<number> => {
+    const { acks } = await connect(0).client.put(key, '{}', { w: 3, strict: true });
+    const [left, ...others] = world.hosts.filter(({ id }) => acks.includes(id));
+    for (const host of others) world.crash(host);
+    world.clock.advance(10_000);
+    return world.hosts.indexOf(left!);
+  };
+  return { world, connect, after, leaveOneOwner };
+};
+
+export type Simulated = ReturnType<typeof clusterOf>;
+
+/** Runs `story` while simulated time passes, from one task to the next. */
+export const simulated = async (
+  story: (cluster: Simulated) => Promise<void>,
+  nodes = 3,
+): Promise<void> => {
+  const made = clusterOf(nodes);
+  const state = { isOver: false };
+  const told = story(made).finally(() => (state.isOver = true));
+  told.catch(() => undefined);
+  while (!state.isOver) {
+    if (made.world.clock.nowMs > 120_000) throw new Error('the story did not end in two minutes');
+    made.world.clock.step();
+    await nextTurn();
+  }
+  await told;
+};
