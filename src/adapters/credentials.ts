@@ -43,11 +43,18 @@ const readAll = (files: SecurityFiles) => {
   return { tls, secrets, tokens, doubts: [...doubtsOfSecrets(secrets), ...doubts] };
 };
 
-/** A line that looks like a comment stays a secret: other nodes may prove themselves by it. */
+/** An odd line stays the secret that it is: other nodes may prove themselves by it. */
 const doubtsOfSecrets = (secrets: readonly Uint8Array[]): readonly string[] =>
-  secrets.some((secret) => /^(#|\/\/).* /.test(Buffer.from(secret).toString()))
-    ? ['secretFile: a line looks like a comment, but every line is a secret that lets a node in']
-    : [];
+  secrets.flatMap((secret) => {
+    const text = Buffer.from(secret).toString();
+    return ODD_SECRETS.filter(([sign]) => sign.test(text)).map(([, why]) => `secretFile: ${why}`);
+  });
+
+const ODD_SECRETS = [
+  [/^(#|\/\/).* /, 'a line looks like a comment, but every line is a secret that lets a node in'],
+  [/\r/, 'a lone CR ends no line, so what stands on both sides of it is one secret'],
+  [/\0/, 'a secret has NUL bytes, as in UTF-16: it differs from the same text in UTF-8'],
+] as const;
 
 const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefined => {
   if (tlsCert === undefined && tlsKey === undefined && tlsCa === undefined) return undefined;

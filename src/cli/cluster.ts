@@ -4,10 +4,13 @@ import type { Command } from 'commander';
 import { DroppedLines, standardOutput } from '../adapters/log-output.ts';
 import { connect } from '../client/index.ts';
 import type { Status } from '../index.ts';
+import { LOG_LEVELS } from '../node/settings/options.ts';
 import { CommandFailure, EXIT, integer, usage } from './exit.ts';
+import { oneOf } from './flag-values.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
 import { statusOf } from './operator.ts';
+import { printable } from './terminal.ts';
 
 type ClusterFlags = {
   readonly nodes: number;
@@ -28,7 +31,7 @@ export const addClusterCommand = (program: Command): void => {
     .option('--nodes <count>', 'how many nodes', integer, 3)
     .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
-    .option('--log-level <level>', 'debug, info, warn, error, silent', 'info')
+    .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
     .option('--allow-faults', 'let the inspector write, cut, slow, kill and start nodes')
     .option('--show-values', 'let the inspector show the bytes of values')
     .option('--json', 'print one line of JSON when all nodes serve, and no log')
@@ -54,7 +57,7 @@ const runCluster = async (flags: ClusterFlags): Promise<void> => {
     values: flags.showValues === true ? 'shown' : 'hidden',
     log: (id, line) => {
       if (flags.json === true && line.startsWith('{')) return;
-      if (!log.write(`${readable(id, line)}\n`)) dropped.add();
+      if (!log.write(`${printable(readable(id, line))}\n`)) dropped.add();
     },
   });
   const leave = (): void => cluster.leave();

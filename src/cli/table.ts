@@ -5,12 +5,15 @@ const WIDE =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6]/g;
 const widthOf = (text: string): number => text.length + (text.match(WIDE)?.length ?? 0);
 
+const oneLine = (cell: string): string =>
+  printable(cell.replaceAll('\n', '\\n').replaceAll('\t', '\\t'));
+
 /** Columns for people; programs ask for `--json`. */
 export const tableText = (
   head: readonly string[],
   cells: readonly (readonly string[])[],
 ): string => {
-  const rows = cells.map((row) => row.map(printable));
+  const rows = cells.map((row) => row.map(oneLine));
   const widths = head.map((title, i) =>
     Math.max(title.length, ...rows.map((row) => widthOf(row[i] ?? ''))),
   );

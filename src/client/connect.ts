@@ -1,5 +1,7 @@
 /** Builds a client from its platform's sockets, clock, randomness and digest. */
 import { CoterieError } from '../core/errors.ts';
+import { parseNodeAddress } from '../core/input/addresses.ts';
+import { parseList } from '../core/input/words.ts';
 import type { Digest } from '../ports/digest.ts';
 import { Client } from './client.ts';
 import type { ClientOptions, ClientParts } from './client.ts';
@@ -65,8 +67,9 @@ export const connectOn = (
     throw new CoterieError('BAD_ARGUMENT', message);
   }
   const coordinator = coordination ?? (known === 'given' ? 'server' : usual);
-  // As text, a list has commas too, and a variable that is not set is no address.
-  const addresses = String(seeds).split(',');
+  // A variable that is not set becomes "undefined", which is refused as an address.
+  const typed = parseList([seeds].flat().map(String))!;
+  const addresses = typed.map((each) => parseNodeAddress(each) ?? each);
   const parts = { clock, random, heed, events: new Events() };
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
   const common = { sockets, ...parts, ...asked };

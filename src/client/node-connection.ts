@@ -4,6 +4,7 @@
  *   opening ──opened, WELCOME──▶ ready ──GOING_AWAY──▶ leaving ──last answer──▶ closed
  *      └── failed, refused, silent ──▶ closed ◀── lost ──┘
  */
+import { parseNodeAddress } from '../core/input/addresses.ts';
 import { CoterieError } from '../core/errors.ts';
 import type { ErrorCode, ErrorDetails } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -72,7 +73,6 @@ const SILENT_BEATS_MAX = 10;
 const IN_FLIGHT_MAX = 128;
 const HELLO_ID = 1;
 const NORMAL_CLOSE = 1000;
-const PORT_MAX = 65_535;
 
 export type Answer =
   | { readonly type: 'replied'; readonly reply: FinalReply }
@@ -346,7 +346,6 @@ export const checkedAddresses = (addresses: readonly string[]): readonly string[
   return [...new Set(addresses.map((address) => address.replace(/\/$/, '')))];
 };
 
-export const isAddress = (address: string): boolean => {
-  const found = /^wss?:\/\/[^/?#\s]+?(?::(\d+))?\/?$/.exec(address);
-  return found !== null && Number(found[1] ?? 0) <= PORT_MAX;
-};
+/** Whether `address` can be dialled as it is. */
+export const isAddress = (address: string): boolean =>
+  parseNodeAddress(address) === address.replace(/\/$/, '');

@@ -8,6 +8,7 @@
  */
 import type { Key } from './ids.ts';
 import { keyOfBytes } from './ids.ts';
+import { parseCount } from './input/quantities.ts';
 import { parseChoice } from './input/words.ts';
 
 const ROLES = ['read', 'write', 'admin'] as const;
@@ -62,11 +63,12 @@ export const parseTokens = (content: unknown): readonly TokenEntry[] => {
     const entry = (each ?? {}) as Readonly<Record<string, unknown>>;
     const wrong = (field: string, expected: string): RangeError =>
       new RangeError(
-        `token ${index + 1}: ${field} must be ${expected}, found ${JSON.stringify(entry[field])}`,
+        `token ${index + 1}: ${field} must be ${expected}, found ${JSON.stringify(entry[field]) ?? 'nothing'}`,
       );
     const unknown = Object.keys(entry).find((field) => !FIELDS.includes(field));
     if (unknown !== undefined) throw new RangeError(`token ${index + 1}: unknown field ${unknown}`);
-    const { name, hash, roles, requestsPerSecondMax, expires } = entry;
+    const { name, hash, roles, requestsPerSecondMax: rate, expires } = entry;
+    const requestsPerSecondMax = parseCount(rate) ?? rate;
     if (typeof name !== 'string' || name === '') throw wrong('name', 'a non-empty string');
     if (typeof hash !== 'string' || !/^[0-9a-f]{64}$/.test(hash))
       throw wrong('hash', '64 hex digits');

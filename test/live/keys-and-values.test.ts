@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
@@ -30,6 +31,24 @@ test('a file and stdin are stored and read back byte for byte', async () => {
   assert.equal(code, 0, stderr);
   assert.ok(back.equals(bytes));
   assert.ok(bytes.equals((await db.get('b')).values[0]));
+});
+
+test('durations take a unit or none, and an address needs no scheme', async () => {
+  const place = node.url.replace('ws://127.0.0.1', 'localhost');
+  for (const [key, ttl] of [
+    ['unit', '30m'],
+    ['bare', '1800000'],
+  ]) {
+    const { code, stderr } = await cli(
+      ['put', key, 'v', '--ttl', ttl, '--timeout', '1 min'],
+      place,
+    );
+    assert.equal(code, 0, stderr);
+    const [{ writtenAt, expiresAt }] = (await db.admin('key.explain', { key })).record.siblings;
+    assert.ok(Math.abs(expiresAt - writtenAt - 1_800_000) < 1000, `${expiresAt - writtenAt}`);
+  }
+  await using client = connect(` ${place}, `);
+  assert.deepEqual((await client.get('unit')).texts(), ['v']);
 });
 
 test('a lone dash is stored, with a note on what reads stdin', async () => {

@@ -171,6 +171,29 @@ test('a file that cannot be used is refused with the cause', async () => {
   assert.match(stderr, /c\.json: line 3, column 3: expected a comma/);
 });
 
+test('a secret file that is read otherwise than it looks is pointed out', () => {
+  const secret = 's'.repeat(32);
+  const doubtsOf = (text) =>
+    openCredentials({ secretFile: file('s', text) })
+      .doubts()
+      .join();
+  assert.equal(doubtsOf(`\ufeff#${secret}\r\n${secret}\r\n`), '');
+  assert.match(doubtsOf(`# the secret of the cluster in the shop\n${secret}`), /like a comment/);
+  assert.match(doubtsOf(`${secret}\r${secret}\r`), /lone CR/);
+});
+
+test('a token keeps to its line of the list, and its rate may be text', async () => {
+  const token = {
+    name: '\x1b[2Ja\nb',
+    hash: 'a'.repeat(64),
+    roles: ['read'],
+    requestsPerSecondMax: '5',
+  };
+  file('t.json', JSON.stringify({ tokens: [token] }));
+  const { stdout } = await run('coterie token list --file t.json');
+  assert.match(stdout, /^\\u001b\[2Ja\\nb +a{12} +read +5 +-$/m);
+});
+
 test('a manifest may begin with a byte-order mark', async () => {
   file('manifest.json', '\ufeff{"format": 1, "partitions": 4, "files": []}\r\n');
   assert.equal((await manifestOf(dir)).partitions, 4);
