@@ -1,12 +1,13 @@
 /**
- * A histogram with fixed buckets, as Prometheus has them: cheap to fill, and the histograms of many
- * nodes can be added up.
+ * The histogram behind metrics, admission and the inspector. Its buckets are fixed, as Prometheus
+ * has them: cheap to fill, and the histograms of many nodes, or of many seconds, can be added up.
  */
 export class Buckets {
   readonly bounds: readonly number[];
   /** One more than the bounds: the last counts values above all of them. */
   readonly #counts: number[];
   #sum = 0;
+  #count = 0;
 
   /** `bounds` ascend; each is the greatest value of its bucket. */
   constructor(bounds: readonly number[]) {
@@ -15,10 +16,22 @@ export class Buckets {
   }
 
   record(value: number): void {
-    let index = 0;
-    while (index < this.bounds.length && value > this.bounds[index]!) index += 1;
-    this.#counts[index]! += 1;
+    let low = 0;
+    let high = this.bounds.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (value > this.bounds[middle]!) low = middle + 1;
+      else high = middle;
+    }
+    this.#counts[low]! += 1;
     this.#sum += value;
+    this.#count += 1;
+  }
+
+  clear(): void {
+    this.#counts.fill(0);
+    this.#sum = 0;
+    this.#count = 0;
   }
 
   get sum(): number {
@@ -26,7 +39,12 @@ export class Buckets {
   }
 
   get count(): number {
-    return this.#counts.reduce((sum, count) => sum + count, 0);
+    return this.#count;
+  }
+
+  /** How many values the bucket at `index` holds. */
+  countAt(index: number): number {
+    return this.#counts[index]!;
   }
 
   /** For each bound, how many values were at most that. */

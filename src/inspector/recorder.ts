@@ -9,6 +9,7 @@
  */
 import type { AnyActorRef } from 'xstate';
 import { bytesOfKey, hexOf, showKey } from '../core/ids.ts';
+import { LatencyWindow } from '../core/latency-window.ts';
 import { Rate } from '../core/rate.ts';
 import { TopK } from '../core/top-k.ts';
 import type { Key, NodeId } from '../core/ids.ts';
@@ -22,7 +23,6 @@ import type { PeerMessage, RequestId } from '../wire/peer-messages.ts';
 import { ActorObserver } from './actor-observer.ts';
 import { Ear } from './ear.ts';
 import { messageFacts, shortFacts } from './facts.ts';
-import { Histogram } from './histogram.ts';
 import type { ActorGauge, HotKey, InspectionRecord, Percentiles, StorySummary } from './records.ts';
 import { replay } from './replay.ts';
 import type { Story } from './story.ts';
@@ -80,7 +80,7 @@ export class Recorder implements Watch {
   readonly #sinks = new Set<Sink>();
   readonly #records: InspectionRecord[] = [];
   readonly #stories = new Map<string, Story>();
-  readonly #latencies = new Map<string, Histogram>();
+  readonly #latencies = new Map<string, LatencyWindow>();
   readonly #hotKeys = new TopK<Key>(256);
   readonly #actors: ActorObserver;
   readonly #alive: Record<string, number> = {};
@@ -277,8 +277,8 @@ export class Recorder implements Watch {
   replied(machine: string, ms: number): void {
     if (!this.isWatched) return;
     let latencies = this.#latencies.get(machine);
-    if (latencies === undefined) this.#latencies.set(machine, (latencies = new Histogram()));
-    latencies.record(ms);
+    if (latencies === undefined) this.#latencies.set(machine, (latencies = recentLatencies()));
+    latencies.record(ms, this.#clock.monotonicMs());
   }
 
   /** A coordinator has ended; `why` it is worth a look, if it is. */
@@ -345,7 +345,11 @@ export class Recorder implements Watch {
     readonly hotKeys: readonly HotKey[];
     readonly sampleEvery: number;
   } {
-    const latencies = [...this.#latencies].map(([name, each]) => [name, each.percentiles()]);
+    const nowMs = this.#clock.monotonicMs();
+    const latencies = [...this.#latencies].map(([name, each]) => [
+      name,
+      percentilesOf(each, nowMs),
+    ]);
     return {
       latencies: Object.fromEntries(latencies) as Record<string, Percentiles>,
       actors: this.#actors.gauges(),
@@ -358,9 +362,8 @@ export class Recorder implements Watch {
     };
   }
 
-  /** Called every few seconds while somebody watches; forgets what is older than two periods. */
+  /** Called every few seconds while somebody watches; forgets hot keys that are old. */
   turn(): void {
-    for (const latencies of this.#latencies.values()) latencies.turn();
     if (++this.#turns % HOT_KEYS_TURNS === 0) this.#hotKeys.turn();
   }
 
@@ -376,3 +379,11 @@ export class Recorder implements Watch {
     for (const sink of this.#sinks) sink.record(record);
   }
 }
+
+/** The last five to ten seconds, in units of 4 µs. */
+const recentLatencies = (): LatencyWindow => new LatencyWindow(5000, 2, 256);
+
+const percentilesOf = (latencies: LatencyWindow, nowMs: number): Percentiles => {
+  const at = (share: number): number => latencies.percentile(share, nowMs) ?? 0;
+  return { count: latencies.count(nowMs), p50: at(0.5), p99: at(0.99), p999: at(0.999) };
+};

@@ -129,6 +129,19 @@ recorders('latencies are counted while somebody watches', () => {
   assert.equal(recorder.gauges().coordinators['get'], 0);
 });
 
+recorders('latencies are those of the last five to ten seconds, short ones too', () => {
+  const { world, recorder } = setup();
+  recorder.subscribe({ record: () => undefined, story: () => undefined });
+  for (let i = 0; i < 99; i++) recorder.replied('get', 0.04);
+  recorder.replied('get', 9000);
+  world.advance(5000);
+  const { count, p50, p99, p999 } = recorder.gauges().latencies['get']!;
+  assert.deepEqual([count, p50.toFixed(2), p99.toFixed(2)], [100, '0.04', '0.04']);
+  assert.ok(Math.abs(p999 / 9000 - 1) < 0.07, String(p999));
+  world.advance(5000);
+  assert.deepEqual(recorder.gauges().latencies['get'], { count: 0, p50: 0, p99: 0, p999: 0 });
+});
+
 recorders('hot keys are those of the last minutes, a forwarded put counted once', () => {
   const { recorder } = setup();
   recorder.subscribe({ record: () => undefined, story: () => undefined });
