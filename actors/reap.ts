@@ -1,8 +1,11 @@
 /**
- * Reap and prune (RULES A9), in two regions. One walks slowly over this node's partitions and notes
- * what could be forgotten. The other leads rounds for the partitions of which this node is the
+ * Reap and prune (RULES A9), in three regions. One walks slowly over this node's partitions and notes
+ * what could be forgotten. Another leads rounds for the partitions of which this node is the
  * first owner: every member enters the round, and old messages get time to arrive. Then, batch by
  * batch, all members put up a fence and testify, and the owners forget what all have testified to.
+ * The third drops the bytes of expired values (A15), for which it needs no other node.
+ *
+ *   expiry  resting ──rest──▶ sweeping ──pace──▶ sweeping … ──through──▶ resting
  *
  *   walk    resting ──rest──▶ walking ──pace──▶ walking … ──through, or enough──▶ resting
  *
@@ -28,6 +31,9 @@ export type ReapPorts = {
   /** Takes a step of the walk; false if that was the last, or enough was found for now. */
   walkOn(): boolean;
   walkRestMs(): number;
+  /** Takes a step of the sweep for expired values; false if that was the last. */
+  sweepOn(): boolean;
+  sweepRestMs(): number;
   /** Whether this node leads anything that is old enough. */
   hasWork(): boolean;
   openRound(): void;
@@ -46,7 +52,11 @@ export type ReapInput = {
   readonly answerTimeoutMs: number;
 };
 
-type ReapContext = ReapInput & { readonly batch: number; readonly isThrough: boolean };
+type ReapContext = ReapInput & {
+  readonly batch: number;
+  readonly isThrough: boolean;
+  readonly isSwept: boolean;
+};
 
 export const reapMachine = setup({
   types: {
@@ -56,6 +66,7 @@ export const reapMachine = setup({
   },
   delays: {
     walkRest: ({ context }) => context.ports.walkRestMs(),
+    sweepRest: ({ context }) => context.ports.sweepRestMs(),
     interval: ({ context }) => context.intervalMs,
     fenceDelay: ({ context }) => context.fenceDelayMs,
     answerTimeout: ({ context }) => context.answerTimeoutMs,
@@ -63,11 +74,13 @@ export const reapMachine = setup({
   },
   guards: {
     isThrough: ({ context }) => context.isThrough,
+    isSwept: ({ context }) => context.isSwept,
     hasWork: ({ context }) => context.ports.hasWork(),
     isThisBatch: ({ context, event }) => 'batch' in event && event.batch === context.batch,
   },
   actions: {
     walkOn: assign(({ context }) => ({ isThrough: !context.ports.walkOn() })),
+    sweepOn: assign(({ context }) => ({ isSwept: !context.ports.sweepOn() })),
     openRound: ({ context }) => context.ports.openRound(),
     fenceBatch: ({ context }) => context.ports.fenceBatch(),
     recordBatch: assign(({ event }) =>
@@ -79,7 +92,7 @@ export const reapMachine = setup({
 }).createMachine({
   id: 'reap',
   type: 'parallel',
-  context: ({ input }) => ({ ...input, batch: -1, isThrough: false }),
+  context: ({ input }) => ({ ...input, batch: -1, isThrough: false, isSwept: false }),
   states: {
     walk: {
       initial: 'resting',
@@ -89,6 +102,17 @@ export const reapMachine = setup({
           entry: 'walkOn',
           always: { guard: 'isThrough', target: 'resting' },
           after: { pace: { target: 'walking', reenter: true } },
+        },
+      },
+    },
+    expiry: {
+      initial: 'resting',
+      states: {
+        resting: { after: { sweepRest: 'sweeping' } },
+        sweeping: {
+          entry: 'sweepOn',
+          always: { guard: 'isSwept', target: 'resting' },
+          after: { pace: { target: 'sweeping', reenter: true } },
         },
       },
     },

@@ -3,7 +3,7 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import { accessSync, constants, existsSync, statSync, statfsSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, statSync, statfsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
@@ -90,15 +90,13 @@ export const openLmdbStorage = (
       const { bavail, bsize } = statfsSync(path);
       return { fileBytes: statSync(path).size, freeBytes: bavail * bsize };
     },
+    reusableBytes: () => {
+      const { freePages, pageSize } = countPages({ root, tables });
+      return freePages * pageSize;
+    },
     pages: () => {
-      const { free, root: names, lastPageNumber, pageSize } = root.getStats() as FileStats;
-      const counted = Object.entries(tables).map(([table, database]) => {
-        const stats = database.getStats() as Stats;
-        return { table, ...pagesOf(stats), largeBytes: stats.overflowPages * pageSize };
-      });
-      const named = pagesOf(names).pages + pagesOf(free).pages + META_PAGES;
-      const used = counted.reduce((sum, { pages }) => sum + pages, named);
-      return [...counted, { table: 'free', pages: Math.max(0, lastPageNumber + 1 - used) }];
+      const { counted, freePages } = countPages({ root, tables });
+      return [...counted, { table: 'free', pages: freePages }];
     },
     close: (done) => {
       commits.whenIdle(() => {
@@ -131,40 +129,52 @@ type FileStats = {
 
 const META_PAGES = 2;
 
+const countPages = ({ root, tables }: Environment) => {
+  const { free, root: names, lastPageNumber, pageSize } = root.getStats() as FileStats;
+  const counted = Object.entries(tables).map(([table, database]) => {
+    const stats = database.getStats() as Stats;
+    return { table, ...pagesOf(stats), largeBytes: stats.overflowPages * pageSize };
+  });
+  const named = pagesOf(names).pages + pagesOf(free).pages + META_PAGES;
+  const used = counted.reduce((sum, { pages }) => sum + pages, named);
+  return { counted, freePages: Math.max(0, lastPageNumber + 1 - used), pageSize };
+};
+
 const pagesOf = (stats: Stats): { readonly pages: number; readonly entries: number } => ({
   pages: stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages,
   entries: stats.entryCount,
 });
 
 /**
- * Copies the file of `dataDir` without its free pages into the folder `draft`, lets `check` verify
- * the copy, given the birthmark of the original, and replaces the original. If anything fails
- * before that, the original stays.
+ * Lets `fill` copy the store of `dataDir` into an empty one in the folder `draft`, and replaces the
+ * original with that. If anything fails before, the original stays.
  */
 export const compactLmdbFile = async (
   dataDir: string,
   draft: string,
-  check: (copy: Storage, birthmark: string | undefined) => Promise<void>,
+  fill: (original: Storage, copy: Storage) => Promise<void>,
 ): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> => {
   const [path, copy] = [join(dataDir, FILE), join(draft, FILE)];
   const bytesBefore = statSync(path).size;
-  const { root } = openIntact(path);
-  try {
-    await root.backup(copy, true);
-  } finally {
-    await root.close();
-  }
-  const storage = openLmdbStorage(draft);
-  try {
-    await check(storage, birthmarkOf(path));
-  } finally {
-    await new Promise<void>((resolve) => storage.close(resolve));
-  }
+  mkdirSync(draft);
+  await withStorage(dataDir, (original) => withStorage(draft, (empty) => fill(original, empty)));
   syncFile(copy);
   const bytesAfter = statSync(copy).size;
   replaceFile(copy, path);
   syncFolder(dataDir);
   return { bytesBefore, bytesAfter };
+};
+
+const withStorage = async (
+  dataDir: string,
+  task: (storage: Storage) => Promise<void>,
+): Promise<void> => {
+  const storage = openLmdbStorage(dataDir);
+  try {
+    await task(storage);
+  } finally {
+    await new Promise<void>((resolve) => storage.close(resolve));
+  }
 };
 
 /** File systems that do not store the time of birth report 0, or the time of the last change. */

@@ -39,7 +39,7 @@ export const addVerifyCommands = (program: Command): void => {
   program
     .command('compact')
     .argument('<dir>', 'the data directory of a node that is stopped')
-    .description('write the data file anew without its free pages')
+    .description('write the data file anew without free pages and deleted or expired values')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  coterie compact ./data/n1\n')
     .action((dir: string, flags: Flags) =>

@@ -134,6 +134,21 @@ export const asAnswer = (
   return writer.take();
 };
 
+/** The earliest expiry among the siblings of the record in `bytes`; Infinity if none has one. */
+export const earliestExpiryIn = (bytes: Uint8Array): number => {
+  const reader = new ByteReader(bytes);
+  reader.skip(FORMAT_BYTES);
+  skipVector(reader);
+  let earliestMs = Infinity;
+  for (let left = reader.varint(); left > 0; left--) {
+    reader.varint();
+    reader.varint();
+    const expiry = skipTail(reader);
+    if (expiry !== 0) earliestMs = Math.min(earliestMs, expiry - 1);
+  }
+  return earliestMs;
+};
+
 /** Whether `header` is what a replica with this very record answers when asked for no values. */
 export const isHeaderOf = (
   header: Uint8Array,

@@ -31,7 +31,7 @@ export const LIMITS = {
     freeBytesMin: bytes(
       64 * MiB,
       [0, 1024 * GiB],
-      'With less free disk space a node leaves writes to the others; reads go on.',
+      'With less room on the disk and inside the data file a node leaves puts to the others. Deletes go on down to a reserve on the disk: a quarter of this, at most 16 MiB.',
     ),
     rowCacheBytes: bytes(
       64 * MiB,
@@ -248,7 +248,7 @@ export const LIMITS = {
     intervalMs: ms(
       60_000,
       [1000, 24 * HOUR_MS],
-      'Pause between two rounds of agreement on what is forgotten, if there is anything.',
+      'Pause between two rounds of agreement on what is forgotten, if there is anything; also the least between two sweeps for expired values.',
     ),
     fenceDelayMs: ms(
       30_000,

@@ -360,8 +360,9 @@ export class Node {
     // The supervisor calls this within its own transition, and cannot be stopped there.
     clock.endOfTurn(() => {
       this.#supervisor.stop();
-      // A drain that ran out of time has left acknowledged writes in memory.
-      if (!hasFailed && this.#organs.store.buffered > 0) this.#organs.store.commit(() => undefined);
+      // A drain that ran out of time has left acknowledged writes in memory. Even without them the
+      // commit stores the time, by which `compact` drops expired values.
+      if (!hasFailed) this.#organs.store.commit(() => undefined);
       if (!hasFailed) this.#mark('stopped');
       links.close(() => storage.close(() => this.#onStopped?.()));
     });

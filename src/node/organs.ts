@@ -150,6 +150,7 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     digest,
     trace,
     ring,
+    passedMs: () => clocks.passedMs(),
     limits: config.replica,
     changed: (key, place) => reapWatch.changed(key, place),
     tellBuffer: (type) => tell('writeBuffer', { type }),

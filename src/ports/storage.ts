@@ -20,14 +20,21 @@ export const checkStorageKey = ({ length }: Uint8Array): void => {
   }
 };
 
+/** `replacedBytes`: the size of the value that the key has now, if the caller knows it. */
 export type StorageOp =
   | {
       readonly type: 'put';
       readonly table: StorageTable;
       readonly key: Uint8Array;
       readonly value: Uint8Array;
+      readonly replacedBytes?: number;
     }
-  | { readonly type: 'remove'; readonly table: StorageTable; readonly key: Uint8Array };
+  | {
+      readonly type: 'remove';
+      readonly table: StorageTable;
+      readonly key: Uint8Array;
+      readonly replacedBytes?: number;
+    };
 
 export type CommitResult =
   | { readonly type: 'durable' }
@@ -82,6 +89,14 @@ export type Storage = {
   birthmark(): string | undefined;
   /** The size of the file and the free space on its disk, bytes. */
   usage(): { readonly fileBytes: number; readonly freeBytes: number };
+  /** Bytes of the file that are free for later commits; absent where a file has no such bytes. */
+  reusableBytes?(): number;
+  /**
+   * Says that space is short, until it is called with undefined. Meanwhile nothing is held back in
+   * the log, and the log empties itself if that takes no more than `spareBytes` on the way. Absent
+   * without a log.
+   */
+  saveSpace?(spareBytes: number | undefined): void;
   /**
    * Checks the next `rowsMax` logged rows not yet in their tables, as they are on disk, and writes
    * damaged ones anew from memory. It is done at the row that was last when the check began. Absent

@@ -56,6 +56,8 @@ export class SimDisk {
   /** Hears the result of each commit. */
   observe: ((ops: readonly StorageOp[], result: CommitResult) => void) | undefined;
   #tables = new Map<StorageTable, SortedTable>();
+  /** The size of a file that never shrinks, once `fillUp` was called. */
+  #grownBytes: number | undefined;
   /** Files made on this disk, each with a birthmark of its own. */
   #births = 1;
   /** Commits written but not synced when their process died: readable until a power loss. */
@@ -111,7 +113,11 @@ export class SimDisk {
         clock.setTimeout(endOldest, lastDue - begunMs);
       },
       birthmark: () => String(this.#births),
-      usage: () => ({ fileBytes: this.#fileBytes(), freeBytes: this.faults.freeBytes }),
+      usage: () => ({
+        fileBytes: this.#grownBytes ?? this.#fileBytes(),
+        freeBytes: this.faults.freeBytes,
+      }),
+      reusableBytes: () => this.#reusableBytes(),
       close: (done) => {
         const finish = (): void => {
           life.closing = undefined;
@@ -121,6 +127,15 @@ export class SimDisk {
         else life.closing = finish;
       },
     };
+  }
+
+  /**
+   * Leaves `freeBytes` on the disk. From now on the file behaves like a real one: it takes free
+   * space as it grows, and keeps what is freed in it for later commits.
+   */
+  fillUp(freeBytes: number): void {
+    this.faults.freeBytes = freeBytes;
+    this.#grownBytes ??= this.#fileBytes();
   }
 
   /** Commits that a power loss now would undo. */
@@ -152,6 +167,7 @@ export class SimDisk {
   wipe(): void {
     this.#births += 1;
     this.#tables = new Map();
+    this.#grownBytes = undefined;
     this.#pageCache = [];
     this.#life.underWay.length = 0;
   }
@@ -195,7 +211,7 @@ export class SimDisk {
   #failureOf(ops: readonly StorageOp[], tookMs: number): string | undefined {
     if (this.faults.failing) return 'EIO';
     if (tookMs > COMMIT_DEADLINE_MS) return `a commit took longer than ${COMMIT_DEADLINE_MS} ms`;
-    return bytesIn(ops) > this.faults.freeBytes ? 'ENOSPC' : undefined;
+    return bytesIn(ops) > this.faults.freeBytes + this.#reusableBytes() ? 'ENOSPC' : undefined;
   }
 
   #apply(ops: readonly StorageOp[]): void {
@@ -203,6 +219,14 @@ export class SimDisk {
       if (op.type === 'put') this.#table(op.table).set(byteString(op.key), op.value);
       else this.#table(op.table).delete(byteString(op.key));
     }
+    if (this.#grownBytes === undefined) return;
+    const growth = Math.max(0, this.#fileBytes() - this.#grownBytes);
+    this.#grownBytes += growth;
+    this.faults.freeBytes -= growth;
+  }
+
+  #reusableBytes(): number {
+    return this.#grownBytes === undefined ? 0 : Math.max(0, this.#grownBytes - this.#fileBytes());
   }
 
   #fileBytes(): number {

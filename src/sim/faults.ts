@@ -185,7 +185,8 @@ export const FAULTS = {
     },
   },
   /**
-   * Free space falls below the floor; sometimes to nothing, so that a commit fails: the node ends.
+   * Free space falls below the floor, where deletes go on, or below the hard reserve; sometimes to
+   * nothing, so that a commit fails: the node ends.
    */
   'full-disk': {
     perSecondMax: 0.3,
@@ -195,7 +196,7 @@ export const FAULTS = {
       world.say(`${host.id}'s disk is full`);
       const { faults } = host.disk;
       const before = faults.freeBytes;
-      faults.freeBytes = chance < 0.3 ? 0 : Math.min(before, 1024 * 1024);
+      faults.freeBytes = chance < 0.3 ? 0 : Math.min(before, (chance < 0.6 ? 1 : 48) * 2 ** 20);
       world.during(500 + size * 4000, () => {
         faults.freeBytes = 2 ** 40;
         if (host.node === undefined) restartLater(world, host, strike);

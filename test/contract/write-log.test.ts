@@ -42,8 +42,11 @@ const op = fc
   .tuple(fc.constantFrom('records', 'merkle'), fc.nat(23), fc.option(fc.nat(999)), fc.nat(9))
   .map(([table, key, value, size]): StorageOp => {
     const place = { table: table as StorageTable, key: KEYS[key]! };
-    if (value === null) return { type: 'remove', ...place };
-    return { type: 'put', ...place, value: text(`${value}`.padStart(size === 0 ? 150 : 3, '.')) };
+    // What is said about the replaced value may be wrong, and must only decide where a record goes.
+    const replacedBytes = [0, 0, 0, 60, 150][(key + size) % 5]!;
+    if (value === null) return { type: 'remove', ...place, replacedBytes };
+    const bytes = text(`${value}`.padStart(size === 0 ? 150 : 3, '.'));
+    return { type: 'put', ...place, value: bytes, replacedBytes };
   });
 /** The records, each read by its key. */
 const recordsOf = (storage: Storage): string[] =>
@@ -96,6 +99,9 @@ logs('keeps every answered commit through any number of lives, and none in part'
             assert.deepEqual(stateOf(log), states[answered], 'visible is durable');
             assert.deepEqual(recordsOf(log), states[answered]!.filter(isOfRecord), 'one by one');
           });
+          if (random.integer(6) === 0) {
+            log.saveSpace!([undefined, undefined, -Infinity, 40, Infinity][random.integer(5)]);
+          }
           // What is found damaged on disk, or said to be, is mended beside whatever is under way.
           if (i % 5 === 4) log.checkLog!(2, () => random.integer(3) > 0);
           assert.deepEqual(stateOf(log), states[answered], 'mended or not');
@@ -321,6 +327,45 @@ logs('of a record that is written again and again only the last goes to its plac
   }
   for (let i = 0; i < 10; i++) log.commit([], () => world.advance(10));
   assert.equal(put('4', 90), '3', 'a pass has placed what was held');
+});
+
+logs('deletes of small values bring a pass forward by what they would free', () => {
+  const world = new WorldClock();
+  const base = new SimDisk().open(new LifeClock(world), randomStream(1, 'disk'));
+  const value = text('.'.repeat(LIMITS.rowBytesMax));
+  const place = (key: Uint8Array) => ({ table: 'records', key }) as const;
+  base.commit(
+    KEYS.map((key) => ({ type: 'put', ...place(key), value })),
+    () => undefined,
+  );
+  const log = withWriteLog(base, nodeDigest, { ...LIMITS, heldRows: Infinity, logRows: Infinity });
+  for (const key of KEYS) {
+    log.commit([{ type: 'remove', ...place(key), replacedBytes: value.length }], () => undefined);
+    world.advance(10);
+  }
+  const { length } = base.range('records', { limit: 100 });
+  assert.ok(length <= 6, `${length} deleted values are still in their places`);
+});
+
+logs('while space is short the log empties itself, if there is room to place what it holds', () => {
+  const world = new WorldClock();
+  const disk = new SimDisk();
+  const base = disk.open(new LifeClock(world), randomStream(1, 'disk'));
+  const log = withWriteLog(base, nodeDigest, { ...LIMITS, heldRows: Infinity, logRows: Infinity });
+  for (const key of KEYS) {
+    log.commit([{ type: 'put', table: 'records', key, value: text('v') }], () => undefined);
+  }
+  const rowsWith = (spareBytes: number | undefined): number[] => {
+    log.saveSpace!(spareBytes);
+    world.advance(1000);
+    return ([LOG_TABLE, 'records'] as const).map((each) => base.range(each, { limit: 100 }).length);
+  };
+  assert.deepEqual(rowsWith(undefined), [KEYS.length, 0]);
+  assert.deepEqual(rowsWith(20), [KEYS.length, 0]);
+  assert.deepEqual(rowsWith(1000), [0, KEYS.length]);
+  const { commits: before } = disk;
+  rowsWith(1000);
+  assert.equal(disk.commits, before, 'an empty log makes no commits');
 });
 
 logs('a check of the log ends, however much comes meanwhile', () => {

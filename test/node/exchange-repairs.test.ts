@@ -78,6 +78,7 @@ exchanges('ends a repair that finds nothing to send any more, after it has begun
   const told: string[] = [];
   const parts = {
     ...{ replica: { read: () => undefined }, admission: { begin: () => undefined } },
+    store: { refusal: undefined },
     ...{ digest: nodeDigest, rounds: { current: 0 }, config: { hintBatchBytesMax: 1000 } },
     tellExchange: ({ type }: { readonly type: string }) => told.push(type),
   } as unknown as ExchangeRepairsParts;

@@ -4,6 +4,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { actorId, keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
 import { encodeRecord } from '../../src/core/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config.ts';
+import { DISK_REFUSALS } from '../../src/node/store/free-space.ts';
 import { Replica } from '../../src/node/store/replica.ts';
 import type { ReplicaParts } from '../../src/node/store/replica.ts';
 import { LifeClock } from '../../src/sim/clock.ts';
@@ -163,7 +164,7 @@ replicas('mints nothing that it has no room for: for other owners, or on its dis
   assert.deepEqual(answers.slice(99), ['minted', 'OVERLOADED']);
   assert.equal(store.open(keyOfText('k100')).held, 'nothing');
 
-  const full = Object.create(store, { refusal: { value: 'INSUFFICIENT_STORAGE' } });
+  const full = { refusalOf: () => DISK_REFUSALS.low } as never;
   assert.equal(mintAt(101, replicaOf({ store: full, ring } as StoreBench)), 'INSUFFICIENT_STORAGE');
 });
 

@@ -65,7 +65,12 @@ routers('nor is it handed on again, though this node is no owner either', () => 
   const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
   const born: unknown[] = [];
   const router = new Router({
-    ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, store: {} },
+    ...{
+      self,
+      clock: new LifeClock(new WorldClock()),
+      config: DEFAULT_CONFIG,
+      store: { refusalOf: () => undefined },
+    },
     ...{ prefixDefaults: [], replica: { fastestIn: () => undefined } },
     nursery: {
       ...{ isFull: false, alive: 0, upcoming: 1 },
@@ -95,7 +100,7 @@ routers('a strict put that names no disks wants as many as acks, and is no bad q
       ...{ ownersOf: () => [a, b, c], ownersIn: () => [a, b, c] },
       ...{ placeOf: () => PLACE, readersIn: () => [] },
     },
-    store: {},
+    store: { refusalOf: () => undefined },
   } as unknown as RouterParts);
   const put = { key: keyOfText('k'), value: 'tombstone', strict: true } as PutCommand;
   const replies: PutReply[] = [];
@@ -131,7 +136,7 @@ routers(
         ...{ placeOf: () => PLACE, readersIn: () => [a, b, c] },
       },
       ...{
-        store: {},
+        store: { refusalOf: () => undefined },
         replica: { fastestIn: () => undefined },
         admission: { timed: () => undefined },
       },
@@ -162,7 +167,11 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
     const replies = { size: 0, expect: () => 1, answer };
     const router = new Router({
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
-      ...{ prefixDefaults: [], store: {}, replica: { fastestIn: () => undefined } },
+      ...{
+        prefixDefaults: [],
+        store: { refusalOf: () => undefined },
+        replica: { fastestIn: () => undefined },
+      },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },
         bear: (_request: number, birth: Birth) => birth.onCrash(new Error('broken')),
@@ -193,7 +202,11 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
   let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
   const router = new Router({
     ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
-    ...{ prefixDefaults: [], store: {}, admission: { timed: <T>(_: string, reply: T) => reply } },
+    ...{
+      prefixDefaults: [],
+      store: { refusalOf: () => undefined },
+      admission: { timed: <T>(_: string, reply: T) => reply },
+    },
     ports: {
       putReplies: { size: 0, expect: () => assert.fail('it was coordinated') },
       getReplies: { size: 0, expect: (reply: typeof read) => (read = reply) },

@@ -137,6 +137,7 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
       differing: 0,
       leftToPeer: 0,
       leftOut: 0,
+      isPartial: false,
       walk: [],
       carried: NOTHING_CARRIED,
       looksBefore: new Map(),
@@ -190,12 +191,12 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     const { clock } = this.#parts;
     const tally = this.#log.of(exchange.peer);
     const pending = tally.looks.size + exchange.leftToPeer;
-    if (pending === 0 && exchange.run?.partition === undefined)
+    if (pending === 0 && !exchange.isPartial && exchange.run?.partition === undefined)
       tally.equalAtMs = clock.monotonicMs();
     keepOtherLooks(exchange, tally);
     // Its ring may not show us as co-owners yet: try others first.
     if (this.#parts.completeness.wants(exchange.peer)) this.#turns.passOver(exchange.peer);
-    this.#end(exchange, 'finished', pending);
+    this.#end(exchange, exchange.isPartial ? 'abandoned' : 'finished', pending);
   }
 
   abandon(): void {

@@ -1,6 +1,10 @@
 /**
  * Makes differing records equal (paper § 4.7): fetches the peer's and makes them durable here, then
  * sends ours wherever the peer still lacks something.
+ *
+ * A node whose disk is full walks on past what it has no room for, to find the deletes that it has
+ * missed (RULES A14). It fetches only keys that it holds, and sends nothing, since the peer may be
+ * full as well and would never answer.
  */
 import type { ExchangeEvent } from '../../../actors/exchange.ts';
 import { carriedOf } from '../../core/admission.ts';
@@ -11,7 +15,7 @@ import { decodeRecord } from '../../core/record-bytes.ts';
 import type { KeyedRecord, TreeAnswer } from '../../wire/peer-messages.ts';
 import type { DeskParts } from './desk-parts.ts';
 import type { ExchangeLog } from './exchange-log.ts';
-import { forgetComplete } from './exchange-walk.ts';
+import { forgetComplete, markPartial } from './exchange-walk.ts';
 import type { Exchange, Numberless, RepairStep } from './exchange-walk.ts';
 import { hashOfRecord } from '../store/stored.ts';
 import { recordsOf } from './tree-answers.ts';
@@ -31,7 +35,12 @@ export class ExchangeRepairs {
     this.#log = log;
   }
 
-  begin(exchange: Exchange, step: RepairStep): void {
+  begin(exchange: Exchange, wanted: RepairStep): void {
+    let step = wanted;
+    if (this.#isDiskFull()) {
+      markPartial(exchange);
+      step = { ...step, differences: step.differences.filter(({ ours }) => ours !== undefined) };
+    }
     exchange.walk = [...exchange.walk, step];
     const keys = step.differences.flatMap(({ key, theirs }) => (theirs === undefined ? [] : [key]));
     // The time the peer takes counts as rest of this node.
@@ -55,8 +64,9 @@ export class ExchangeRepairs {
       ]),
     );
     // The next exchange asks again for what this node cannot take now.
-    if (!replica.takeAll(answer)) return;
-    this.#count(exchange, answer.entries, 'pulled');
+    if (replica.takeAll(answer)) this.#count(exchange, answer.entries, 'pulled');
+    else if (this.#isDiskFull()) markPartial(exchange);
+    else return;
     const asked = step.differences.filter(({ theirs: hash }) => hash !== undefined);
     // At least one, so that the walk ends whatever the peer says.
     const looked = Math.max(1, answer.looked);
@@ -77,6 +87,10 @@ export class ExchangeRepairs {
 
   #push(exchange: Exchange, step: RepairStep, theirs: ReadonlyMap<Key, bigint>): void {
     const { digest, rounds } = this.#parts;
+    if (exchange.isPartial) {
+      exchange.walk = stepDone(exchange.walk);
+      return this.#parts.tellExchange({ type: 'repair.done' });
+    }
     const keys = step.differences.map(({ key }) => key);
     const { entries, looked } = recordsOf(
       this.#parts,
@@ -92,6 +106,10 @@ export class ExchangeRepairs {
     }
     this.#count(exchange, entries, 'pushed');
     this.#parts.ask(exchange, { type: 'deliver', round: rounds.current, entries });
+  }
+
+  #isDiskFull(): boolean {
+    return this.#parts.store.refusal === 'INSUFFICIENT_STORAGE';
   }
 
   /** Adds these records to the work of the step under way, and to what operators are told. */

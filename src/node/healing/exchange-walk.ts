@@ -40,6 +40,8 @@ export type Exchange = {
   leftToPeer: number;
   /** Differences that there was no room to remember for a second look. */
   leftOut: number;
+  /** Whether it passed over differences because this node's disk is full (A14). */
+  isPartial: boolean;
   walk: Walk;
   /** The work of the repair under way, so far. */
   carried: Carried;
@@ -172,6 +174,12 @@ const leafOfKey = ({ ring }: Pick<WalkParts, 'ring'>, key: Key): number =>
   leafOf(ring.placeOf(key).position, ring.inForce.partitions);
 
 const UNASKED = 'an answer of another kind than its question';
+
+/** Marks an exchange that leaves differences unrepaired: it is no snapshot from here on (C4). */
+export const markPartial = (exchange: Exchange): void => {
+  exchange.isPartial = true;
+  exchange.snapshotAt = 'none';
+};
 
 /** The peer turned out to be incomplete in this partition. */
 export const forgetComplete = ({ theirRoots }: Exchange, partition: PartitionId): void => {

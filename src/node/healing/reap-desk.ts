@@ -60,10 +60,15 @@ type Testimony = {
   readonly entries: readonly (Rested | undefined)[];
 };
 
+/** A sweep for expired values rests this many times as long as it took, within limits. */
+const SWEEP_REST_FACTOR = 20;
+
 export class ReapDesk implements ReapPorts {
   readonly #parts: ReapDeskParts;
   #round: Round | undefined;
   readonly #testimonies = new Map<NodeId, Testimony>();
+  #sweepBegunMs: number | undefined;
+  #sweepTookMs = 0;
   #reaped = 0;
   #pruned = 0;
   #blocked: { readonly reason: string; readonly sinceMs: number } | undefined;
@@ -95,6 +100,22 @@ export class ReapDesk implements ReapPorts {
   walkRestMs(): number {
     const { watch, config } = this.#parts;
     return watch.isHeldUp ? config.reap.intervalMs : config.reap.scanIntervalMs;
+  }
+
+  sweepOn(): boolean {
+    const { admission, clock, store } = this.#parts;
+    admission.begin('reap');
+    this.#sweepBegunMs ??= clock.monotonicMs();
+    if (store.sweepExpired() === 'more') return true;
+    this.#sweepTookMs = clock.monotonicMs() - this.#sweepBegunMs;
+    this.#sweepBegunMs = undefined;
+    return false;
+  }
+
+  /** The longer a sweep takes, the rarer it is, so that a large store is not read all the time. */
+  sweepRestMs(): number {
+    const { intervalMs, scanIntervalMs } = this.#parts.config.reap;
+    return Math.min(scanIntervalMs, Math.max(intervalMs, SWEEP_REST_FACTOR * this.#sweepTookMs));
   }
 
   paceMs(): number {

@@ -17,7 +17,6 @@ import type { Organs } from '../organs.ts';
 import { stateRefusal } from '../requests/refusals.ts';
 import { RecordUploads } from './record-uploads.ts';
 import type { NodeState } from './status.ts';
-import { DISK_REFUSALS } from '../store/mint-refusals.ts';
 import { keyOfRingKey } from '../store/stored.ts';
 
 type BackupParts = Organs & {
@@ -124,9 +123,9 @@ const mergeAll = (parts: BackupParts, rows: readonly KeyedRecord[]): CoterieErro
   // One that has left answers operators, but nobody would take the rows from it.
   const absence = stateRefusal(state());
   if (absence !== undefined) return new CoterieError(absence.code, absence.message);
-  const { refusal } = store;
-  if (refusal !== undefined) return new CoterieError(refusal, `${self}: ${DISK_REFUSALS[refusal]}`);
   for (const { key, record } of rows) {
+    const refusal = store.refusalOf('put');
+    if (refusal !== undefined) return new CoterieError(refusal.code, `${self}: ${refusal.message}`);
     const owners = ring.ownersOf(key);
     const told = owners.includes(self)
       ? owners.filter((owner) => owner !== self && ring.healthOf(owner) !== 'down')

@@ -77,7 +77,11 @@ export const statusOf = (parts: StatusParts): Status => {
       aheadMs !== 0 &&
         `the clock of ${self} is ${ageText(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead of' : 'behind'} most others: set it`,
       store.refusal === 'INSUFFICIENT_STORAGE' &&
-        `the disk of ${self} is full: it takes no writes until there is room, only nodes with room do`,
+        `the disk of ${self} is full: it takes no writes until there is room, only nodes with room do; ${
+          store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
+            ? 'it is too full even for deletes: remove other files from the disk or enlarge it'
+            : 'deletes go on, and make room'
+        }`,
       waitsForMs >= SLOW_COMMIT_MS &&
         `the disk of ${self} has not answered for ${ageText(waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
       incomplete > 0 &&

@@ -26,7 +26,6 @@ import type { FailedReply, PutCommand, PutReply, RequestId } from '../../wire/pe
 import type { AdmissionDesk } from '../healing/admission-desk.ts';
 import type { Config } from '../config.ts';
 import type { RingView } from '../membership/ring-view.ts';
-import { DISK_REFUSALS } from '../store/mint-refusals.ts';
 import type { RecordStore } from '../store/record-store.ts';
 import type { Replica } from '../store/replica.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
@@ -53,7 +52,7 @@ export type RouterParts = {
   readonly config: Config;
   readonly ring: RingView;
   readonly replica: Replica;
-  readonly store: Pick<RecordStore, 'refusal'>;
+  readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly nursery: Nursery;
   readonly ports: CoordinatorPorts;
   readonly admission: AdmissionDesk;
@@ -171,11 +170,11 @@ export class Router {
     if (refusal !== undefined) return this.#refuse('put', put.key, refusal, reply);
 
     // A node that takes no writes now, its disk being full, say, leaves them to the others.
-    const full = store.refusal;
+    const full = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (full !== undefined) {
       const others = reachable.filter((node) => node !== self).length;
       if (from === 'node' || others < Math.max(w, dw))
-        return this.#refuse('put', put.key, failed(full, DISK_REFUSALS[full]), reply);
+        return this.#refuse('put', put.key, failed(full.code, full.message), reply);
     }
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';

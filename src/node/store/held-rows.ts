@@ -40,10 +40,16 @@ export class HeldRows {
   readonly #groups = new Map<number, Group>();
   #spare: HeldRow | undefined;
   #size = 0;
+  #bytes = 0;
   #serial = 0;
 
   get size(): number {
     return this.#size;
+  }
+
+  /** The size of all keys and values held. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   get(key: Uint8Array): HeldRow | undefined {
@@ -55,6 +61,7 @@ export class HeldRows {
     const { bytes, keyAt, keyEnd } = entry;
     const hash = hashIn(bytes, keyAt, keyEnd);
     const row = this.#find(hash, bytes, keyAt, keyEnd) ?? this.#add(hash, entry);
+    this.#bytes += bytesOf(entry) - bytesOf(row);
     row.become(entry);
     row.serial = this.#serial += 1;
   }
@@ -100,6 +107,7 @@ export class HeldRows {
 
   #forget(row: HeldRow): void {
     row.isHeld = false;
+    this.#bytes -= bytesOf(row);
     // Or it would keep its block of memory from the collector.
     row.become(NO_ENTRY);
     this.#size -= 1;
@@ -174,6 +182,9 @@ export class HeldRows {
 }
 
 const NO_ENTRY = new LogEntry();
+
+const bytesOf = (entry: LogEntry): number =>
+  entry.keyEnd - entry.keyAt + entry.valueEnd - entry.valueAt;
 
 const groupIn = (bytes: Uint8Array, from: number, to: number): number =>
   ((from < to ? bytes[from]! : 0) << 8) | (from + 1 < to ? bytes[from + 1]! : 0);

@@ -24,7 +24,7 @@ const LOG_ROW_BYTES = 4096 - 24;
 const ROW_FRAME_BYTES = 6;
 /** Of a record at most, besides its key and value: its kind, and the lengths of both. */
 const RECORD_FRAME_BYTES = 5;
-/** `placed`: the value went straight to its place and is not in the log. */
+/** `placed`: the value, or its removal, went straight to its place and is not in the log. */
 const KIND = { removed: 0, put: 1, placed: 2 } as const;
 type Kind = (typeof KIND)[keyof typeof KIND];
 

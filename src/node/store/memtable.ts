@@ -5,7 +5,12 @@
 import type { Key, NodeId } from '../../core/ids.ts';
 import type { Hint, Place, Row } from './stored.ts';
 
-export type RecordChange = { readonly place: Place; readonly row: Row | 'removed' };
+export type RecordChange = {
+  readonly place: Place;
+  readonly row: Row | 'removed';
+  /** The size of the row that the commit of this change replaces in storage. */
+  readonly replacedBytes: number;
+};
 export type HintChange = { readonly hint: Hint; readonly state: 'kept' | 'removed' };
 
 /** Changes that are committed as one transaction. */
@@ -74,8 +79,10 @@ export class Memtable {
     return [...newest.values()];
   }
 
-  putRecord(key: Key, change: RecordChange): void {
+  /** `heldBytes`: the size of the row that the key has now, buffered or stored. */
+  putRecord(key: Key, place: Place, row: RecordChange['row'], heldBytes: number): void {
     const earlier = this.#open.records.get(key);
+    const change = { place, row, replacedBytes: earlier?.replacedBytes ?? heldBytes };
     this.#next();
     this.#open.bytes += bytesOf(change) - (earlier === undefined ? 0 : bytesOf(earlier));
     this.#open.records.set(key, change);

@@ -10,6 +10,7 @@ const MEANINGS = {
   round: 'the current round of forgetting deletes, and the last this disk was in (reap-rounds.ts)',
   forgotten: 'the last round that forgot something here, written in the same commit',
   returns: 'how long each removed node may still come back (return-windows.ts)',
+  passed: 'the time that had passed for certain at the last commit (passed-time.ts)',
 } as const;
 
 const utf8 = new TextEncoder();

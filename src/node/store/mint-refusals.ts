@@ -17,11 +17,6 @@ export const refuse = (code: ErrorCode, message: string, details?: ErrorDetails)
   error: new CoterieError(code, message, details),
 });
 
-export const DISK_REFUSALS = {
-  INSUFFICIENT_STORAGE: 'the disk of this node is below its free-space floor',
-  OVERLOADED: 'the disk of this node is far behind what was written',
-} as const;
-
 /** A7: refuses old retries and puts from the future. A single wrong clock must not refuse anything. */
 export const timeRefusal = (
   { attempt, writtenAt }: PutCommand,

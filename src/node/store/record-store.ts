@@ -10,17 +10,23 @@ import type { BufferEvent, Waiting } from '../../../actors/write-buffer.ts';
 import { kept } from '../../core/bytes.ts';
 import type { Key, PartitionId } from '../../core/ids.ts';
 import { NO_HASH } from '../../core/merkle.ts';
+import { earliestExpiryIn } from '../../core/record-bytes.ts';
+import { withoutExpired } from '../../core/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { Audit } from './audit.ts';
+import { ExpirySweep } from './expiry-sweep.ts';
 import { Forest, leafHash } from './forest.ts';
+import { DISK_REFUSALS, FreeSpace } from './free-space.ts';
+import type { DiskRefusal } from './free-space.ts';
 import { HintStore } from './hint-store.ts';
 import { rowsOfLeaves } from './leaf-rows.ts';
 import type { ReplicaLimits } from '../config.ts';
 import type { LeafRows, RowParts } from './leaf-rows.ts';
 import { Memtable } from './memtable.ts';
 import type { Layer } from './memtable.ts';
+import { passedTimeOps } from './passed-time.ts';
 import { pageOf, someOf } from './record-pages.ts';
 import type { KeyHash, Most, RecordPage, Sieve } from './record-pages.ts';
 import type { RingView } from '../membership/ring-view.ts';
@@ -49,6 +55,8 @@ export type RecordStoreParts = {
   readonly ring: RingView;
   /** Counts commits; not needed by tools that only read. */
   readonly witness?: Witness;
+  /** The time that has passed for certain (A7). Without it nothing expires here. */
+  readonly passedMs?: () => number;
   readonly limits: ReplicaLimits;
   /** The record of `key` has changed, or is gone. */
   readonly changed: (key: Key, place: Place) => void;
@@ -78,16 +86,17 @@ export class RecordStore {
   readonly hints: HintStore;
   readonly forest: Forest;
   readonly audit: Audit;
+  readonly #expiry = new ExpirySweep(this);
   readonly #parts: RecordStoreParts;
   readonly #memtable = new Memtable();
   readonly #rows: RowCache;
+  readonly #space: FreeSpace;
   readonly #looking: RowParts;
   readonly #waiting: { readonly sequence: number; readonly task: () => void }[] = [];
   /** The write buffer has been told to hurry with the open layer. */
   #hurried = false;
   /** Something other than a change waits for the next commit. */
   #wanted = false;
-  #spaceIsLow = false;
   #corruptFound = 0;
 
   constructor(parts: RecordStoreParts) {
@@ -97,7 +106,8 @@ export class RecordStore {
     this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
     this.#looking = { ...parts, memtable: this.#memtable };
     this.audit = new Audit({ ...this.#looking, forest: this.forest });
-    this.#lookAtSpace();
+    this.#space = new FreeSpace(parts.storage, parts.trace, parts.limits.freeBytesMin);
+    this.#space.measure(0);
   }
 
   /** Changes that are not durable yet. */
@@ -119,13 +129,17 @@ export class RecordStore {
     this.#tellBuffer('buffer.filled');
   }
 
-  /** Why no writes are taken now, if so: the disk is full, or far behind. */
-  get refusal(): 'INSUFFICIENT_STORAGE' | 'OVERLOADED' | undefined {
-    // Otherwise only a commit looks at the free space, and a node that refuses all writes makes none.
-    if (this.#spaceIsLow) this.#lookAtSpace();
-    if (this.#spaceIsLow) return 'INSUFFICIENT_STORAGE';
-    const isFull = this.#memtable.bytes >= this.#parts.limits.bufferedBytesMax;
-    return isFull ? 'OVERLOADED' : undefined;
+  /** Why no puts are taken now, if so: the disk is full, or far behind. */
+  get refusal(): DiskRefusal['code'] | undefined {
+    return this.refusalOf('put')?.code;
+  }
+
+  /** Why such a write is not taken now, if so. A `delete` is any write that adds no value (A14). */
+  refusalOf(write: 'put' | 'delete'): DiskRefusal | undefined {
+    const { bytes } = this.#memtable;
+    const level = this.#space.level(bytes);
+    if (level === 'exhausted' || (level === 'low' && write === 'put')) return DISK_REFUSALS[level];
+    return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_REFUSALS.behind : undefined;
   }
 
   /** Reads that found a row with a wrong checksum. */
@@ -195,13 +209,39 @@ export class RecordStore {
    * Row, tree and cache change now: by the commit, all this has left the processor's caches.
    */
   put(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): void {
-    const { key, place } = slot;
-    if (slot.held === 'corrupt') this.#recount(place);
+    const row = this.#replace(slot, stored);
+    if (row !== undefined) {
+      this.#expiry.expires(slot.place.partition, earliestExpiryIn(recordBytesIn(row.bytes)));
+    }
+    this.#parts.changed(slot.key, slot.place);
+  }
+
+  /** Takes a step of the sweep for expired values (expiry-sweep.ts). */
+  sweepExpired(): 'more' | 'rest' {
+    return this.#expiry.step(this.#passedMs());
+  }
+
+  /**
+   * Drops the bytes of the values of `key` that had expired by `passedMs` (A15). The record keeps its
+   * hash and does not count as changed, so it can be reaped no later than otherwise.
+   */
+  dropExpired(key: Key, passedMs: number): void {
+    const slot = this.open(key);
+    if (typeof slot.held === 'string') return;
+    const { record: held, me } = slot.held;
+    const record = withoutExpired(held, passedMs);
+    if (record !== held) this.change(() => this.#replace(slot, { record, me }));
+  }
+
+  #replace(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): Row | undefined {
+    const { key, place, held } = slot;
+    if (held === 'corrupt') this.#recount(place);
     const row = stored === 'removed' ? undefined : encodeStored(this.#parts.digest, key, stored);
-    this.#memtable.putRecord(key, { place, row: row ?? 'removed' });
+    const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
+    this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
     this.#rows.keep(key, place.name, row?.bytes);
-    this.#parts.changed(key, place);
+    return row;
   }
 
   /** Replaces a row of the meta table, in the commit of the changes around it; only within `change`. */
@@ -242,7 +282,7 @@ export class RecordStore {
 
   /** Runs the tasks whose writes are durable. If one throws, the others stay in line. */
   releaseDurable(): void {
-    this.#lookAtSpace();
+    this.#space.measure(this.#memtable.bytes);
     while ((this.#waiting[0]?.sequence ?? Infinity) <= this.#memtable.durableSequence) {
       this.#waiting.shift()!.task();
     }
@@ -324,15 +364,20 @@ export class RecordStore {
     this.#tellBuffer('sync.wanted');
   }
 
+  #passedMs(): number {
+    return this.#parts.passedMs?.() ?? -Infinity;
+  }
+
   #tellBuffer(event: BufferEvent): void {
     if (!this.#memtable.isCommitting) this.#parts.tellBuffer(event);
   }
 
   #opsOf(layer: Layer): readonly StorageOp[] {
     const ops: StorageOp[] = [];
-    for (const { place, row } of layer.records.values()) {
-      if (row === 'removed') ops.push({ type: 'remove', table: 'records', key: place.name });
-      else ops.push({ type: 'put', table: 'records', key: place.name, value: row.bytes });
+    for (const { place, row, replacedBytes } of layer.records.values()) {
+      const key = place.name;
+      if (row === 'removed') ops.push({ type: 'remove', table: 'records', key, replacedBytes });
+      else ops.push({ type: 'put', table: 'records', key, value: row.bytes, replacedBytes });
     }
     ops.push(...this.forest.takeOps());
     for (const { hint, state } of layer.hints.values()) {
@@ -347,6 +392,7 @@ export class RecordStore {
     for (const { name, value } of layer.meta.values()) {
       ops.push({ type: 'put', table: 'meta', key: name, value });
     }
+    ops.push(...passedTimeOps(this.#passedMs()));
     return ops;
   }
 
@@ -354,14 +400,5 @@ export class RecordStore {
   #recount({ partition, leaf }: Place): void {
     const { hashes } = this.hashesIn(partition, [leaf]);
     this.audit.recount(partition, leaf, leafHash(hashes.values()));
-  }
-
-  #lookAtSpace(): void {
-    const { storage, limits, trace } = this.#parts;
-    const low = storage.usage().freeBytes < limits.freeBytesMin;
-    if (low !== this.#spaceIsLow) {
-      trace.log(low ? 'error' : 'info', low ? 'disk.low' : 'disk.ok', storage.usage());
-    }
-    this.#spaceIsLow = low;
   }
 }

@@ -10,7 +10,13 @@ import { CoterieError } from '../../core/errors.ts';
 import type { ErrorCode } from '../../core/errors.ts';
 import { actorId, showKey, startOf } from '../../core/ids.ts';
 import type { ActorId, Key, NodeId, StartId } from '../../core/ids.ts';
-import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record-bytes.ts';
+import {
+  asAnswer,
+  decodeForm,
+  encodeForm,
+  formToKeep,
+  valueBytesIn,
+} from '../../core/record-bytes.ts';
 import type { RecordForm } from '../../core/record-bytes.ts';
 import {
   BLIND,
@@ -25,7 +31,7 @@ import {
   write,
 } from '../../core/record.ts';
 import type { CausalContext, RecordLimits, RecordOfKey } from '../../core/record.ts';
-import { entryOf } from '../../core/vector.ts';
+import { compareDots, entryOf } from '../../core/vector.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -40,7 +46,6 @@ import type { Completeness } from './completeness.ts';
 import type { ReplicaLimits } from '../config.ts';
 import { rateLimited } from '../operators/log-rate.ts';
 import {
-  DISK_REFUSALS,
   conditionRefusal,
   latestDate,
   refuse,
@@ -97,8 +102,8 @@ export class Replica {
   mint(put: PutCommand, known = EMPTY_RECORD): MintReply {
     const { clock, clocks, digest, limits, self, ring, store } = this.#parts;
     const nowMs = clock.wallMs();
-    const { refusal: diskRefusal } = store;
-    if (diskRefusal !== undefined) return refuse(diskRefusal, DISK_REFUSALS[diskRefusal]);
+    const diskRefusal = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
+    if (diskRefusal !== undefined) return refuse(diskRefusal.code, diskRefusal.message);
     const untimely = timeRefusal(put, clocks, nowMs, limits);
     if (untimely !== undefined) return untimely;
     const context = this.#contextOf(put);
@@ -170,7 +175,7 @@ export class Replica {
       case 'write': {
         // Read before the fence (A9): it might bring back what was forgotten since.
         if (message.round < rounds.floor) return;
-        const refusal = store.refusal ?? this.#merge(message);
+        const refusal = store.refusalOf('delete')?.code ?? this.#merge(message, this.#takes());
         if (refusal !== undefined) {
           reply({ type: 'refused', request, code: refusal });
           return;
@@ -215,12 +220,26 @@ export class Replica {
     return mayLack ? 'not-ready' : { role, record };
   }
 
-  /** Merges records of other replicas; false as soon as one cannot be taken now, or ever (A9). */
+  /**
+   * Merges records of other replicas; false if one cannot be taken now, or ever (A9). Below the
+   * free-space floor the deletes among them are taken even so.
+   */
   takeAll({ entries, round }: Delivery): boolean {
     const { rounds, store } = this.#parts;
     // Take nothing without room: a batch cut short comes again, perhaps for ever.
-    if (round < rounds.floor || store.refusal !== undefined) return false;
-    return entries.every(({ key, record }) => this.#merge({ key, record }) === undefined);
+    if (round < rounds.floor || store.refusalOf('delete') !== undefined) return false;
+    const takes = this.#takes();
+    let isAllTaken = true;
+    for (const { key, record } of entries) {
+      const refusal = this.#merge({ key, record }, takes);
+      if (refusal === 'INSUFFICIENT_STORAGE') isAllTaken = false;
+      else if (refusal !== undefined) return false;
+    }
+    return isAllTaken;
+  }
+
+  #takes(): Takes {
+    return this.#parts.store.refusal === undefined ? 'all' : 'deletes';
   }
 
   /** The record of `key`, buffered or stored. */
@@ -268,7 +287,7 @@ export class Replica {
     store.change(() => store.hints.keep(owner, key, clocks.nowMs()));
   }
 
-  #merge({ key, record: bytes, hintFor, over, hash }: Write): ErrorCode | undefined {
+  #merge({ key, record: bytes, hintFor, over, hash }: Write, takes: Takes): ErrorCode | undefined {
     const { ring, clocks, limits, store } = this.#parts;
     const slot = this.#open(key, 'lent');
     // Rings may disagree: a record that is not ours and came without a hint is kept for its owners.
@@ -279,7 +298,7 @@ export class Replica {
     const endedMs = clocks.passedMs();
     const stored = slot.held === 'nothing' ? NOTHING : slot.held;
     // A record that was made from the one stored here contains it, and needs no merge.
-    const isNext = over !== undefined && over === store.hashOf(slot);
+    const isNext = takes === 'all' && over !== undefined && over === store.hashOf(slot);
     let incoming: Incoming;
     try {
       incoming = (isNext ? formToKeep(bytes, endedMs) : undefined) ?? decodeForm(bytes);
@@ -288,6 +307,10 @@ export class Replica {
     }
     // A header lacks the values, so it cannot be stored.
     if ('record' in incoming && isHeader(incoming.record)) return 'BAD_ARGUMENT';
+    if (takes === 'deletes' && 'record' in incoming) {
+      const after = merge(stored.record, withoutExpired(incoming.record, endedMs), limits.record);
+      if (addsValue(stored.record, after)) return 'INSUFFICIENT_STORAGE';
+    }
     const merged =
       'record' in incoming
         ? mergedWith(stored, incoming, limits.record, endedMs)
@@ -356,6 +379,22 @@ type Write = Pick<
   Extract<ReplicaRequest, { readonly type: 'write' }>,
   'key' | 'record' | 'hintFor' | 'over' | 'hash'
 >;
+
+/** Which writes the disk has room for (A14). */
+type Takes = 'all' | 'deletes';
+
+/**
+ * Whether `after` has a value that `before` lacks. One that comes beside a delete does not count if
+ * the record gets no larger: otherwise a concurrent put would keep the deleted value here.
+ */
+const addsValue = (before: RecordOfKey, after: RecordOfKey): boolean => {
+  const added = after.siblings.filter(({ dot }) =>
+    before.siblings.every((held) => compareDots(held.dot, dot) !== 0),
+  );
+  if (added.every(({ value }) => typeof value === 'string')) return false;
+  const hasDelete = added.some(({ value }) => value === 'tombstone');
+  return !hasDelete || valueBytesIn(after) > valueBytesIn(before);
+};
 
 type Decoded = ReturnType<typeof decodeForm>;
 /** An incoming record; only its form if it simply replaces the one stored here. */

@@ -11,6 +11,9 @@
  * Opening replays the log. After a crash a new pass repeats what the last one wrote, so storage is
  * always in the state of some prefix of the commits, as the port promises. Only records are logged;
  * the rest of a commit goes straight to its place.
+ *
+ * A logged delete keeps the value that it replaces in the file until the next pass. So the delete of
+ * a large value goes straight to its place, and the deletes of small ones bring the pass forward.
  */
 import { kept, sameBytes } from '../../core/bytes.ts';
 import { byteString as nameOf } from '../../core/ids.ts';
@@ -37,6 +40,7 @@ export type WriteLogLimits = {
   /**
    * A pass begins when this many bytes were logged since the last: the more, the more records are
    * neighbours. Overwritten ones count, for they take memory, too; half as much comes during a pass.
+   * It also begins when logged deletes would free an eighth of this …
    */
   readonly logBytes: number;
   /** … or when this many records are held, which are small ones then … */
@@ -47,7 +51,7 @@ export type WriteLogLimits = {
   readonly sliceRows: number;
   /**
    * Larger records go straight to their places: a log row has room for one or two of them, so
-   * writing them twice costs more.
+   * writing them twice costs more. So does a change that frees more than this.
    */
   readonly rowBytesMax: number;
   /** Log rows lie in blocks of memory of this size. */
@@ -65,6 +69,10 @@ const WRITE_LOG_LIMITS: WriteLogLimits = {
 
 /** Held records that a pass writes for each new one; above 1, so that it ends. */
 const PASS_PACE = 2;
+/** The share of `logBytes` that logged deletes may keep from being freed. */
+const HELD_BACK_SHARE = 1 / 8;
+/** Pages of a table may be half empty, so records take up to twice their size in their places. */
+const PLACED_SIZE_FACTOR = 2;
 /** Obsolete log rows that a commit removes, besides four for each new one. */
 const TRIMMED_ROWS = 64;
 
@@ -95,7 +103,9 @@ export const withWriteLog = (
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
     ...(base.pages === undefined ? {} : { pages: () => base.pages!() }),
-    close: (done) => base.close(done),
+    ...(base.reusableBytes === undefined ? {} : { reusableBytes: () => base.reusableBytes!() }),
+    saveSpace: (spareBytes) => log.saveSpace(spareBytes),
+    close: (done) => log.close(done),
   };
 };
 
@@ -129,6 +139,12 @@ class WriteLog {
   #owed = 0;
   /** Of the durable log rows that the last pass to begin does not make obsolete. */
   #loggedBytes = 0;
+  /** What the records logged since then will free once they are in their places. */
+  #heldBackBytes = 0;
+  /** Defined while space is short: how much a pass may take before it frees the log. */
+  #spareBytes: number | undefined;
+  /** Whether a commit that the log made by itself is under way, or none may follow any more. */
+  #ownCommit: 'none' | 'under-way' | 'ended' = 'none';
   /** Numbers of log rows: the first one left; the last one obsolete, durable, and begun. */
   #first = 1;
   #placed = 0;
@@ -191,6 +207,7 @@ class WriteLog {
   }
 
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void {
+    const isShort = this.#spareBytes !== undefined;
     const direct: StorageOp[] = [];
     const writer = new LogWriter(this.#digest, this.#memory, this.#begun + 1);
     for (const op of ops) {
@@ -199,9 +216,19 @@ class WriteLog {
         direct.push(op);
         continue;
       }
-      const isDirect = op.type === 'put' && op.value.length > this.#limits.rowBytesMax;
-      if (isDirect) direct.push(op);
-      writer.add(op, isDirect ? 'placed' : 'logged');
+      const freedBytes = freedBy(op);
+      const isLarge = Math.max(valueBytesOf(op), freedBytes) > this.#limits.rowBytesMax;
+      if (!isLarge && !isShort) {
+        this.#heldBackBytes += freedBytes;
+        writer.add(op, 'logged');
+        continue;
+      }
+      // LMDB merges nearly empty pages after a removal, but not after a value has shrunk.
+      if (isShort && freedBytes > 0 && op.type === 'put') {
+        direct.push({ type: 'remove', table: 'records', key: op.key });
+      }
+      direct.push(op);
+      writer.add(op, 'placed');
     }
     writer.end();
     const { entries } = writer;
@@ -213,9 +240,10 @@ class WriteLog {
     const placed = entries.filter(({ isPlaced }) => isPlaced).map(({ key }) => nameOf(key));
     for (const name of placed) this.#countPlaced(name, 1);
     const upTo = this.#begun;
-    const slice = this.#slice(entries.length);
+    // While space is short, a pass does not wait for new records to set its pace.
+    const slice = this.#slice(isShort ? this.#limits.sliceRows / PASS_PACE : entries.length);
     const forgetSlice = this.#held.forgetLater(slice);
-    const trimmed = this.#trimmed(logged.length);
+    const trimmed = this.#trimmed(logged.length + (isShort ? TRIMMED_ROWS : 0));
     const [forgotten, obsolete] = [this.#forgotten, this.#placed];
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
@@ -229,6 +257,36 @@ class WriteLog {
       }
       done(result);
     });
+  }
+
+  saveSpace(spareBytes: number | undefined): void {
+    this.#spareBytes = spareBytes;
+    this.#emptyLog();
+  }
+
+  close(done: () => void): void {
+    this.#ownCommit = 'ended';
+    this.#base.close(done);
+  }
+
+  /** While space is short there may be no other commits to carry a pass, so the log makes its own. */
+  #emptyLog(): void {
+    if (this.#spareBytes === undefined || this.#ownCommit !== 'none') return;
+    const mayPlace = this.#canAffordPass() && (this.#pass !== undefined || this.#isPassDue());
+    const mayTrim = this.#spareBytes >= 0 && this.#first <= this.#placed;
+    if (!mayPlace && !mayTrim) return;
+    this.#ownCommit = 'under-way';
+    this.commit([], ({ type }) => {
+      // After a failure every later commit fails too, and the node learns of it.
+      if (type === 'failed' || this.#ownCommit === 'ended') return;
+      this.#ownCommit = 'none';
+      this.#emptyLog();
+    });
+  }
+
+  /** A pass fills the table before it frees the log, so it needs room for both. */
+  #canAffordPass(): boolean {
+    return PLACED_SIZE_FACTOR * this.#held.bytes <= (this.#spareBytes ?? Infinity);
   }
 
   /** Checks the log rows that a crash would rely on, and replaces damaged ones from memory. */
@@ -297,6 +355,7 @@ class WriteLog {
 
   /** The held records that the next commit writes to their places, if enough are due. */
   #slice(incoming: number): readonly HeldRow[] {
+    if (!this.#canAffordPass()) return [];
     const pass = (this.#pass ??= this.#nextPass());
     if (pass === undefined) return [];
     this.#owed += PASS_PACE * incoming;
@@ -312,14 +371,22 @@ class WriteLog {
     return this.#withoutPlacedUnderWay(rows);
   }
 
-  #nextPass(): Pass | undefined {
+  #isPassDue(): boolean {
     const { logBytes, heldRows, logRows } = this.#limits;
-    const isEnough =
+    const rows = this.#durable - this.#placed;
+    if (this.#spareBytes !== undefined && (this.#held.size > 0 || rows >= TRIMMED_ROWS))
+      return true;
+    return (
       this.#loggedBytes >= logBytes ||
+      this.#heldBackBytes >= logBytes * HELD_BACK_SHARE ||
       this.#held.size >= heldRows ||
-      this.#durable - this.#placed >= logRows;
-    if (!isEnough) return undefined;
-    this.#owed = this.#loggedBytes = 0;
+      rows >= logRows
+    );
+  }
+
+  #nextPass(): Pass | undefined {
+    if (!this.#isPassDue()) return undefined;
+    this.#owed = this.#loggedBytes = this.#heldBackBytes = 0;
     return { upTo: this.#durable, groups: this.#held.groups(), rows: [] };
   }
 
@@ -361,6 +428,14 @@ const takeFrom = (pass: Pass, held: HeldRows, count: number): readonly HeldRow[]
     pass.rows = pass.rows.slice(wanted);
   }
   return taken;
+};
+
+const valueBytesOf = (op: StorageOp): number => (op.type === 'put' ? op.value.length : 0);
+
+/** The bytes that `op` frees. Values that merely vary in size count as freeing nothing. */
+const freedBy = (op: StorageOp): number => {
+  const { replacedBytes = 0 } = op;
+  return replacedBytes > 2 * valueBytesOf(op) ? replacedBytes - valueBytesOf(op) : 0;
 };
 
 const opOf = ({ key, value }: LogEntry): StorageOp =>

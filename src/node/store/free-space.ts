@@ -1,0 +1,107 @@
+/**
+ * Decides which writes a disk has room for (RULES A14).
+ *
+ *   enough      all writes
+ *   ─ floor ─   the disk's free space, plus the free pages inside the data file
+ *   low         only writes that add no value, such as deletes
+ *   ─ reserve ─ the disk's free space alone
+ *   exhausted   none
+ */
+import type { Storage } from '../../ports/storage.ts';
+import type { Trace } from '../../ports/trace.ts';
+
+export type SpaceLevel = 'enough' | 'low' | 'exhausted';
+
+/** A delete needs new pages before it frees old ones. This covers a commit of some thousand. */
+const RESERVE_BYTES_MAX = 16 * 2 ** 20;
+
+/**
+ * A large value needs adjacent pages, so it may grow the file however many are free. Puts therefore
+ * need this many reserves free on the disk itself, and never spend the last one.
+ */
+const RESERVES_FOR_PUTS = 1.5;
+/** A pass of the write log leaves more, so that puts can resume after it. */
+const RESERVES_FOR_PASS = 2;
+
+export class FreeSpace {
+  readonly #storage: Storage;
+  readonly #trace: Trace;
+  readonly #floorBytes: number;
+  readonly #reserveBytes: number;
+  /** As last measured. */
+  #diskBytes = 0;
+  #reusableBytes = 0;
+  #level: SpaceLevel = 'enough';
+
+  constructor(storage: Storage, trace: Trace, floorBytes: number) {
+    this.#storage = storage;
+    this.#trace = trace;
+    this.#floorBytes = floorBytes;
+    this.#reserveBytes = Math.min(RESERVE_BYTES_MAX, floorBytes / 4);
+  }
+
+  /** The level once `bufferedBytes` more are written. It asks the disk only if space is short. */
+  level(bufferedBytes: number): SpaceLevel {
+    const isEnough = this.#level === 'enough' && this.#levelAfter(bufferedBytes) === 'enough';
+    // A node that refuses all writes makes no commit, after which it would measure again.
+    if (!isEnough) this.measure(bufferedBytes);
+    return this.#level;
+  }
+
+  /** Asks the disk, and tells the storage whether to save space. */
+  measure(bufferedBytes: number): void {
+    const usage = this.#storage.usage();
+    this.#diskBytes = usage.freeBytes;
+    const isShort = usage.freeBytes - bufferedBytes < this.#floorBytes;
+    this.#reusableBytes = isShort ? (this.#storage.reusableBytes?.() ?? 0) : 0;
+    const level = this.#levelAfter(bufferedBytes);
+    if (level !== this.#level) {
+      const fields = { ...usage, reusableBytes: this.#reusableBytes };
+      if (level === 'enough') this.#trace.log('info', 'disk.ok', fields);
+      else this.#trace.log('error', 'disk.low', { ...fields, refuses: REFUSED[level] });
+    }
+    this.#level = level;
+    this.#storage.saveSpace?.(this.#spareBytes());
+  }
+
+  #levelAfter(bufferedBytes: number): SpaceLevel {
+    const diskBytes = this.#diskBytes - bufferedBytes;
+    if (diskBytes < this.#reserveBytes) return 'exhausted';
+    const hasRoom =
+      diskBytes >= RESERVES_FOR_PUTS * this.#reserveBytes &&
+      diskBytes + this.#reusableBytes >= this.#floorBytes;
+    return hasRoom ? 'enough' : 'low';
+  }
+
+  /** What the write log may spend to free its own pages, without keeping puts from resuming. */
+  #spareBytes(): number | undefined {
+    if (this.#level === 'enough') return undefined;
+    if (this.#level === 'exhausted') return -Infinity;
+    return (
+      this.#reusableBytes + Math.max(0, this.#diskBytes - RESERVES_FOR_PASS * this.#reserveBytes)
+    );
+  }
+}
+
+const REFUSED = { low: 'puts', exhausted: 'puts and deletes' } as const;
+
+/** Why a node takes no write now, and what to do about it. */
+export type DiskRefusal = {
+  readonly code: 'INSUFFICIENT_STORAGE' | 'OVERLOADED';
+  readonly message: string;
+};
+
+export const DISK_REFUSALS = {
+  low: {
+    code: 'INSUFFICIENT_STORAGE',
+    message:
+      'the disk of this node is below its free-space floor: delete keys, or make room on the disk',
+  },
+  exhausted: {
+    code: 'INSUFFICIENT_STORAGE',
+    message:
+      'the disk of this node is below its hard reserve, so even deletes are refused: remove other ' +
+      'files from the disk or enlarge it, then delete keys',
+  },
+  behind: { code: 'OVERLOADED', message: 'the disk of this node is far behind what was written' },
+} as const satisfies Record<string, DiskRefusal>;
