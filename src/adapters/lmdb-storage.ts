@@ -56,13 +56,22 @@ export const openLmdbStorage = (
     if (process.platform === 'darwin') await syncFileAsync(path);
   };
   const commits = new CommitQueue(write, commitDeadlineMs);
+  /** After an error LMDB fails all reads of that transaction, those of sound pages too. */
+  const failedRead = (error: unknown): unknown => {
+    if (isOpen) root.resetReadTxn();
+    return error;
+  };
 
   return {
     get: (name, key) => {
       checkStorageKey(key);
-      // A view of a buffer that the next read overwrites.
-      const value = tables[name].getBinaryFast(key);
-      return value === undefined ? undefined : kept(plainView(value));
+      try {
+        // A view of a buffer that the next read overwrites.
+        const value = tables[name].getBinaryFast(key);
+        return value === undefined ? undefined : kept(plainView(value));
+      } catch (error) {
+        throw failedRead(error);
+      }
     },
     range: (name, { from, to, limit }) => {
       if (to?.length === 0) return [];
@@ -72,10 +81,20 @@ export const openLmdbStorage = (
         ...(from === undefined || from.length === 0 ? {} : { start: cut(from) }),
         ...(to === undefined ? {} : { end: cut(to) }),
       });
-      return [...entries].map(({ key, value }) => ({
-        key: new Uint8Array(key),
-        value: kept(value),
-      }));
+      try {
+        const found = [...entries].map(({ key, value }) => ({
+          key: new Uint8Array(key),
+          value: kept(value),
+        }));
+        // A damaged branch page can lead to earlier keys, and a reader of pages would never end.
+        const last = found.length === limit ? found.at(-1) : undefined;
+        if (from !== undefined && last !== undefined && Buffer.compare(last.key, from) < 0) {
+          throw new Error('MDB_CORRUPTED: keys are out of order');
+        }
+        return found;
+      } catch (error) {
+        throw failedRead(error);
+      }
     },
     commit: (ops, done) => {
       let bytes = 0;

@@ -177,6 +177,7 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     digest,
     trace,
     ring,
+    missed: (key) => scrub.checkMiss(key),
     contextSecret: () => map.contextSecret(),
     limits: config.replica,
   });

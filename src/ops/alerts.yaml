@@ -40,6 +40,15 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} is down as seen by {{ $value }} of the others'
           description: 'If it runs, look first at the node that most others miss. Its log says why (peer.unreachable, peer.unproved): a cut, a certificate, another secret.'
+      - alert: CoterieLinkDown
+        # The peer is scraped and serves, so it is the way between the two that fails.
+        expr: coterie_peer_up == 0 and on (peer) label_replace(coterie_state{state="serving"} == 1, "peer", "$1", "node", "(.*)")
+        for: 2m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} cannot reach {{ $labels.peer }}, though both run'
+          description: 'Check the network between them, and restart no other node meanwhile. coterie status --every-node names all such links.'
       - alert: CoterieQuorumNotMet
         expr: sum by (node) (rate(coterie_request_duration_seconds_count{outcome="QUORUM_NOT_MET"}[5m])) > 0
         # As long as the range: a single request that asks for too much wakes nobody.
@@ -99,13 +108,37 @@ groups:
           summary: 'less than 2 GiB free on {{ $labels.node }}'
           description: 'At 64 MiB it takes no writes and leaves them to the others; where those are too few, they are refused.'
       - alert: CoterieDamagedRows
-        expr: sum by (node) (increase(coterie_damaged_rows_total[1h])) + sum by (node) (increase(coterie_scrub_found_total{kind=~"logged|hints"}[1h])) > 0
+        expr: sum by (node) (increase(coterie_damaged_rows_total[1h])) + sum by (node) (increase(coterie_scrub_found_total{kind=~"logged|hints|misplaced|miscounted"}[1h])) > 0
         for: 0m
         labels:
           severity: page
         annotations:
           summary: 'damaged rows on the disk of {{ $labels.node }}'
           description: 'They are never served, and are repaired; replace the disk.'
+      - alert: CoterieUnreadablePage
+        expr: coterie_storage_read_errors_total > 0
+        for: 0m
+        labels:
+          severity: page
+        annotations:
+          summary: 'a page of the data file of {{ $labels.node }} cannot be read'
+          description: 'Stop the node, move its directory away, and start it on an empty one: the other owners refill it.'
+      - alert: CoterieNoRoomForConnections
+        expr: sum by (node) (increase(coterie_descriptors_low_total[10m])) + sum by (node) (increase(coterie_connections_refused_total[10m])) > 0
+        for: 0m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} has no room for more clients'
+          description: 'Raise its limit of file descriptors (LimitNOFILE) or links.connectionsMax: coterie status --every-node says which.'
+      - alert: CoterieLogDropped
+        expr: increase(coterie_log_lines_dropped_total[10m]) > 0
+        for: 0m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} drops lines of its log'
+          description: 'The node serves on. Whatever reads its stderr has stopped or is too slow, or the disk of the log is full.'
       - alert: CoterieRefillStuck
         expr: coterie_partitions_incomplete > 0
         for: 1h

@@ -112,4 +112,35 @@ rule('a node whose disk hangs is told, though it answers', {
   fires: ['target="n3"'],
 });
 
+rule('a cut link is told, and a dead node is not taken for one', {
+  alert: 'CoterieLinkDown',
+  series: {
+    'coterie_state{node="n2",state="serving"}': '1x120',
+    'coterie_state{node="n3",state="serving"}': '1x120',
+    'coterie_state{node="n4",state="serving"}': '1x60 stale',
+    'coterie_peer_up{node="n1",peer="n2"}': '1x120',
+    'coterie_peer_up{node="n2",peer="n3"}': '1x60 0x60',
+    'coterie_peer_up{node="n2",peer="n4"}': '1x60 0x60',
+  },
+  fires: ['peer="n3"'],
+});
+
+for (const [alert, metric, labels, others] of [
+  ['CoterieDamagedRows', 'coterie_scrub_found_total', ',kind="miscounted"', ['damaged_rows']],
+  ['CoterieUnreadablePage', 'coterie_storage_read_errors_total', '', []],
+  ['CoterieLogDropped', 'coterie_log_lines_dropped_total', '', []],
+  ['CoterieNoRoomForConnections', 'coterie_descriptors_low_total', '', ['connections_refused']],
+  ['CoterieNoRoomForConnections', 'coterie_connections_refused_total', '', ['descriptors_low']],
+] as const) {
+  rule(`${alert} is told when ${metric} first rises`, {
+    alert,
+    series: {
+      [`${metric}{node="n1"${labels}}`]: '0x60 1x60',
+      [`${metric}{node="n2"${labels}}`]: '0x120',
+      ...Object.fromEntries(others.map((name) => [`coterie_${name}_total{node="n1"}`, '0x120'])),
+    },
+    fires: ['node="n1"'],
+  });
+}
+
 alerts.run();

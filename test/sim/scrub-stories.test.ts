@@ -5,6 +5,7 @@ import type { Standing } from '../../src/core/backup.ts';
 import { keyOfText } from '../../src/core/ids.ts';
 import { leafOf } from '../../src/core/merkle.ts';
 import { partitionOf } from '../../src/core/ring.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config.ts';
 import { checkTrees, rootsAreEqual } from '../../src/sim/checks.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
 import { HASTY_LOG } from '../../src/sim/world.ts';
@@ -71,6 +72,22 @@ scrub('a row that vanished is missed, though the roots of all three are equal', 
   const roots = c.world.hosts.map(({ node }) => node!.merkleRoots().map(({ kept }) => kept));
   assert.deepEqual(roots[2], roots[0], 'so anti-entropy by itself would see nothing');
   until(c.world, 'the loss is found', () => scrubOf(host).miscounted === 1);
+  assertWhole(c, host);
+});
+
+scrub('a read that misses a vanished row finds the loss, and is answered by the others', () => {
+  const c = filled({
+    scrubIntervalMs: 86_400_000,
+    replica: { ...DEFAULT_CONFIG.replica, rowCacheBytes: 0 },
+  });
+  const [, , host] = c.world.hosts as [Host, Host, Host];
+  until(c.world, 'the first round', () => scrubOf(host).rounds === 1);
+  for (let i = 0; i < 200; i++) c.get(2, 1, `never written ${i}`, 10);
+  assert.deepEqual(host.node!.status().notes, []);
+  host.disk.damage('records', ends('k5', 'k6'), 'lose');
+  assert.deepEqual(c.get(2, 1, 'k5', 300).texts, ['value of k5']);
+  assert.match(host.node!.status().notes.join(), /data file of n3 is damaged .*lost rows/);
+  until(c.world, 'the other loss is found', () => scrubOf(host).miscounted === 2);
   assertWhole(c, host);
 });
 

@@ -160,9 +160,7 @@ suspicion('a node that waits for its founder keeps the seeds that it hears of', 
   const world = new World({ seed: 1, nodes: 3, founders: 1, digest: nodeDigest });
   const [, b, c] = world.hosts as [Host, Host, Host];
   const heard = (event: string): number =>
-    world.transcript.filter((line) =>
-      line.includes(` n3 ${event === 'down' ? 'warn' : 'info'} peer.${event} `),
-    ).length;
+    world.transcript.filter((line) => line.includes(` n3 info peer.${event} `)).length;
   world.start(b);
   world.start(c);
   world.clock.advance(5000);

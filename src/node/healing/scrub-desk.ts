@@ -10,8 +10,9 @@
  */
 import type { ScrubEvent, ScrubPorts } from '../../../actors/scrub.ts';
 import { hexOf, partitionId } from '../../core/ids.ts';
-import type { PartitionId } from '../../core/ids.ts';
-import { LEAVES } from '../../core/merkle.ts';
+import type { Key, PartitionId } from '../../core/ids.ts';
+import { LEAVES, NO_HASH, leafOf } from '../../core/merkle.ts';
+import { Rate } from '../../core/rate.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { Findings } from '../store/audit.ts';
@@ -34,6 +35,10 @@ const LOG_ROWS_PER_SLICE = 32;
 const PARTITIONS_PER_SLICE = 32;
 /** The first round comes soon, so that a node that restarts often is scrubbed, too. */
 const FIRST_ROUND_MS = 60_000;
+/** The rows a second that checks of missed keys may read, which bounds what they cost clients. */
+const MISS_ROWS_PER_SECOND = 10_000;
+/** A check costs as much as this many rows, besides those of its leaf. */
+const MISS_ROWS_EACH = 16;
 
 type Cursor = {
   phase: 'log' | 'hints' | 'records';
@@ -46,6 +51,8 @@ type Cursor = {
 export class ScrubDesk implements ScrubPorts {
   readonly #parts: ScrubDeskParts;
   readonly #found = { rows: 0, damaged: 0, misplaced: 0, miscounted: 0, logged: 0, hints: 0 };
+  #missRate: Rate | undefined;
+  #lastMissWork = 0;
   #cursor: Cursor | undefined;
   #rounds = 0;
   #roundEndedAtMs: number | undefined;
@@ -72,6 +79,26 @@ export class ScrubDesk implements ScrubPorts {
       this.#mend(partition, found);
       next = found.next;
     }
+  }
+
+  /**
+   * A read found no row of `key`. A damaged page can hide rows without any error, but their hashes
+   * stay in the Merkle tree, so the key's leaf is compared with its rows before the read is answered.
+   */
+  checkMiss(key: Key): void {
+    const { ring, store, clock } = this.#parts;
+    const { partition, position } = ring.placeOf(key);
+    const leaf = leafOf(position, ring.inForce.partitions);
+    if (store.forest.tree(partition).leafAt(leaf) === NO_HASH) return;
+    // Leaves are of about the same size, so the last check tells what this one will cost.
+    const cost = MISS_ROWS_EACH + this.#lastMissWork + store.buffered / MISS_ROWS_EACH;
+    this.#missRate ??= new Rate(MISS_ROWS_PER_SECOND, clock.monotonicMs());
+    if (this.#missRate.take(MISS_ROWS_PER_SECOND, clock.monotonicMs(), cost) > 0) return;
+    const found = store.audit.look(partition, leaf, 1, key);
+    this.#lastMissWork = found.work;
+    this.#mend(partition, found);
+    // The same page held rows of other partitions, too.
+    if (found.miscounted.length > 0) this.hurry();
   }
 
   report(): ScrubReport {

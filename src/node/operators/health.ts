@@ -31,8 +31,8 @@ export const healthRoutes = (parts: HealthParts): ReadonlyMap<string, AdminRoute
  */
 const readiness = ({ state, status, missingForQuorum }: HealthParts): PageReply => {
   if (state() !== 'serving') return no(state());
-  const { shutOut, notes } = status();
-  if (shutOut) return no(notes.join('\n'));
+  const { shutOut, incidents, notes } = status();
+  if (shutOut || incidents.readsFailed > 0) return no(notes.join('\n'));
   const missing = missingForQuorum();
   return missing === 0 ? yes : no(`no write quorum yet: it must meet ${missing} more of the nodes`);
 };

@@ -5,6 +5,7 @@
 import type { Metric } from '../../ports/metric.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { Organs } from '../organs.ts';
+import { incidentMetrics } from './incidents.ts';
 import type { Meters } from './meters.ts';
 import { counter, gauge, histogram, one, total } from './metric-kinds.ts';
 import { NODE_STATES } from './status.ts';
@@ -117,6 +118,7 @@ export const metricsOf = (parts: MetricParts): readonly Metric[] => {
     ),
     one('coterie_storage_file_bytes', 'Size of the data file.', usage.fileBytes),
     one('coterie_storage_free_bytes', 'Free bytes on the disk of the data file.', usage.freeBytes),
+    ...incidentMetrics(status.incidents),
     ...backgroundMetrics(status),
     gauge(
       'coterie_peer_clock_offset_seconds',

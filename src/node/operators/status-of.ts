@@ -3,6 +3,7 @@ import { ageText } from '../../core/age-text.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Organs } from '../organs.ts';
 import type { Route } from '../peers/peer-route.ts';
+import { damageNote } from './disk-damage.ts';
 import type { Awaited, NodeState, NodeStatus, Status } from './status.ts';
 
 /** Failure domain and share of a node. */
@@ -44,6 +45,8 @@ export const statusOf = (parts: StatusParts): Status => {
   const waitsFor = parts.stalledMoves.awaited();
   const { aheadMs } = parts.clocks;
   const { waitsForMs } = parts.committer;
+  const incidents = parts.incidents.counts;
+  const scrub = parts.scrub.report();
   return {
     node: self,
     cluster: map.cluster,
@@ -56,6 +59,7 @@ export const statusOf = (parts: StatusParts): Status => {
     peerMailDropped: peers.dropped,
     incomplete,
     damaged: store.corruptFound,
+    incidents,
     transfers: {
       arriving: ring.arriving().length,
       departing: parts.transfers.departing().length,
@@ -66,7 +70,7 @@ export const statusOf = (parts: StatusParts): Status => {
     },
     repair: parts.exchanges.reports(),
     rowCache: store.rowCache,
-    scrub: parts.scrub.report(),
+    scrub,
     readRepairs: parts.readRepairs.report(),
     reaping: parts.reaping.report(),
     admission: parts.admission.report(),
@@ -82,6 +86,8 @@ export const statusOf = (parts: StatusParts): Status => {
             ? 'it is too full even for deletes: remove other files from the disk or enlarge it'
             : 'deletes go on, and make room'
         }`,
+      damageNote(self, { readsFailed: incidents.readsFailed, damaged: store.corruptFound, scrub }),
+      ...parts.incidents.notes(self),
       waitsForMs >= SLOW_COMMIT_MS &&
         `the disk of ${self} has not answered for ${ageText(waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
       incomplete > 0 &&

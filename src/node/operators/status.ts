@@ -2,6 +2,7 @@
 import type { BackgroundTask, Pressure } from '../../core/admission.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Health } from '../../core/suspicion.ts';
+import type { IncidentCounts } from './incidents.ts';
 
 export const NODE_STATES = [
   'joining',
@@ -51,6 +52,8 @@ export type Status = {
   readonly incomplete: number;
   /** Reads that found a damaged row since the start. */
   readonly damaged: number;
+  /** Dropped log lines, refused connections and failed reads of the disk, since the start. */
+  readonly incidents: IncidentCounts;
   /** Partitions on the move as the answering node takes part in it. */
   readonly transfers: {
     /** It fills itself to become their owner. */

@@ -75,6 +75,8 @@ export type ReplicaParts = {
   /** The secret of the creation event that seals contexts. */
   readonly contextSecret: () => Uint8Array;
   readonly limits: ReplicaLimits;
+  /** A read found no row of `key`. If rows were lost there, this unmarks its partition (C7). */
+  readonly missed?: (key: Key) => void;
 };
 
 export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
@@ -212,6 +214,7 @@ export class Replica {
     const { partition, bytes } = store.encoded(key);
     // `#open` gives a damaged row up, to be refilled.
     if (bytes === 'corrupt') this.#open(key);
+    else if (bytes === 'nothing' && completeness.isComplete(partition)) this.#parts.missed?.(key);
     const isHeld = bytes !== 'corrupt' && bytes !== 'nothing';
     const record = isHeld ? asAnswer(bytes, want, clocks.passedMs()) : undefined;
     const role = ring.isOwner(partition) ? 'owner' : 'fallback';
