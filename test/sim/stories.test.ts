@@ -182,7 +182,12 @@ stories(
 stories('the sixty-fifth sibling is refused at minting [bad input 15b]', () => {
   const { put, get } = cluster();
   for (let i = 0; i < 64; i++) assert.equal(codeOf(put(0, `s${i}`)), 'applied');
-  assert.equal(codeOf(put(0, 'one too many')), 'TOO_MANY_SIBLINGS');
+  const refused = put(0, 'one too many');
+  assert.equal(codeOf(refused), 'TOO_MANY_SIBLINGS');
+  assert.match(
+    JSON.stringify(refused),
+    /65 siblings, and at most 64 .* put one value with its context/,
+  );
   const { context, texts } = get(1);
   assert.equal(texts.length, 64);
   assert.equal(codeOf(put(0, 'merged', { contexts: [context] })), 'applied');

@@ -57,10 +57,15 @@ export const siblingRefusal = (
   const { siblings } = record;
   const bytes = valueBytesIn(record);
   if (siblings.length <= siblingsMax && bytes <= recordBytesMax) return undefined;
+  const excess =
+    siblings.length > siblingsMax
+      ? `${siblings.length} siblings, and at most ${siblingsMax} are allowed (replica.siblingsMax)`
+      : `${bytes} bytes of siblings, and at most ${recordBytesMax} are allowed (replica.recordBytesMax)`;
   return refuse(
     'TOO_MANY_SIBLINGS',
-    `${showKey(key)} would hold ${siblings.length} siblings of ${bytes} bytes; at most ` +
-      `${siblingsMax} of ${recordBytesMax}: read, merge and put with the context`,
+    `${showKey(key)} would hold ${excess}. Every put without a context adds a sibling: get the ` +
+      'key and put one value with its context (--context), or use update(); to keep only the ' +
+      'newest value, put with lastWriteWins (--lww)',
   );
 };
 
