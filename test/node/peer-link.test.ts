@@ -27,7 +27,10 @@ const linked = (earlier?: PeerLink, buffered = 0) => {
     close: () => undefined,
     terminate: () => undefined,
   };
-  const link = new PeerLink({ node: PEER, start: LIFE, connection, dialledBy: SELF, earlier }, 0);
+  const link = new PeerLink(
+    { node: PEER, start: LIFE, cluster: 'c', connection, dialledBy: SELF, earlier },
+    0,
+  );
   /** Says it as `Peers` does, and what leaves with it. */
   const say = (message: PeerMessage, word: RoundAt, nowMs = 0): readonly PeerMessage[] => {
     if (message.type === 'ping' || message.type === 'pong') link.repeat([word], message);

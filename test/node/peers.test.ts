@@ -89,6 +89,50 @@ links('who belongs elsewhere is told so, and gets no link', () => {
   assert.deepEqual(peers.linked, []);
 });
 
+links('a joining node that two clusters dial keeps to the one it hears first', () => {
+  const heard: string[] = [];
+  const { peers, connected } = setup({
+    hello: () => helloAs('a', ''),
+    receive: (from) => heard.push(from),
+  });
+  const [ours, other, late] = [connected(), connected(), connected()];
+  other.say(helloAs('x', 'another'));
+  ours.say(helloAs('b', 'c'));
+  for (const side of [ours, other]) {
+    side.say({ type: 'round.at', round: 1, floor: 0, entered: 1, forgotten: 0 }, { type: 'ping' });
+  }
+  late.say(helloAs('y', 'another'));
+  assert.deepEqual([ours.code(), other.code(), late.code()], [0, 4409, 4409]);
+  assert.deepEqual([peers.linked, [...new Set(heard)]], [['b'], ['b']]);
+});
+
+for (const [found, linked] of [
+  ['b', ['b']],
+  ['x', []],
+] as const) {
+  links(
+    `at the address of b, the node ${found} without a cluster gets ${linked.length} links`,
+    () => {
+      const dial: Links['dial'] = (remote, _purpose, events) => {
+        clock.schedule(() => events.received(encodePeerFrame([helloAs(found, '')])[0]!), 1);
+        const ignore = () => undefined;
+        return {
+          remote,
+          greeted: ignore,
+          send: ignore,
+          close: ignore,
+          terminate: ignore,
+          bufferedBytes: () => 0,
+        };
+      };
+      const { clock, peers } = setup({ links: { dial } as Links });
+      peers.keepConnected('ws://b:1', nodeId('b'));
+      clock.advance(10);
+      assert.deepEqual(peers.linked, linked);
+    },
+  );
+}
+
 links('a message that cannot be handled ends its link, and no other', () => {
   const receive: PeersParts['receive'] = (_from, { type }) => {
     if (type === 'ping') throw new RangeError('a bug');

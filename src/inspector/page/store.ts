@@ -230,7 +230,15 @@ const hear = (message: FeedMessage): void => {
   }
 };
 
+/** The cluster of the node that serves this page. */
+let cluster = '';
+
 const hearGauges = (id: string, gauges: Gauges): void => {
+  if (id === welcome.value?.node && gauges.status.cluster !== '') {
+    // After a broken connection another cluster has this address: nothing shown so far is of it.
+    if (cluster !== '' && cluster !== gauges.status.cluster) return location.reload();
+    cluster = gauges.status.cluster;
+  }
   const seen = told.get(id);
   const point = { atMs: Date.now(), gauges };
   const history = [...(seen?.history ?? []).slice(1 - HISTORY_MAX), point];

@@ -28,6 +28,8 @@ export type LinkEnds = {
   readonly node: NodeId;
   /** Identifies the life of the node at the other end. */
   readonly start: StartId;
+  /** As its hello said; empty if it had none yet. */
+  readonly cluster: string;
   readonly connection: Connection;
   readonly dialledBy: NodeId;
   /** The link to the same life that was there before. */
@@ -42,6 +44,7 @@ type Heard = { newest: FirstWord | undefined; isCutOff: boolean };
 export class PeerLink {
   readonly node: NodeId;
   readonly start: StartId;
+  readonly cluster: string;
   readonly connection: Connection;
   readonly dialledBy: NodeId;
   readonly outbox: PeerMessage[] = [];
@@ -64,6 +67,7 @@ export class PeerLink {
   constructor(ends: LinkEnds, nowMs: number) {
     this.node = ends.node;
     this.start = ends.start;
+    this.cluster = ends.cluster;
     this.connection = ends.connection;
     this.dialledBy = ends.dialledBy;
     const { earlier } = ends;

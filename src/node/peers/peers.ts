@@ -84,6 +84,8 @@ export class Peers {
   #closed = false;
   readonly #met = new Set<NodeId>();
   #dropped = 0;
+  /** The cluster of the first member that was heard: a joining node may be dialled by two. */
+  #heardCluster = '';
 
   constructor(parts: PeersParts) {
     this.#parts = parts;
@@ -259,6 +261,7 @@ export class Peers {
         const nowMs = clock.monotonicMs();
         for (const message of messages) {
           if (link !== undefined) {
+            if (!this.#mayHear(link)) return;
             if (link.heard(message, nowMs) === 'hand-on') this.#handOn(link, message, reply);
             continue;
           }
@@ -291,6 +294,19 @@ export class Peers {
         this.#redial(route);
       },
     };
+  }
+
+  /** Whether `link` leads into the cluster heard first. Closes all links into others. */
+  #mayHear({ cluster }: PeerLink): boolean {
+    if (cluster === '' || cluster === this.#heardCluster) return true;
+    this.#heardCluster ||= cluster;
+    for (const link of this.#links.values()) {
+      if (link.cluster === '' || link.cluster === this.#heardCluster) continue;
+      this.#connections.set(link.connection, undefined);
+      link.connection.close(PEER_CLOSE.wrongCluster, `cluster ${this.#heardCluster}`);
+      this.#unlink(link, { reason: 'it is in another cluster' });
+    }
+    return cluster === this.#heardCluster;
   }
 
   /** A message that cannot be handled ends the link, never this node. */
@@ -333,13 +349,21 @@ export class Peers {
       return undefined;
     }
     if (welcome !== undefined) say(connection, welcome); // So that strangers see it on both sides.
-    const strangers = hello.cluster !== own.cluster && hello.cluster !== '' && own.cluster !== '';
+    const ours = own.cluster || this.#heardCluster;
+    const strangers = hello.cluster !== ours && hello.cluster !== '' && ours !== '';
     if (strangers || hello.protocol !== PEER_PROTOCOL) {
       const cluster = hello.cluster.slice(0, 100);
       trace.log('warn', 'peer.refused', { peer: hello.node, cluster });
       if (route !== undefined && strangers) route.otherCluster = cluster;
-      const wanted = `cluster ${own.cluster}, protocol ${PEER_PROTOCOL}`;
+      const wanted = `cluster ${ours}, protocol ${PEER_PROTOCOL}`;
       connection.close(PEER_CLOSE.wrongCluster, wanted);
+      return undefined;
+    }
+    // It would take this cluster for its own. If it is meant for this one, it dials its seeds itself.
+    const isUnmeant = route?.node !== undefined && route.node !== hello.node;
+    if (isUnmeant && hello.cluster === '' && ours !== '') {
+      dialFailed(route, `${hello.node} answers there, and is in no cluster`, trace);
+      connection.close(PEER_CLOSE.wrongCluster, `${route.node} was meant`);
       return undefined;
     }
     if (route !== undefined) dialLed(route, hello.node);
@@ -355,10 +379,10 @@ export class Peers {
       held.cutOff();
       this.#unlink(held, { reason: 'it started anew' });
     }
-    const { node, start } = hello;
+    const { node, start, cluster } = hello;
     const earlier = this.#links.get(node);
     const nowMs = clock.monotonicMs();
-    const link = new PeerLink({ node, start, connection, dialledBy, earlier }, nowMs);
+    const link = new PeerLink({ node, start, cluster, connection, dialledBy, earlier }, nowMs);
     this.#connections.set(connection, node);
     if (earlier?.outranks(dialledBy, nowMs, config.helloTimeoutMs) === true) {
       this.#leave(link, 'already linked');
