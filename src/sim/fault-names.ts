@@ -12,6 +12,7 @@ export type FaultName =
   | 'kill'
   | 'power-loss'
   | 'blackout'
+  | 'outage'
   | 'restart'
   | 'pause'
   | 'sleep'

@@ -54,6 +54,19 @@ export const FAULTS = {
         }
       }),
   },
+  /** All owners of a partition but one die at once, or sometimes all of them: reads degrade. */
+  outage: {
+    perSecondMax: 0.2,
+    strike: (world, strike) => {
+      const table = hostAt(world, strike.other).node?.ringView.inForce.table ?? [];
+      const owners = table[Math.floor(strike.where * table.length)] ?? [];
+      for (const id of owners.slice(strike.chance < 0.3 ? 0 : 1)) {
+        const host = world.hostOf(id);
+        world.crash(host, strike.size < 0.5 ? 'kill' : 'power-loss');
+        restartLater(world, host, strike);
+      }
+    },
+  },
   cut: { perSecondMax: 1.2, strike: between('cut', 'mend') },
   clog: { perSecondMax: 0.6, strike: between('clog', 'unclog') },
   /** The cluster falls into two halves. */

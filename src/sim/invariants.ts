@@ -17,6 +17,9 @@ export const INVARIANTS = {
   'quorums are met': 'applied means w acks and dw durable ones, from owners if strict',
   'own writes are read': 'a node that acked a write shows it in its next read',
   'strict reads see strict writes': 'R + W > N, while no disk is lost',
+  'degraded reads say so':
+    'only a get that allows it is degraded, and it is told so unless R owners answered (A13)',
+  'merging updates can read': 'a get that needs no owner is not refused once a node has answered',
   'conditions hold':
     'no conditional put is applied against a conflicting write that it had to see (A12)',
   'refusals are true': 'a condition is called unmet only if there may be a conflicting write (A12)',

@@ -12,6 +12,7 @@ import { CHECKSUM_BYTES, decodeStored } from '../node/store/stored.ts';
 import type { Digest } from '../ports/digest.ts';
 import type { HandledReply } from '../wire/client-messages.ts';
 import { Conditions } from './conditions.ts';
+import { DegradedReads } from './degraded-reads.ts';
 import type { SimEvent } from './events.ts';
 import type { History, ReadFate, ScanFate, WriteFate } from './history.ts';
 import { Holdings } from './holdings.ts';
@@ -59,7 +60,11 @@ export class OnlineJudge {
         !takesLittle(host, scenario) &&
         host.node?.ringView.ownersOf(keyOfText(key)).includes(host.id) === true,
     });
-    world.observe((event) => this.#hear(event));
+    const degraded = new DegradedReads(scenario.config.defaultR);
+    world.observe((event, atMs) => {
+      this.#hear(event);
+      this.#try(() => degraded.hear(event, atMs));
+    });
   }
 
   applied(
@@ -372,6 +377,6 @@ const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>
-  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|request\.slow)/.test(
+  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow)/.test(
     line,
   ) || / fails: (?!commit failed: (?:EIO|ENOSPC|a commit took longer))/.test(line);

@@ -19,6 +19,8 @@ export const PATHS = [
   'hedged',
   'put again',
   'siblings read',
+  'degraded read',
+  'update on a degraded read',
   'last-write-wins put',
   'strict put refused',
   'overload answered',
@@ -148,6 +150,9 @@ export class Paths {
       if (this.#appliedPuts.has(request.putId)) this.add('retry recognised');
       this.#appliedPuts.add(request.putId);
       if (request.onlyIf !== undefined) this.add('condition met');
+    }
+    if (reply.type === 'value' && reply.degraded === true && request.type === 'get') {
+      this.add(request.degraded === 'no-owner' ? 'update on a degraded read' : 'degraded read');
     }
     if (reply.type !== 'failed') return;
     switch (reply.code) {

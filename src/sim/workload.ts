@@ -4,6 +4,7 @@
  * writes it saw.
  */
 import { hexOf, keyOfText, putId, showKey } from '../core/ids.ts';
+import type { Degradation } from '../core/read-tally.ts';
 import type { Random } from '../ports/random.ts';
 import type { HandledReply } from '../wire/client-messages.ts';
 import { EPOCH_MS } from './clock.ts';
@@ -166,11 +167,11 @@ export class Workload {
     const wanted = this.#clamped(r ?? this.#scenario.config.defaultR);
     const startedMs = this.#world.clock.nowMs;
     const get = { type: 'get', key: keyOfText(key), strict, timeoutMs: TRY_TIMEOUT_MS } as const;
-    const request = r === undefined ? get : { ...get, r: wanted };
+    const request = { ...get, r: r === undefined ? r : wanted, degraded: degradationOf(plan) };
     this.#tries.begin({
       plan,
       from: TRIES_MAX,
-      build: () => request,
+      build: () => ({ ...request }),
       answered: (host, reply) => {
         if (reply.type !== 'value') return;
         const values = reply.values.map(nameIn);
@@ -187,7 +188,8 @@ export class Workload {
         }
         const shown = this.#namesIn(reply.context);
         const found = shown.length === 0 ? 'nothing' : shown.join(' and ');
-        this.#say(plan, `reads ${key} from ${host.id}: ${found}`);
+        const mark = reply.degraded === true ? ' (degraded)' : '';
+        this.#say(plan, `reads ${key} from ${host.id}: ${found}${mark}`);
         then({ contexts: [reply.context], values: reply.values });
       },
     });
@@ -359,6 +361,13 @@ export class Workload {
     this.counters.set(name, (this.counters.get(name) ?? 0) + 1);
   }
 }
+
+/** As the client library asks. One operation in four is that of an older client, which never does. */
+const degradationOf = ({ index, kind, onlyIf }: OperationPlan): Degradation | undefined => {
+  if (index % 4 === 0 || kind === 'delete') return undefined;
+  if (kind === 'read') return 'one-owner';
+  return onlyIf === undefined ? 'no-owner' : undefined;
+};
 
 const isUnmet = (reply: HandledReply): boolean =>
   reply.type === 'failed' && reply.code === 'CONDITION_NOT_MET';
