@@ -20,6 +20,7 @@ import { manifestOf, readRecordsFile, refuseUnfinished } from './backup-files.ts
 import { print } from './data.ts';
 import { CommandFailure, EXIT } from './exit.ts';
 import { bytesText } from './table.ts';
+import { printable } from './terminal.ts';
 import { Progress } from './progress.ts';
 
 type Flags = { readonly json?: boolean };
@@ -159,7 +160,7 @@ const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
   } else {
     const { nodes, finishedAt, cluster } = manifest;
     const lines = [
-      `${dir}: cluster ${cluster}, from ${nodes.join(', ')}, finished ${finishedAt}`,
+      `${dir}: cluster ${cluster}, from ${[nodes].flat().join(', ')}, finished ${finishedAt}`,
       `${records} records, ${bytesText(bytes)} in ${files.length} of ${partitions} partitions`,
       ...(incomplete.length === 0
         ? []
@@ -167,7 +168,7 @@ const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
       ...findings.map((finding) => `damaged: ${finding}`),
       findings.length === 0 ? 'sound' : `${findings.length} files are damaged`,
     ];
-    process.stdout.write(`${lines.join('\n')}\n`);
+    process.stdout.write(printable(`${lines.join('\n')}\n`));
   }
   if (findings.length > 0) throw new CommandFailure('', EXIT.notFound);
 };

@@ -101,15 +101,16 @@ export const parseManifest = (text: string): BackupManifest => {
   if (!Number.isInteger(partitions) || !Array.isArray(files)) {
     throw new RangeError(`${MANIFEST}: expected partitions and files`);
   }
-  for (const file of files) {
-    const { partition, records, bytes, sha256, sources } = file;
+  for (const [index, file] of files.entries()) {
+    const { partition, records, bytes, sha256, sources } = file ?? {};
     const sound =
       [partition, records, bytes].every((each) => Number.isInteger(each) && each >= 0) &&
       /^[0-9a-f]{64}$/.test(sha256) &&
       Array.isArray(sources) &&
       // No other name, so that a restore cannot be led outside the backup's folder.
       file.file === fileNameOf(partition);
-    if (!sound) throw new RangeError(`${MANIFEST}: invalid entry for ${file.file}`);
+    if (!sound)
+      throw new RangeError(`${MANIFEST}: invalid entry for ${file?.file ?? `file ${index + 1}`}`);
   }
   return manifest;
 };

@@ -199,4 +199,12 @@ test('a manifest may begin with a byte-order mark', async () => {
   assert.equal((await manifestOf(dir)).partitions, 4);
 });
 
+test('an edited manifest neither crashes verify nor writes to the terminal', async () => {
+  const manifest = { format: 1, cluster: '\x1b[2J', partitions: 4, files: [] };
+  file('manifest.json', JSON.stringify(manifest));
+  assert.match((await run('coterie verify .')).stdout, /^\.: cluster \\u001b\[2J, /);
+  file('manifest.json', JSON.stringify({ ...manifest, files: [null] }));
+  await assert.rejects(manifestOf(dir), /invalid entry for file 1/);
+});
+
 test.run();
