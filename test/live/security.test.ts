@@ -275,7 +275,7 @@ security('the command says how to reach a node with TLS', async () => {
   const plain = await cli(['status'], url.replace('wss:', 'ws:'));
   assert.match(plain.stderr, /socket hang up\).*wss:/);
   const distrustful = await cli(['status'], url);
-  assert.match(distrustful.stderr, /certificate\).*NODE_EXTRA_CA_CERTS/);
+  assert.match(distrustful.stderr, /first certificate.*\).*NODE_EXTRA_CA_CERTS/);
 });
 
 security('a renewed certificate is shown after reload', async () => {
