@@ -6,7 +6,7 @@ import type { NodeId } from './core/ids.ts';
 import { parseFounders } from './core/members.ts';
 import type { Founder, History } from './core/members.ts';
 import type { NodeOptions } from './node-options.ts';
-import { DATA_FORMAT, loadBook, loadIdentity } from './node/store/book-store.ts';
+import { formatFault, loadBook, loadIdentity } from './node/store/book-store.ts';
 import type { Storage } from './ports/storage.ts';
 import { readStored } from './storage.ts';
 
@@ -62,10 +62,8 @@ export const claimDataDirectory = (
   }
   const { history } = readStored(dataDir, () => loadBook(storage));
   refuseOtherCluster(dataDir, history, founders, clusterName);
-  const format = earlier?.format ?? DATA_FORMAT;
-  if (format > DATA_FORMAT) {
-    throw foreign(dataDir, `its format is ${format}, this version reads up to ${DATA_FORMAT}`);
-  }
+  const unreadable = formatFault(earlier, history);
+  if (unreadable !== undefined) throw foreign(dataDir, unreadable);
   const owner = earlier?.id ?? id;
   if (owner !== id) throw foreign(dataDir, `it belongs to node ${owner}, not to ${id}`);
   // All nodes may be started with the same list: those not on it join later.

@@ -17,6 +17,7 @@ import { openAdmin } from './admin.ts';
 import type { Client } from './client/client.ts';
 import { clientOver } from './client/direct-transport.ts';
 import { Stamps } from './client/stamps.ts';
+import { FEATURES } from './core/features.ts';
 import type { NodeId } from './core/ids.ts';
 import { isPartitionCount } from './core/ring.ts';
 import { claimDataDirectory, claimOf } from './data-directory.ts';
@@ -143,6 +144,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       watch: inspector?.recorder,
       seeds,
       stopping: options.stopping,
+      featureSupport: { features: FEATURES, holdsFeatures: options.holdFeatures === true },
       logKeys: options.logKeys,
       actorHost: options.coordinators === 'xstate' ? 'stock' : 'light',
       peerTrust: {

@@ -59,6 +59,8 @@ export type NodeOptions = {
   readonly coordinators?: 'compiled' | 'xstate' | undefined;
   /** `hand-over`: a stopping node first delivers its hints for reachable nodes. */
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
+  /** Keeps the cluster from enabling new features until `coterie features enable`. */
+  readonly holdFeatures?: boolean | undefined;
   /** Certificate, cluster secret and tokens (src/ops/README.md). */
   readonly security?: SecurityFiles | undefined;
   /** Allows listening beyond loopback without proof of who nodes and clients are. */
@@ -107,6 +109,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   stopping: ['at-once', 'hand-over'],
   security: 'any',
   insecure: 'any',
+  holdFeatures: 'any',
   origins: 'texts',
   hosts: 'texts',
   config: 'any',

@@ -8,11 +8,11 @@ import type { Command } from 'commander';
 import { CoterieError } from '../client/index.ts';
 import type { Client } from '../client/index.ts';
 import {
-  BACKUP_FORMAT,
   FILE_HEAD,
   MANIFEST,
   encodeEntry,
   fileNameOf,
+  formatWith,
   meetsEveryWrite,
 } from '../core/backup.ts';
 import type { BackupFile, BackupManifest, BackupRow, Reading, Standing } from '../core/backup.ts';
@@ -51,6 +51,8 @@ type Page = {
   readonly standing: Standing;
   readonly rows: readonly (readonly [Uint8Array, Uint8Array])[];
   readonly next?: Uint8Array;
+  /** The cluster features enabled at the node. An earlier release does not say. */
+  readonly features?: readonly string[];
 };
 
 type Source = { readonly plan: Plan; readonly client: Client };
@@ -85,6 +87,7 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
     mkdirSync(dir, { recursive: true });
     const progress = new Progress('partitions', wanted.length, flags.json !== true);
     const files: BackupFile[] = [];
+    const features = new Set<string>();
     let dropped: readonly Source[] = [];
     for (const partition of wanted) {
       let read = await backUpPartition(dir, partition, sources, progress);
@@ -109,12 +112,13 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
         );
       }
       files.push(read.file);
+      for (const feature of read.features) features.add(feature);
       progress.step();
     }
     progress.end();
     const lacking = files.filter(({ complete }) => !complete).map(({ partition }) => partition);
     const manifest: BackupManifest = {
-      format: BACKUP_FORMAT,
+      ...formatWith([...features].sort()),
       cluster,
       n,
       partitions,
@@ -175,6 +179,8 @@ const sourcesOf = async (client: Client, flags: BackupFlags): Promise<readonly S
 type PartitionRead = {
   readonly file: BackupFile;
   readonly hasMoved: boolean;
+  /** The cluster features under which any of its pages was read. */
+  readonly features: ReadonlySet<string>;
   /** Nodes that did not answer to the end. */
   readonly silent: readonly Source[];
 };
@@ -189,7 +195,8 @@ const backUpPartition = async (
     ({ plan }) => plan.held.includes(partition) || plan.owned.includes(partition),
   );
   const readings: Readings = new Map();
-  const streams = holders.map((source) => rowsOf(source, partition, readings));
+  const features = new Set<string>();
+  const streams = holders.map((source) => rowsOf(source, partition, readings, features));
   const file = fileNameOf(partition);
   const path = join(dir, file);
   const handle = await open(`${path}.part`, 'wx');
@@ -208,6 +215,7 @@ const backUpPartition = async (
   const silent = holders.filter((each) => standingOf(each) === 'silent');
   return {
     silent,
+    features,
     file: {
       partition,
       file,
@@ -230,6 +238,7 @@ async function* rowsOf(
   { plan, client }: Source,
   partition: number,
   readings: Readings,
+  features: Set<string>,
 ): AsyncGenerator<BackupRow> {
   let after: Uint8Array | undefined;
   for (;;) {
@@ -247,6 +256,7 @@ async function* rowsOf(
     const before = readings.get(plan.node) ?? page.standing;
     const isSame = JSON.stringify(before) === JSON.stringify(page.standing);
     readings.set(plan.node, isSame ? page.standing : 'changed');
+    for (const feature of page.features ?? []) features.add(feature);
     for (const [name, record] of page.rows) yield { key: keyOfBytes(name), record };
     after = page.next;
     if (after === undefined) return;

@@ -25,6 +25,7 @@ const HOMES: readonly Home[] = [
     load: async () => (await import('./membership.ts')).addMembershipCommands,
   },
   { names: ['transfers'], load: async () => (await import('./transfers.ts')).addTransfersCommand },
+  { names: ['features'], load: async () => (await import('./features.ts')).addFeaturesCommand },
   { names: ['repair'], load: async () => (await import('./repair.ts')).addRepairCommand },
   { names: ['ring'], load: async () => (await import('./ring.ts')).addRingCommand },
   {

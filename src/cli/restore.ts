@@ -46,11 +46,17 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
   }
   const total = files.reduce((sum, { records }) => sum + records, 0);
   const ring = await ownersOf(client);
+  const { features } = manifest;
+  if (features !== undefined) await ask(client, 'features.require', { features });
   const clients = await clientsOfTakers(client, flags);
   const takers: Takers = { clients, silent: new Set() };
   const progress = new Progress('records', total, flags.json !== true);
   const findings: string[] = [];
   try {
+    // A node may store such records only once the enabling event is on its own disk (RULES B6).
+    for (const each of features === undefined ? [] : clients.values()) {
+      await ask(each, 'features.require', { features });
+    }
     for (const file of files) {
       try {
         await restoreFile(dir, file, ring, takers, progress);

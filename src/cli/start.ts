@@ -60,6 +60,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     origins: lists['origins']!,
     stopping: values.get('drain') === true ? 'hand-over' : 'at-once',
     defaults: checkedDefaults(lists['defaults']!),
+    holdFeatures: values.get('holdFeatures') === true,
     insecure: values.get('insecure') === true,
     showValues: values.get('showValues') === true,
     logKeys: texts['logKeys'] === 'hashed' ? 'hashed' : 'escaped',

@@ -10,11 +10,20 @@
  */
 import { ByteWriter } from './byte-writer.ts';
 import { uint32At } from './bytes.ts';
+import { FEATURES, isFeatureName, unsupported } from './features.ts';
 import { bytesOfKey, keyOfBytes } from './ids.ts';
 import type { Key } from './ids.ts';
 import { parseJson } from './input/json.ts';
 
-export const BACKUP_FORMAT = 1;
+/** Format 2 is format 1 plus whatever the cluster features in its manifest add (RULES B6). */
+const BACKUP_FORMATS: readonly number[] = [1, 2];
+
+/** The start of a manifest: a backup stays at format 1, which every release reads, if it can. */
+export const formatWith = (
+  features: readonly string[],
+): Pick<BackupManifest, 'format' | 'features'> =>
+  features.length === 0 ? { format: 1 } : { format: 2, features };
+
 export const MANIFEST = 'manifest.json';
 export const FILE_HEAD = new TextEncoder().encode('coterie records 1\n');
 
@@ -35,6 +44,8 @@ export type BackupFile = {
 
 export type BackupManifest = {
   readonly format: number;
+  /** The features that the cluster had enabled; absent in format 1. */
+  readonly features?: readonly string[];
   readonly cluster: string;
   readonly n: number;
   readonly partitions: number;
@@ -93,9 +104,21 @@ export const parseManifest = (text: string): BackupManifest => {
     throw new RangeError(`${MANIFEST} is not JSON: ${(error as Error).message}`);
   }
   const manifest = (found ?? {}) as BackupManifest;
-  if (manifest.format !== BACKUP_FORMAT) {
+  if (!BACKUP_FORMATS.includes(manifest.format)) {
     const what = JSON.stringify(manifest.format);
-    throw new RangeError(`${MANIFEST}: expected format ${BACKUP_FORMAT}, found ${what}`);
+    throw new RangeError(
+      `${MANIFEST}: expected format ${BACKUP_FORMATS.join(' or ')}, found ${what}`,
+    );
+  }
+  const { features = [] } = manifest;
+  if (!Array.isArray(features) || !features.every(isFeatureName)) {
+    throw new RangeError(`${MANIFEST}: expected features to be a list of names`);
+  }
+  const unknown = unsupported(features, FEATURES);
+  if (unknown.length > 0) {
+    throw new RangeError(
+      `the backup needs ${unknown.join(', ')}, which only a newer version reads`,
+    );
   }
   const { files, partitions } = manifest;
   if (!Number.isInteger(partitions) || !Array.isArray(files)) {

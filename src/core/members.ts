@@ -49,14 +49,18 @@ export type MembershipEvent = EventHead &
     | { readonly type: 'set-weight'; readonly node: NodeId; readonly weight: number }
     | { readonly type: 'set-zone'; readonly node: NodeId; readonly zone: string }
     | { readonly type: 'set-n'; readonly n: number }
+    /** Every node has announced these cluster features: from now on they may be used (B6). */
+    | { readonly type: 'enable'; readonly features: readonly string[] }
   );
 
 type LeftEvent = Extract<MembershipEvent, { type: 'left' }>;
 type WithoutHead<T> = T extends unknown ? Omit<T, keyof EventHead> : never;
 /** What an operator asks for: an event not yet issued. */
 export type MembershipChange = WithoutHead<
-  Exclude<MembershipEvent, { type: 'create' | 'left' | 'gone' }>
+  Exclude<MembershipEvent, { type: 'create' | 'left' | 'gone' | 'enable' }>
 >;
+/** Any event but the first, before its issuer has numbered it. */
+export type UnissuedEvent = WithoutHead<Exclude<MembershipEvent, { type: 'create' }>>;
 /** The end of a membership: `left` is said by the node itself, `gone` by others of one long removed. */
 export type Farewell = { readonly type: 'left' | 'gone'; readonly node: NodeId };
 
@@ -205,7 +209,7 @@ export const applyEvent = (
     const members = founders.map((founder): Member => ({ ...founder, seat: founder.id }));
     return { members, n, partitions, retired: [], removed: [] };
   }
-  if (before === undefined) return undefined;
+  if (before === undefined || event.type === 'enable') return before;
   if (event.type === 'set-n') return { ...before, n: event.n };
   if (event.type === 'left') return withoutLeaver(before, event);
   if (event.type === 'gone') return withoutReturn(before, event.node);

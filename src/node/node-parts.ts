@@ -1,4 +1,5 @@
 /** What a node is given: its ports, its identity, its settings, and whom it trusts. */
+import type { FeatureSupport } from '../core/features.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Digest } from '../ports/digest.ts';
@@ -43,6 +44,8 @@ export type NodeParts = {
   readonly founding?: Founding | undefined;
   /** What this node was started with, for whoever lets it in; a member has what its cluster says. */
   readonly place?: Place | undefined;
+  /** The cluster features that it announces; by default those of this release, not held back. */
+  readonly featureSupport?: FeatureSupport | undefined;
   /** Admin commands beyond those of every node. */
   readonly commands?: AdminCommands | undefined;
   /** The inspector, if this node has one. */

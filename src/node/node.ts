@@ -7,6 +7,7 @@
  */
 import type { AnyActorRef } from 'xstate';
 import type { NodePorts, Tell } from '../../actors/node.ts';
+import type { Book } from '../core/gossip.ts';
 import { hexOf, partitionId, startId } from '../core/ids.ts';
 import type { Key, NodeId, PartitionId } from '../core/ids.ts';
 import { knownOf } from '../core/members.ts';
@@ -17,7 +18,7 @@ import type { ClientHandler } from '../wire/client-messages.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import { runAdminCommand } from './operators/admin-commands.ts';
 import type { AdminCommands } from './operators/admin-commands.ts';
-import { DATA_FORMAT, lastEnd, loadIdentity, saveBook, saveIdentity } from './store/book-store.ts';
+import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './store/book-store.ts';
 import type { Identity } from './store/book-store.ts';
 import type { ClientPort } from './clients/client-port.ts';
 import { composeClients } from './clients/compose-clients.ts';
@@ -48,7 +49,8 @@ export class Node {
   readonly #departure: Departure;
   readonly #mail: MailParts;
   readonly #supervisor: Supervisor;
-  #incarnation: number;
+  /** As it was last given to the storage. */
+  #identity: Identity;
   readonly #commands: AdminCommands;
   readonly #earlier: Identity | undefined;
   #state: NodeState = 'joining';
@@ -67,21 +69,24 @@ export class Node {
     if (earlier !== undefined && earlier.id !== self) {
       throw new Error(`this data directory belongs to node ${earlier.id}, not to ${self}`);
     }
-    this.#incarnation = (earlier?.incarnation ?? 0) + 1;
+    const incarnation = (earlier?.incarnation ?? 0) + 1;
     const start = startId(hexOf(random.bytes(8)));
     this.#organs = composeOrgans(
       parts,
-      { start, incarnation: this.#incarnation },
+      { start, incarnation },
       {
         tell: this.#tell,
         ringChanged: () => this.#ringChanged(),
         outlived: (announcement) => this.#outlived(announcement),
+        issue: (event) => this.#issue(event),
         gossip: () => this.#gossip(),
         receive: (from, message, reply) => this.#hear(from, message, reply),
         retired: (by) => this.#retire(by),
         failed: (reason) => this.#fail(reason),
       },
     );
+    const format = formatFor(this.#organs.map.book.history);
+    this.#identity = { id: self, incarnation, format, life: 'running' };
     const clients = composeClients(parts, this.#organs, {
       state: () => this.#state,
       status: () => this.status(),
@@ -99,6 +104,7 @@ export class Node {
     };
     this.#supervisor = superviseOrgans(parts, this.#organs, this.#life, {
       tell: this.#tell,
+      saveBook: (book, saved) => this.#saveBook(book, saved),
       failed: (reason) => this.#fail(reason),
     });
     this.#commands = nodeCommands(parts, this.#organs, {
@@ -126,14 +132,14 @@ export class Node {
   start(): void {
     const { storage, links, seeds, advertise, trace } = this.#parts;
     this.#mark('running');
+    const { incarnation } = this.#identity;
     trace.log('info', 'node.started', {
-      ...{ address: advertise, incarnation: this.#incarnation, after: lastEnd(this.#earlier) },
+      ...{ address: advertise, incarnation, after: lastEnd(this.#earlier) },
       hints: this.#organs.store.hints.total,
       incomplete: this.#organs.completeness.missing().length,
       fileBytes: storage.usage().fileBytes,
     });
-    saveBook(storage, this.#organs.map.book, (result) => {
-      if (result.type === 'failed') return this.#fail(`commit failed: ${result.reason}`);
+    this.#saveBook(this.#organs.map.book, () => {
       // Before any actor: one that finds a damaged row writes marks that vouch for this file.
       this.#organs.completeness.begin();
       this.#supervisor.start();
@@ -277,6 +283,7 @@ export class Node {
     this.#organs.map.dropLeavers((each) => this.#organs.completeness.canSpareLeavers(each));
     this.#tell('transfer', { type: 'transfer.wanted' });
     this.#tell('antiEntropy', { type: 'exchange.wanted' });
+    this.#organs.features.update();
   }
 
   #announceRing(): void {
@@ -288,7 +295,7 @@ export class Node {
   #outlived(announcement: Announcement): void {
     const { incarnation, address } = announcement;
     this.#parts.trace.log('warn', 'node.outlived', { incarnation, address });
-    this.#incarnation = incarnation;
+    this.#identity = { ...this.#identity, incarnation };
     this.#mark('running');
     const heard = { known: knownOf(this.#organs.map.book.history), announcements: [announcement] };
     const message = { type: 'gossip.known', ...heard, answer: false } as const;
@@ -324,6 +331,7 @@ export class Node {
     this.clientPort.checkTimes(this.agreedMs());
     if (this.#state === 'draining' || this.#state === 'stopped') return;
     this.#departure.step();
+    this.#organs.features.round();
     for (const node of this.#organs.returnWindows.step()) this.#bidFarewell({ type: 'gone', node });
   }
 
@@ -338,7 +346,8 @@ export class Node {
   #drain(): void {
     this.#state = 'draining';
     this.clientPort.announceGoingAway();
-    const { nursery, store, ring } = this.#organs;
+    const { nursery, store, ring, features } = this.#organs;
+    features.close();
     const drained = () =>
       store.whenAllDurable(() => this.#supervisor.send({ type: 'node.drained' }));
     nursery.whenEmpty(() => {
@@ -370,9 +379,17 @@ export class Node {
 
   /** Records this life, and how it ended, on disk. A node that cannot do that must not go on. */
   #mark(life: NonNullable<Identity['life']>): void {
-    const { self, storage } = this.#parts;
-    const identity = { id: self, incarnation: this.#incarnation, format: DATA_FORMAT, life };
-    saveIdentity(storage, identity, (reason) => this.#fail(reason));
+    this.#identity = { ...this.#identity, life };
+    saveIdentity(this.#parts.storage, this.#identity, (reason) => this.#fail(reason));
+  }
+
+  /** The commit that stores an enabling event also raises the data format (RULES B6). */
+  #saveBook(book: Book, saved: () => void): void {
+    const format = Math.max(this.#identity.format ?? 0, formatFor(book.history));
+    this.#identity = { ...this.#identity, format };
+    saveBook(this.#parts.storage, book, this.#identity, (result) =>
+      result.type === 'failed' ? this.#fail(`commit failed: ${result.reason}`) : saved(),
+    );
   }
 
   /** RULES C8: the others may have deleted and forgotten what this node holds, so nobody takes it. */

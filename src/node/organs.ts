@@ -6,13 +6,16 @@
  *                                                                      └──▶ Replica ◀──┘
  */
 import type { Tell } from '../../actors/node.ts';
+import { FEATURES } from '../core/features.ts';
 import { digestOf } from '../core/gossip.ts';
 import type { StartId } from '../core/ids.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Announcement } from '../core/members.ts';
+import type { Announcement, MembershipEvent } from '../core/members.ts';
 import type { Random } from '../ports/random.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import { AdmissionDesk } from './healing/admission-desk.ts';
+import { AnnouncedFeatures } from './membership/announced-features.ts';
+import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
 import { Committer } from './store/committer.ts';
 import { Completeness } from './store/completeness.ts';
@@ -51,6 +54,7 @@ export type Organs = {
   readonly meters: Meters;
   readonly incidents: Incidents;
   readonly map: ClusterMap;
+  readonly features: ClusterFeatures;
   readonly ring: RingView;
   readonly witness: Witness;
   readonly store: RecordStore;
@@ -82,6 +86,8 @@ export type OrganHooks = {
   readonly ringChanged: () => void;
   /** Peers know of a later life of this node than its directory does; this is its new announcement. */
   readonly outlived: (announcement: Announcement) => void;
+  /** Persists a membership event of this node, and spreads it. */
+  readonly issue: (event: MembershipEvent) => void;
   /** The next round of gossip is due. */
   readonly gossip: () => void;
   readonly receive: (from: NodeId, message: PeerMessage, reply: Reply) => void;
@@ -117,6 +123,20 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     failed: (reason) => hooks.failed(`commit failed: ${reason}`),
   });
   const { ring } = map;
+  const support = parts.featureSupport ?? { features: FEATURES, holdsFeatures: false };
+  const announced = new AnnouncedFeatures(storage, hooks.failed);
+  const features: ClusterFeatures = new ClusterFeatures({
+    self,
+    support,
+    announced,
+    clock,
+    trace,
+    map,
+    linked: () => peers.linked,
+    disconnect: (node, reason) => peers.refuseForFeature(node, reason),
+    issue: hooks.issue,
+    failed: hooks.failed,
+  });
   const clocks = new PeerClocks(clock, () => ring.nodes().length < 2);
   const nursery = new Nursery({
     clock,
@@ -196,7 +216,12 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
       cluster: map.cluster,
       node: self,
       start,
+      ...support,
     }),
+    featureRefusal: (hello) => {
+      announced.record(hello);
+      return features.refusalOf(hello.node);
+    },
     met: (node) => {
       witness.met(node);
       completeness.met(node);
@@ -209,7 +234,10 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     ],
     besides: (node, messages) => witness.besides(node, messages),
     receive: hooks.receive,
-    linksChanged: () => tell('failureDetector', { type: 'links.changed' }),
+    linksChanged: () => {
+      tell('failureDetector', { type: 'links.changed' });
+      features.update();
+    },
     lost: (node) => {
       nursery.deliverToAll({ type: 'replica.lost', node });
       exchanges.lost(node);
@@ -280,6 +308,7 @@ export const composeOrgans = (parts: NodeParts, life: Life, hooks: OrganHooks): 
     ...{ peers, router, coordinators, readRepairs, scans, handoff, exchanges },
     ...{ transfers, scrub, reaping, meters },
     incidents,
+    features,
     committer: new Committer({ ...{ store, clock, random, config, tell }, failed: hooks.failed }),
     stalledMoves: new StalledMoves({ self, clock, ring, completeness, transfers }),
     returnWindows: new ReturnWindows({ self, clock, storage, map, config, failed: hooks.failed }),

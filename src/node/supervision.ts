@@ -6,18 +6,24 @@ import { nodeMachine } from '../../actors/node.ts';
 import type { NodePorts, Tell } from '../../actors/node.ts';
 import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import { lightly } from '../host/light-logic.ts';
-import { saveBook } from './store/book-store.ts';
+import type { Book } from '../core/gossip.ts';
 import type { NodeParts } from './node-parts.ts';
 import { xstateClock } from '../host/xstate-clock.ts';
 import type { Organs } from './organs.ts';
 
 export type Supervisor = ActorRefFrom<typeof nodeMachine>;
 
+type SupervisorHooks = {
+  readonly tell: Tell;
+  readonly saveBook: (book: Book, saved: () => void) => void;
+  readonly failed: (reason: string) => void;
+};
+
 export const superviseOrgans = (
   parts: NodeParts,
   organs: Organs,
   ports: NodePorts,
-  hooks: { readonly tell: Tell; readonly failed: (reason: string) => void },
+  hooks: SupervisorHooks,
 ): Supervisor => {
   const { self, clock, config, trace } = parts;
   const { peers, ring, handoff, exchanges, transfers, scrub, stalledMoves } = organs;
@@ -96,9 +102,9 @@ export const superviseOrgans = (
 };
 
 const membershipInput = (
-  { config, storage }: NodeParts,
+  { config }: NodeParts,
   { map, clocks, peers }: Organs,
-  { tell, failed }: { readonly tell: Tell; readonly failed: (reason: string) => void },
+  { tell, saveBook }: SupervisorHooks,
 ): MembershipInput => ({
   gossipIntervalMs: config.gossipIntervalMs,
   load: () => map.book,
@@ -108,11 +114,7 @@ const membershipInput = (
       if (message.type === 'gossip.digest') peers.send(to, clocks.question());
       peers.send(to, message);
     },
-    persist: (book) =>
-      saveBook(storage, book, (result) => {
-        if (result.type === 'failed') failed(`commit failed: ${result.reason}`);
-        else tell('membership', { type: 'book.persisted', book });
-      }),
+    persist: (book) => saveBook(book, () => tell('membership', { type: 'book.persisted', book })),
     publish: (book) => {
       map.publish(book);
       // Registers that named members unknown until now were ignored: ask for them again.

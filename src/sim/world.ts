@@ -2,6 +2,7 @@
  * A whole cluster in one process: the same nodes as in production, on simulated clocks, disks and
  * network, in one synchronous, deterministic loop.
  */
+import type { FeatureSupport } from '../core/features.ts';
 import { bytesOfKey, keyOfText, nodeId } from '../core/ids.ts';
 import type { NodeId, PartitionId } from '../core/ids.ts';
 import { partitionOf } from '../core/ring.ts';
@@ -64,6 +65,8 @@ export type Host = {
   gone: boolean;
   /** Its disk was put back in place to an older state, which only other nodes can tell it. */
   isRolledBack: boolean;
+  /** The cluster features of the release that it starts with next; by default this release's. */
+  featureSupport?: FeatureSupport;
 };
 
 /** Unless a story wants another number. */
@@ -201,6 +204,7 @@ export class World {
           this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`),
       },
       advertise: host.address,
+      featureSupport: host.featureSupport,
       seeds: this.hosts.map(({ address }) => address),
       founding: as === 'newcomer' ? undefined : this.#founding(partitions),
       failed: (reason) => {

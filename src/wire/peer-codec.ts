@@ -6,13 +6,15 @@
  *   length (4) │ number │ fields …  │  length (4) │ …
  *
  * Older nodes skip what they do not know, so a new message goes to the end of the table, and a new
- * field to the end of its message, as optional.
+ * field to the end of its message, as optional. What they must not skip, and every new kind of
+ * membership event, needs a cluster feature (RULES B6).
  */
 import { ByteReader } from '../core/byte-reader.ts';
 import { ByteWriter } from '../core/byte-writer.ts';
 import { plainView } from '../core/bytes.ts';
 import { isErrorCode } from '../core/errors.ts';
 import type { ErrorDetails } from '../core/errors.ts';
+import { isFeatureName } from '../core/features.ts';
 import { isPutId, isStartId } from '../core/ids.ts';
 import type { ListedKey } from '../core/key-page.ts';
 import type { Announcement, Founder, MembershipEvent } from '../core/members.ts';
@@ -101,6 +103,8 @@ const announcement = object<Announcement>({ node, incarnation: uint, address: te
 
 const start = textOf('a start id', isStartId);
 
+const features = list(textOf('a feature name', isFeatureName));
+
 const head = {
   lamport: uint,
   issuer: node,
@@ -126,6 +130,7 @@ const event = variants<MembershipEvent>({
   'set-zone': { ...head, node, zone: text },
   'set-n': { ...head, n: uint },
   gone: { ...head, node },
+  enable: { ...head, features },
 });
 
 const record = object<KeyedRecord>({ key, record: bytes });
@@ -155,6 +160,8 @@ const message = variants<PeerMessage>({
     start,
     nonce: optional(bytes),
     proof: optional(bytes),
+    features: optional(features),
+    holdsFeatures: optional(flag),
   },
   ping: { sentAtMs: optional(finite) },
   pong: { sentAtMs: optional(finite), wallMs: optional(finite) },

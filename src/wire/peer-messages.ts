@@ -30,6 +30,9 @@ export type Hello = {
   readonly nonce?: Uint8Array;
   /** Only from the accepting side (peer-greeting.ts). */
   readonly proof?: Uint8Array;
+  /** The cluster features that its release supports, and whether it holds them back (RULES B6). */
+  readonly features?: readonly string[];
+  readonly holdsFeatures?: boolean;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */

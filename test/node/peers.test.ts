@@ -35,6 +35,7 @@ const setup = (parts: Partial<PeersParts> = {}) => {
       },
     } as Partial<Links> as Links,
     hello: () => helloAs('a', 'c', 'a'.repeat(16)),
+    featureRefusal: () => undefined,
     ...{ met: () => undefined, firstWords: () => [], digests: () => [], besides: () => [] },
     receive: (_from, _message, reply) => asked.push(reply),
     ...{ linksChanged: () => undefined, lost: () => undefined, isRetired: () => false },
@@ -93,6 +94,7 @@ links('a joining node that two clusters dial keeps to the one it hears first', (
   const heard: string[] = [];
   const { peers, connected } = setup({
     hello: () => helloAs('a', ''),
+    featureRefusal: () => undefined,
     receive: (from) => heard.push(from),
   });
   const [ours, other, late] = [connected(), connected(), connected()];
@@ -302,6 +304,7 @@ const pair = (seed = 1, secret?: string) => {
       trust: { secrets: () => secrets, certificates: 'not-asked' },
       trace: { log: () => undefined },
       hello: () => helloAs(self, 'c', self.repeat(16)),
+      featureRefusal: () => undefined,
       ...{ met: () => undefined, digests: () => [], besides: () => [] },
       firstWords: () => [{ type: 'round.at', round: 1, floor: 0, entered: 1, forgotten: 0 }],
       receive: (from, message) => {

@@ -18,6 +18,7 @@ import type {
   Membership,
   MembershipChange,
   MembershipEvent,
+  UnissuedEvent,
 } from '../../core/members.ts';
 import { bump, dropLeavers } from '../../core/registers.ts';
 import type { Register } from '../../core/registers.ts';
@@ -161,13 +162,12 @@ export class ClusterMap {
     for (const { awaited } of inForce) for (const tell of awaited) tell();
   }
 
-  /** A change as the next event of this node, or the reason why it would have no effect. */
-  eventOf(change: MembershipChange | Farewell): MembershipEvent | string {
+  /** Numbers `change` as the next event of this node. */
+  nextEvent(change: UnissuedEvent): MembershipEvent {
     const { self, start: life, clock } = this.#parts;
-    const issued = this.#issued.map(({ event: each }) => each);
-    const history = mergeHistories(this.#book.history, issued);
+    const history = this.#historyWithIssued();
     const ours = history.filter((event) => event.issuer === self && event.life === life);
-    const event: MembershipEvent = {
+    return {
       ...change,
       issuer: self,
       life,
@@ -175,7 +175,17 @@ export class ClusterMap {
       sequence: 1 + Math.max(0, ...ours.map(({ sequence }) => sequence)),
       issuedAtMs: clock.wallMs(),
     };
-    const before = foldHistory(history);
+  }
+
+  /** Whether an event of this type was issued here and is not in force yet. */
+  isIssuing(type: MembershipEvent['type']): boolean {
+    return this.#issued.some(({ event }) => event.type === type);
+  }
+
+  /** A change as the next event of this node, or the reason why it would have no effect. */
+  eventOf(change: MembershipChange | Farewell): MembershipEvent | string {
+    const event = this.nextEvent(change);
+    const before = foldHistory(this.#historyWithIssued());
     if (before === undefined) return 'this node does not know its cluster yet';
     const isMember = (node: NodeId) => before.members.some(({ id }) => id === node);
     const isLate = event.type === 'replace' && !isMember(event.node);
@@ -227,6 +237,11 @@ export class ClusterMap {
       return [[partition, dropLeavers(this.ring.registerOf(partition), wanted)]];
     });
     if (steps.length > 0) this.#set(steps);
+  }
+
+  #historyWithIssued(): Book['history'] {
+    const issued = this.#issued.map(({ event }) => event);
+    return mergeHistories(this.#book.history, issued);
   }
 
   /** Announces this life anew if others know a later one, or another address. */

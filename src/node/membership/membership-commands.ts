@@ -117,6 +117,9 @@ const planOf = (parts: MembershipParts, change: MembershipChange): MembershipPla
   const { map, ring, digest, config, store } = parts;
   const event = map.eventOf(change);
   if (typeof event === 'string') throw new CoterieError('BAD_ARGUMENT', event);
+  const joiner = change.type === 'join' ? change.node : change.type === 'replace' && change.by;
+  const refusal = joiner && parts.features.refusalOf(joiner);
+  if (refusal) throw new CoterieError('BAD_ARGUMENT', `${joiner} cannot join: ${refusal}`);
   const name = JSON.stringify([hexOf(map.historyDigest()), change]);
   const after = map.placements.of([...map.book.history, event]);
   if (after === undefined) throw new RangeError('no cluster to change');

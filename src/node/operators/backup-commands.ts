@@ -67,7 +67,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         owners: ring.ownersIn(id).length,
         isComplete: ring.isOwner(id) && completeness.isComplete(id),
       };
-      answer({ node: self, standing, ...page });
+      answer({ node: self, standing, features: parts.features.enabled, ...page });
     },
     /** A piece of a record that no frame of a client can hold. */
     'restore.part': (args, answer) => {

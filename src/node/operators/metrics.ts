@@ -31,6 +31,10 @@ export const metricsOf = (parts: MetricParts): readonly Metric[] => {
       '1 for the state this node is in, 0 for the others.',
       NODE_STATES.map((each) => ({ labels: { state: each }, value: Number(each === state) })),
     ),
+    gauge('coterie_feature_enabled', '1 if a cluster feature is enabled, 0 while it waits.', [
+      ...status.features.enabled.map((feature) => ({ labels: { feature }, value: 1 })),
+      ...status.features.pending.map(({ feature }) => ({ labels: { feature }, value: 0 })),
+    ]),
     one('coterie_coordinators', 'Coordinators alive: requests being served.', status.coordinators),
     one('coterie_requests_waiting', 'Requests that are not answered yet.', router.waiting),
     one(

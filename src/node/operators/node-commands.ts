@@ -4,6 +4,7 @@ import { actorLog } from './actor-log.ts';
 import type { AdminCommands } from './admin-commands.ts';
 import { backupCommands } from './backup-commands.ts';
 import { LiveSettings } from '../settings/live-settings.ts';
+import { featureCommands } from '../membership/feature-commands.ts';
 import { membershipCommands } from '../membership/membership-commands.ts';
 import type { NodeParts } from '../node-parts.ts';
 import { operatorCommands } from './operator-commands.ts';
@@ -31,6 +32,7 @@ export const nodeCommands = (
   return {
     ...repairCommands({ self, ...organs }),
     ...membershipCommands({ self, digest, config, ...organs, issue }),
+    ...featureCommands(self, organs.features),
     ...operatorCommands({
       ...organs,
       self,

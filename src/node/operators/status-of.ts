@@ -1,5 +1,6 @@
 /** Gathers the status of a node from its parts, and says in sentences what an operator should know. */
 import { ageText } from '../../core/age-text.ts';
+import { pendingText } from '../../core/features.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Organs } from '../organs.ts';
 import type { Route } from '../peers/peer-route.ts';
@@ -43,6 +44,7 @@ export const statusOf = (parts: StatusParts): Status => {
   const incomplete = parts.completeness.missing().length;
   const moving = ring.moving().length;
   const waitsFor = parts.stalledMoves.awaited();
+  const features = parts.features.report();
   const { aheadMs } = parts.clocks;
   const { waitsForMs } = parts.committer;
   const incidents = parts.incidents.counts;
@@ -75,7 +77,9 @@ export const statusOf = (parts: StatusParts): Status => {
     reaping: parts.reaping.report(),
     admission: parts.admission.report(),
     shutOut: peers.isShutOut,
+    features,
     notes: [
+      peers.outdated !== undefined && `the others refuse ${self}: ${peers.outdated}`,
       map.twinAddress !== undefined &&
         `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
       aheadMs !== 0 &&
@@ -101,6 +105,7 @@ export const statusOf = (parts: StatusParts): Status => {
       moving > 0 && `${moving} partitions are still moving`,
       parts.transfers.paused &&
         `${self} has paused its moves: go on with \`coterie transfers resume\``,
+      ...features.pending.map(({ feature, behind }) => pendingText(feature, behind)),
       ...goingOf(parts),
       ...waitsFor.map(waitOf),
       ...peers.routes.map((route) => strangerOf(route, self)),

@@ -1,5 +1,6 @@
 /** What one node knows of the cluster and of itself: the answer to `status`, and all that is in it. */
 import type { BackgroundTask, Pressure } from '../../core/admission.ts';
+import type { Behind } from '../../core/features.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Health } from '../../core/suspicion.ts';
 import type { IncidentCounts } from './incidents.ts';
@@ -81,8 +82,16 @@ export type Status = {
   readonly admission: AdmissionReport;
   /** Whether the others have refused this node since its start: its secret or certificate is wrong. */
   readonly shutOut: boolean;
+  readonly features: FeaturesReport;
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
+};
+
+export type FeaturesReport = {
+  /** The cluster features that may be used. */
+  readonly enabled: readonly string[];
+  /** Features that the answering node supports and the cluster has not enabled. */
+  readonly pending: readonly { readonly feature: string; readonly behind: readonly Behind[] }[];
 };
 
 /** A node that is down and holds up moves or a refill. */

@@ -17,6 +17,8 @@ export type Route = {
   otherCluster: string | undefined;
   /** Whether a node answers there that does not accept our proof, or we not its. */
   isUnproved: boolean;
+  /** What the node there said when it refused this one for lack of a cluster feature. */
+  featureRefusal?: string | undefined;
 };
 
 export const routeTo = (address: string, node: NodeId | undefined): Route => ({
@@ -26,7 +28,10 @@ export const routeTo = (address: string, node: NodeId | undefined): Route => ({
 
 /** The dial led to `node`, of our cluster. */
 export const dialLed = (route: Route, node: NodeId): void => {
-  Object.assign(route, { ...routeTo(route.address, node), state: 'linked' });
+  Object.assign(route, routeTo(route.address, node), {
+    state: 'linked',
+    featureRefusal: undefined,
+  });
 };
 
 /** About three seconds of dials: nodes that start together find each other sooner. */

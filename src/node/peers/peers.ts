@@ -34,6 +34,8 @@ const PEER_CLOSE = {
   retired: 4410,
   /** One code and one text for every proof that is missing, wrong, replayed or reflected. */
   unproved: 4401,
+  /** To a node that lacks an enabled cluster feature (RULES B6); the reason names the feature. */
+  lacksFeature: 4412,
   malformed: 1008,
 } as const;
 
@@ -51,6 +53,8 @@ export type PeersParts = {
   readonly config: Config;
   readonly trust: PeerTrust;
   readonly hello: () => Hello;
+  /** Takes note of the features in a peer's hello, and says why they do not suffice, if so. */
+  readonly featureRefusal: (hello: Hello) => string | undefined;
   /** Called for each new link, before its first words are made. */
   readonly met: (node: NodeId) => void;
   /** The first messages on a new link, repeated with pings until they are known to have arrived. */
@@ -84,6 +88,7 @@ export class Peers {
   #closed = false;
   readonly #met = new Set<NodeId>();
   #dropped = 0;
+  #outdated: string | undefined;
   /** The cluster of the first member that was heard: a joining node may be dialled by two. */
   #heardCluster = '';
 
@@ -137,6 +142,19 @@ export class Peers {
       if (route.node !== node) continue;
       this.#clearTimer(route);
       this.#routes.delete(route.address);
+    }
+  }
+
+  /** What a peer said when it refused this node for lack of a cluster feature. */
+  get outdated(): string | undefined {
+    return this.#outdated;
+  }
+
+  /** Closes the connections to `node`, which lacks a cluster feature, and tells it `reason`. */
+  refuseForFeature(node: NodeId, reason: string): void {
+    this.#parts.trace.log('warn', 'peer.outdated', { peer: node, reason });
+    for (const [connection, to] of this.#connections) {
+      if (to === node) connection.close(PEER_CLOSE.lacksFeature, reason);
     }
   }
 
@@ -288,6 +306,10 @@ export class Peers {
           this.#unlink(link, { code, reason });
         // Believed only from a peer that was met.
         if (code === PEER_CLOSE.retired && link !== undefined) this.#parts.retired(link.node);
+        if (code === PEER_CLOSE.lacksFeature && link !== undefined && !this.#outdated) {
+          this.#outdated = reason;
+          trace.log('error', 'node.outdated', { peer: link.node, reason });
+        }
         if (route === undefined) return;
         if (code === PEER_CLOSE.unproved) route.isUnproved = true;
         if (link === undefined && code === 1006) dialFailed(route, reason, trace);
@@ -364,6 +386,12 @@ export class Peers {
     if (isUnmeant && hello.cluster === '' && ours !== '') {
       dialFailed(route, `${hello.node} answers there, and is in no cluster`, trace);
       connection.close(PEER_CLOSE.wrongCluster, `${route.node} was meant`);
+      return undefined;
+    }
+    const outdated = this.#parts.featureRefusal(hello);
+    if (outdated !== undefined) {
+      this.#connections.set(connection, hello.node);
+      this.refuseForFeature(hello.node, outdated);
       return undefined;
     }
     if (route !== undefined) dialLed(route, hello.node);

@@ -102,6 +102,9 @@ export const OPTIONS = {
       'What runs the state machines of requests and of the write buffer: code compiled from them, or XState itself, which gives the same results for more CPU.',
   },
   drain: flag('When stopped, deliver the hints kept for reachable nodes first.'),
+  holdFeatures: flag(
+    'Keep the cluster from enabling new features, and so from ending rollback, until `coterie features enable`.',
+  ),
   insecure: flag(
     'Allow a listen address beyond loopback where strangers could join, read or write.',
   ),

@@ -1,9 +1,10 @@
 /** Stores a node's identity and its membership book. */
+import { FEATURES, enabledIn, unsupported } from '../../core/features.ts';
 import { creationEvent } from '../../core/members.ts';
 import type { Announcement, Founder, History } from '../../core/members.ts';
 import { withBook } from '../../core/gossip.ts';
 import type { Book } from '../../core/gossip.ts';
-import type { CommitResult, Storage } from '../../ports/storage.ts';
+import type { CommitResult, Storage, StorageOp } from '../../ports/storage.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
 import { META } from './meta-rows.ts';
 
@@ -19,8 +20,27 @@ export type Identity = {
   readonly life?: 'running' | 'stopped';
 };
 
-/** Version of the tables; a higher number on disk comes from a newer program. */
-export const DATA_FORMAT = 2;
+/**
+ * The highest version of the tables that this release reads. Format 3 is format 2 plus whatever
+ * the cluster features in its history add (RULES B6).
+ */
+export const DATA_FORMAT = 3;
+
+/** A directory stays at format 2, which every release reads, until a feature is enabled. */
+export const formatFor = (history: History): number => (enabledIn(history).length > 0 ? 3 : 2);
+
+/** Why this release cannot read a directory with this identity and history, if so. */
+export const formatFault = (
+  identity: Identity | undefined,
+  history: History,
+): string | undefined => {
+  const format = identity?.format ?? 1;
+  if (format > DATA_FORMAT)
+    return `its format is ${format}, this version reads up to ${DATA_FORMAT}`;
+  const unknown = unsupported(enabledIn(history), FEATURES);
+  if (unknown.length === 0) return undefined;
+  return `its cluster has enabled ${unknown.join(', ')}, which only a newer version reads`;
+};
 
 /** How the life before this one ended, in words. */
 export const lastEnd = (earlier: Identity | undefined): string =>
@@ -33,14 +53,26 @@ export const loadBook = (storage: Storage): Book => {
   return withBook({ history: [], announcements: [] }, book.history, book.announcements);
 };
 
+/** Stores both in one commit, so that the format in `identity` always fits the history. */
 export const saveBook = (
   storage: Storage,
   book: Book,
+  identity: Identity,
   done: (result: CommitResult) => void,
 ): void => {
   const value = encodeCbor({ history: book.history, announcements: book.announcements });
-  storage.commit([{ type: 'put', table: 'members', key: BOOK, value }], done);
+  storage.commit(
+    [{ type: 'put', table: 'members', key: BOOK, value }, identityPut(identity)],
+    done,
+  );
 };
+
+const identityPut = (identity: Identity): StorageOp => ({
+  type: 'put',
+  table: 'meta',
+  key: META.self,
+  value: encodeCbor(identity),
+});
 
 export const loadIdentity = (storage: Storage): Identity | undefined => {
   const bytes = storage.get('meta', META.self);
@@ -52,8 +84,7 @@ export const saveIdentity = (
   identity: Identity,
   failed: (reason: string) => void,
 ): void => {
-  const value = encodeCbor(identity);
-  storage.commit([{ type: 'put', table: 'meta', key: META.self, value }], (result) => {
+  storage.commit([identityPut(identity)], (result) => {
     if (result.type === 'failed') failed(`commit failed: ${result.reason}`);
   });
 };

@@ -11,6 +11,7 @@ const MEANINGS = {
   forgotten: 'the last round that forgot something here, written in the same commit',
   returns: 'how long each removed node may still come back (return-windows.ts)',
   passed: 'the time that had passed for certain at the last commit (passed-time.ts)',
+  features: 'the cluster features that each peer last announced (announced-features.ts)',
 } as const;
 
 const utf8 = new TextEncoder();

@@ -12,7 +12,8 @@ import { partitionOf } from '../../core/ring.ts';
 import { compareBytes } from '../../core/key-page.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
-import { DATA_FORMAT, loadBook, loadIdentity } from './book-store.ts';
+import { decodeAnnounced } from '../membership/announced-features.ts';
+import { formatFault, loadBook, loadIdentity } from './book-store.ts';
 import { Forest } from './forest.ts';
 import { decodeLives } from './lives.ts';
 import { META } from './meta-rows.ts';
@@ -57,6 +58,7 @@ const META_READERS = {
   round: decodeRound,
   forgotten: decodeRound,
   returns: decodeWaits,
+  features: decodeAnnounced,
 };
 
 /** Told after each partition: how many there are, and the bytes of the rows in this one. */
@@ -83,15 +85,13 @@ export const verifyStorage = (
   };
   const identity = attempt('the identity', () => loadIdentity(storage));
   if (identity === undefined) wrong('no node has ever started on this directory');
-  const format = identity?.format ?? DATA_FORMAT;
-  if (format > DATA_FORMAT) {
-    wrong(`the format is ${format}: this version reads up to ${DATA_FORMAT}`);
-  }
   for (const [name, read] of Object.entries(META_READERS)) {
     const row = storage.get('meta', META[name as keyof typeof META_READERS]);
     if (row !== undefined) attempt(`the row ${name} of the meta table`, () => read(row));
   }
   const book = attempt('the membership history', () => loadBook(storage));
+  const unreadable = formatFault(identity, book?.history ?? []);
+  if (unreadable !== undefined) wrong(unreadable);
   const membership = book === undefined ? undefined : foldHistory(book.history);
   if (membership === undefined) wrong('the membership history names no cluster');
   const failed = () => undefined;
@@ -152,7 +152,7 @@ export const verifyStorage = (
   }
   return {
     node: identity?.id ?? '',
-    format,
+    format: identity?.format ?? 2,
     incarnation: identity?.incarnation ?? 0,
     end: identity?.life === 'running' ? 'cut short' : 'clean',
     members: membership?.members.map(({ id }) => id) ?? [],

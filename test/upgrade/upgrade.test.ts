@@ -1,0 +1,207 @@
+/**
+ * Today's code beside each release, built from the git history: its client against today's nodes,
+ * a rolling upgrade and rollback under load, and what it says once a cluster feature is enabled.
+ */
+import * as assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePorts } from '../../src/cli/free-ports.ts';
+import { RELEASES, ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
+import { checkSample, writeSample } from '../release/sample.ts';
+import { suite } from '../suite.ts';
+
+const upgrade = suite('beside a release');
+const today = buildAt(ROOT);
+const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
+process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
+
+/** With the packages of its own lock file. */
+const buildRelease = (commit) => {
+  const cwd = join(scratch, commit);
+  mkdirSync(cwd);
+  const input = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  execFileSync('tar', ['-x'], { cwd, input });
+  execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
+  execFileSync(join(cwd, 'node_modules/.bin/tsc'), ['--noCheck', '--declaration', 'false'], {
+    cwd,
+  });
+  return buildAt(cwd);
+};
+
+/** A copy of today's build that supports one more cluster feature. */
+const buildWithProbe = () => {
+  const root = join(scratch, 'probe');
+  for (const path of ['package.json', 'dist/src', 'dist/actors']) {
+    cpSync(join(ROOT, path), join(root, path), { recursive: true });
+  }
+  symlinkSync(join(ROOT, 'node_modules'), join(root, 'node_modules'));
+  const [file] = readdirSync(root + '/dist/src/core', { recursive: true }).filter((path) =>
+    /(^|\/)features\.js$/.test(path),
+  );
+  appendFileSync(join(root, 'dist/src/core', file), "FEATURES.push('probe');\n");
+  return buildAt(root);
+};
+
+/** Runs `body` with three nodes of `build`, and kills whatever still runs after it. */
+const withCluster = async (build, body) => {
+  const dir = mkdtempSync(join(scratch, 'cluster-'));
+  const urls = (await freePorts(4)).map((port) => `ws://127.0.0.1:${port}`);
+  const { connect } = await today.load('./client');
+  const running = new Map();
+  const start = async (at, of, flags = []) => {
+    const args = [`--id=n${at + 1}`, `--data=${join(dir, `n${at + 1}`)}`, '--bootstrap=n1,n2,n3'];
+    const seeds = urls.slice(0, 3).map((url) => `--seed=${url}`);
+    running.set(at, await of.start([...args, `--listen=${urls[at].slice(5)}`, ...seeds, ...flags]));
+    return running.get(at);
+  };
+  const settled = async () => {
+    for (const url of urls.slice(0, 3)) {
+      const db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+      await eventually(`${url} is settled`, async () => isSettled(await db.status())).finally(() =>
+        db.close(),
+      );
+    }
+  };
+  const roll = async (to, flags) => {
+    for (const at of [0, 1, 2]) {
+      assert.equal(await running.get(at).end(), 0);
+      await start(at, to, flags);
+      await settled();
+    }
+  };
+  try {
+    await Promise.all([0, 1, 2].map((at) => start(at, build)));
+    await settled();
+    await body({ dir, urls: urls.slice(0, 3), start, roll, running });
+  } finally {
+    await Promise.all([...running.values()].map((node) => node.end('SIGKILL')));
+  }
+};
+
+/** Puts fresh keys and reads earlier ones until stopped; then reads back all that was applied. */
+const loadOn = (db, name) => {
+  const load = { written: [], failures: [], isStopped: false };
+  const check = async (key) => {
+    const text = (await db.get(key, { timeoutMs: 20_000 })).text();
+    if (text !== `value of ${key}`) load.failures.push(`${key} was read as ${text}`);
+  };
+  const work = async (worker) => {
+    for (let count = 0; !load.isStopped; count++) {
+      const key = `${name}:${worker}:${count}`;
+      try {
+        await db.put(key, `value of ${key}`, { timeoutMs: 20_000 });
+        load.written.push(key);
+        await check(load.written[load.written.length >> 1]);
+      } catch (error) {
+        load.failures.push(`${key}: ${error}`);
+      }
+    }
+  };
+  const workers = [0, 1].map(work);
+  return async () => {
+    load.isStopped = true;
+    await Promise.all(workers);
+    for (const key of load.written) await check(key);
+    await db.close();
+    return load;
+  };
+};
+
+const probe = buildWithProbe();
+
+for (const commit of RELEASES) {
+  const release = buildRelease(commit);
+
+  upgrade(`${commit}: its client and its command work against today's nodes`, async () => {
+    const library = await release.load('./client');
+    for (const coordination of ['server', 'client']) {
+      await withCluster(today, async ({ urls }) => {
+        const db = library.connect(urls, { coordination });
+        try {
+          await writeSample(db, library);
+          await checkSample(db, library);
+        } finally {
+          await db.close();
+        }
+        const run = (...args) => release.cli([...args, '--url', urls[0]]);
+        assert.equal((await run('get', 'overwritten')).stdout, 'new\n');
+        assert.equal((await run('status', '--every-node')).code, 0);
+      });
+    }
+  });
+
+  upgrade(`${commit}: an upgrade, a rollback and an upgrade under load fail no request`, () =>
+    withCluster(release, async ({ urls, roll }) => {
+      const [old, current] = [await release.load('./client'), await today.load('./client')];
+      const first = old.connect(urls);
+      await writeSample(first, old).finally(() => first.close());
+      const loads = [loadOn(old.connect(urls), 'old'), loadOn(current.connect(urls), 'new')];
+      let ends;
+      try {
+        await roll(today, ['--hold-features']);
+        await roll(release);
+        await roll(today);
+      } finally {
+        ends = await Promise.all(loads.map((stop) => stop()));
+      }
+      for (const { written, failures } of ends) {
+        assert.deepEqual(failures, []);
+        assert.ok(written.length > 100, `only ${written.length} keys were written`);
+      }
+      const last = current.connect(urls);
+      await checkSample(last, current).finally(() => last.close());
+    }),
+  );
+
+  upgrade(`${commit}: once a feature is enabled it refuses data and backups, and cannot join`, () =>
+    withCluster(release, async ({ dir, urls, start, roll, running }) => {
+      const run = (build, ...args) => build.cli([...args, '--url', urls[0]]);
+      const formatOf = (name) => JSON.parse(readFileSync(join(dir, name, 'manifest.json'))).format;
+      await roll(probe, ['--hold-features']);
+      await run(probe, 'put', 'k', 'v');
+      assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
+      await run(probe, 'backup', join(dir, 'before'));
+      assert.equal(formatOf('before'), 1);
+      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe/);
+      await run(probe, 'backup', join(dir, 'after'));
+      assert.match(
+        (await run(release, 'restore', join(dir, 'after'))).stderr,
+        /expected format 1, found 2/,
+      );
+      assert.match((await run(today, 'restore', join(dir, 'after'))).stderr, /needs .*probe/);
+      assert.equal((await run(probe, 'restore', join(dir, 'after'))).code, 0);
+
+      const joiner = await start(3, release);
+      await eventually('it is told why', () =>
+        /has enabled the feature .* needs a newer release/.test(joiner.log()),
+      );
+      assert.match(
+        (await run(probe, 'node', 'join', 'n4', '--yes')).stderr,
+        /n4 cannot join: this cluster has enabled/,
+      );
+
+      await running.get(0).end();
+      await assert.rejects(start(0, release), /exited with 3: .*its format is 3/s);
+      await assert.rejects(start(0, today), /exited with 3: .*has enabled probe/s);
+
+      const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
+      running.set('alone', alone);
+      const { code, stderr } = await probe.cli(['restore', join(dir, 'after'), '--url', alone.url]);
+      assert.equal(code, 3);
+      assert.match(stderr, /probe is not enabled yet: upgrade node-/);
+    }),
+  );
+}
+
+upgrade.run();
