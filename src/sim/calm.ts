@@ -5,6 +5,9 @@
 import { keyOfText, showKey } from '../core/ids.ts';
 import type { NodeId, PartitionId } from '../core/ids.ts';
 import type { Status } from '../node/operators/status.ts';
+import { decodeStored } from '../node/store/stored.ts';
+import type { Digest } from '../ports/digest.ts';
+import type { StorageOp } from '../ports/storage.ts';
 import {
   checkConvergence,
   checkHints,
@@ -51,6 +54,7 @@ export const settle = (
   workload: Workload,
   scenario: Scenario,
   paths: Paths,
+  digest: Digest,
 ): void => {
   const { world } = stepper;
   const { history } = workload;
@@ -96,10 +100,18 @@ export const settle = (
   world.observe((event) => {
     if (event.type !== 'committed' || event.host.node?.state !== 'serving') return;
     // Other tables may change: a node removed by mistake may report only now that it has left.
-    if (event.ops.some(({ table }) => table === 'records' || table === 'hints')) written += 1;
+    const ops = event.ops.filter(({ table }) => table === 'records' || table === 'hints');
+    if (!ops.every((op) => holdsExpired(op, digest))) written += 1;
   });
   readAll(stepper, scenario);
   demand(written === 0, 'idle', '', () => 'a read of a converged key wrote something');
+};
+
+/** Nodes drop the bytes of expired values on a schedule of their own, whether anybody reads or not. */
+const holdsExpired = (op: StorageOp, digest: Digest): boolean => {
+  if (op.type !== 'put' || op.table !== 'records') return false;
+  const stored = decodeStored(digest, op.value);
+  return stored !== 'corrupt' && stored.record.siblings.some(({ value }) => value === 'expired');
 };
 
 /** Deletes some keys; they must be forgotten unless a node that may bring them back is awaited. */

@@ -90,7 +90,7 @@ const run = (options: RunOptions): RunResult => {
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
-    settle(stepper, workload, scenario, paths);
+    settle(stepper, workload, scenario, paths, digest);
     enter('end');
     stopAll(stepper);
   } catch (error) {
