@@ -10,8 +10,8 @@
  *    └──────────────tick───────────────┘
  */
 import { assign, setup } from 'xstate';
-import { nextSlices, pressureOf } from '../src/core/admission.ts';
-import type { AdmissionLimits, ForegroundLoad, Pressure } from '../src/core/admission.ts';
+import { nextSlices, pressureOf } from '../src/core/load/admission.ts';
+import type { AdmissionLimits, ForegroundLoad, Pressure } from '../src/core/load/admission.ts';
 
 export type AdmissionPorts = {
   load(): ForegroundLoad;

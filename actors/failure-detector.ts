@@ -6,15 +6,15 @@
  *   watching ──tick: look, ping, publish──▶ watching
  */
 import { assign, setup } from 'xstate';
-import type { NodeId } from '../src/core/ids.ts';
-import { healthOf, lapsesAt, nearAmong, usualRoundTripMs } from '../src/core/suspicion.ts';
+import type { NodeId } from '../src/core/base/ids.ts';
+import { healthOf, lapsesAt, nearAmong, usualRoundTripMs } from '../src/core/ring/suspicion.ts';
 import type {
   Health,
   HealthTable,
   Lapse,
   PeerSigns,
   SuspicionLimits,
-} from '../src/core/suspicion.ts';
+} from '../src/core/ring/suspicion.ts';
 
 export type FailureDetectorEvent =
   /** A link opened or closed: look now. */

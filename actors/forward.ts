@@ -9,8 +9,8 @@
  *    └──nobody left / timeout──▶ done (refused if every one refused, else unknown)
  */
 import { assign, setup } from 'xstate';
-import type { NodeId } from '../src/core/ids.ts';
-import { ERROR_KINDS } from '../src/core/errors.ts';
+import type { NodeId } from '../src/core/base/ids.ts';
+import { ERROR_KINDS } from '../src/core/base/errors.ts';
 import type { FailedReply, PutCommand, PutReply, RequestId } from '../src/wire/peer-messages.ts';
 
 export type ForwardEvent =

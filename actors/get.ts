@@ -14,7 +14,7 @@
  * The same machine runs in a client that coordinates its own reads.
  */
 import { assign, setup } from 'xstate';
-import type { Key, NodeId } from '../src/core/ids.ts';
+import type { Key, NodeId } from '../src/core/base/ids.ts';
 import {
   allAnswered,
   answersLacking,
@@ -29,12 +29,12 @@ import {
   recordReadRefusal,
   valuesAwaited,
   withoutAnswers,
-} from '../src/core/read-tally.ts';
-import type { ReadTally } from '../src/core/read-tally.ts';
-import { reconcile } from '../src/core/reconcile.ts';
-import type { Reconciled } from '../src/core/reconcile.ts';
-import { UNLIMITED } from '../src/core/record.ts';
-import type { RecordLimits, RecordOfKey } from '../src/core/record.ts';
+} from '../src/core/quorum/read-tally.ts';
+import type { ReadTally } from '../src/core/quorum/read-tally.ts';
+import { reconcile } from '../src/core/quorum/reconcile.ts';
+import type { Reconciled } from '../src/core/quorum/reconcile.ts';
+import { UNLIMITED } from '../src/core/record/record.ts';
+import type { RecordLimits, RecordOfKey } from '../src/core/record/record.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
 
 export type GetEvent =

@@ -7,10 +7,10 @@
  *       ▲ └──heard something new──▶ persisting ──persisted: publish──┘
  */
 import { assign, setup } from 'xstate';
-import { digestOf, hear, withBook } from '../src/core/gossip.ts';
-import type { Book, GossipMessage } from '../src/core/gossip.ts';
-import type { NodeId } from '../src/core/ids.ts';
-import type { MembershipEvent } from '../src/core/members.ts';
+import { digestOf, hear, withBook } from '../src/core/ring/gossip.ts';
+import type { Book, GossipMessage } from '../src/core/ring/gossip.ts';
+import type { NodeId } from '../src/core/base/ids.ts';
+import type { MembershipEvent } from '../src/core/ring/members.ts';
 
 export type MembershipEventIn =
   | { readonly type: 'gossip.heard'; readonly from: NodeId; readonly message: GossipMessage }

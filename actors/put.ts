@@ -13,7 +13,7 @@
  * `minting`: the dot may still be minted.
  */
 import { assign, setup } from 'xstate';
-import type { NodeId } from '../src/core/ids.ts';
+import type { NodeId } from '../src/core/base/ids.ts';
 import {
   durableLacking,
   firstRecipients,
@@ -26,8 +26,8 @@ import {
   toSync,
   writeMissing,
   writeVerdict,
-} from '../src/core/quorum.ts';
-import type { Recipient, WriteTally } from '../src/core/quorum.ts';
+} from '../src/core/quorum/quorum.ts';
+import type { Recipient, WriteTally } from '../src/core/quorum/quorum.ts';
 import type { FailedReply, PutCommand, PutReply, RequestId } from '../src/wire/peer-messages.ts';
 
 /** The put as this node's replica wrote it. */

@@ -9,9 +9,9 @@
  *    └──too few left / timeout──▶ done
  */
 import { assign, setup } from 'xstate';
-import type { Key, NodeId, PartitionId } from '../src/core/ids.ts';
-import { joinPages } from '../src/core/key-page.ts';
-import type { KeyPage } from '../src/core/key-page.ts';
+import type { Key, NodeId, PartitionId } from '../src/core/base/ids.ts';
+import { joinPages } from '../src/core/quorum/key-page.ts';
+import type { KeyPage } from '../src/core/quorum/key-page.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
 
 export type ScanEvent =

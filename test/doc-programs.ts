@@ -23,7 +23,7 @@ import {
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../src/cli/free-ports.ts';
+import { freePorts } from '../src/cli/run/free-ports.ts';
 import { environmentOfNodes } from './live/harness.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));

@@ -8,7 +8,7 @@ import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { suite as suiteOfUvu } from 'uvu';
 import type { Callback, Test } from 'uvu';
-import { CoterieError } from '../src/core/errors.ts';
+import { CoterieError } from '../src/core/base/errors.ts';
 
 type Context = Record<string, unknown>;
 

@@ -84,7 +84,8 @@ tidy(
     const free = (file: string): boolean =>
       ['adapters', 'build', 'cli', 'root', 'inspector/page', 'inspector/build'].includes(
         roomOf(file),
-      ) || ['src/client/node-socket.ts', 'src/client/web-socket.ts'].includes(file);
+      ) ||
+      ['src/client/transport/node-socket.ts', 'src/client/transport/web-socket.ts'].includes(file);
     const broken = files.filter((file) => !free(file) && banned.test(read(file)));
     assert.deepEqual(broken, []);
   },

@@ -15,7 +15,7 @@ import { parseArgs } from 'node:util';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { whenInterrupted } from '../support/processes.ts';
 import { Network } from './network.ts';
 import { Nodes } from './nodes.ts';

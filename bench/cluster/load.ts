@@ -11,7 +11,7 @@ import type { ClientLimits, Coordination, Job, JobResult, Order, SeededJob } fro
  * Keeps the generator's garbage collector out of the measurement: below a heap of 1 GiB there is no
  * full collection, whose threads would take both processors of a small machine for 20 to 40 ms.
  * Garbage is collected before each run; a GiB takes a second. Pretenuring is off as in nodes
- * (src/cli/node-flags.ts): it would fill that GiB within a minute.
+ * (src/cli/run/node-flags.ts): it would fill that GiB within a minute.
  */
 const GENERATOR_FLAGS = [
   '--initial-heap-size=1024',

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { freePorts } from '../../src/cli/free-ports.ts';
-import { NODE_FLAGS } from '../../src/cli/node-flags.ts';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { NODE_FLAGS } from '../../src/cli/run/node-flags.ts';
 import { cpuSoFar, cpuSum, ended, whenInterrupted } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
 

@@ -1,6 +1,6 @@
 /** Prints how gossip grows with the nodes: rounds until all agree, bytes per node and second. */
-import { withBook } from '../../src/core/gossip.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { withBook } from '../../src/core/ring/gossip.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
 import { GossipTown, joinOf } from './town.ts';
 
 const SEEDS = 20;

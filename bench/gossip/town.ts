@@ -1,12 +1,12 @@
 /** Many nodes that only gossip: rounds until they agree, and the bytes they send meanwhile. */
-import { digestOf, hear } from '../../src/core/gossip.ts';
-import type { Book, GossipMessage } from '../../src/core/gossip.ts';
-import { nodeId } from '../../src/core/ids.ts';
-import type { NodeId } from '../../src/core/ids.ts';
-import { creationEvent } from '../../src/core/members.ts';
-import type { MembershipEvent } from '../../src/core/members.ts';
+import { digestOf, hear } from '../../src/core/ring/gossip.ts';
+import type { Book, GossipMessage } from '../../src/core/ring/gossip.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
+import type { NodeId } from '../../src/core/base/ids.ts';
+import { creationEvent } from '../../src/core/ring/members.ts';
+import type { MembershipEvent } from '../../src/core/ring/members.ts';
 import type { Random } from '../../src/ports/random.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { encodePeerFrame } from '../../src/wire/peer-codec.ts';
 
 export type RoundCost = { readonly messages: number; readonly bytes: number };

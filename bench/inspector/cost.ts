@@ -9,7 +9,7 @@
  */
 import { parseArgs } from 'node:util';
 import { WebSocket } from 'ws';
-import type { FeedMessage, PageMessage } from '../../src/inspector/records.ts';
+import type { FeedMessage, PageMessage } from '../../src/inspector/data/records.ts';
 import { YCSB } from '../cluster/jobs.ts';
 import type { Job } from '../cluster/jobs.ts';
 import { LoadGenerator, measured } from '../cluster/load.ts';

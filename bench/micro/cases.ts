@@ -1,15 +1,22 @@
 /** The pure parts, each as one small call: ring, records, trees, bytes, membership, histograms. */
 import { createHistogram } from 'node:perf_hooks';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { openContext, sealContext } from '../../src/core/context.ts';
-import { digestOf } from '../../src/core/gossip.ts';
-import { actorId, keyOfText, nodeId, partitionId, putId, startId } from '../../src/core/ids.ts';
-import { LatencyWindow } from '../../src/core/latency-window.ts';
-import { creationEvent } from '../../src/core/members.ts';
-import { MerkleTree, differences } from '../../src/core/merkle.ts';
-import { placeHistory } from '../../src/core/placement.ts';
-import { preferenceList } from '../../src/core/preference.ts';
-import { decodeRecord, encodeRecord } from '../../src/core/record-bytes.ts';
+import { openContext, sealContext } from '../../src/core/record/context.ts';
+import { digestOf } from '../../src/core/ring/gossip.ts';
+import {
+  actorId,
+  keyOfText,
+  nodeId,
+  partitionId,
+  putId,
+  startId,
+} from '../../src/core/base/ids.ts';
+import { LatencyWindow } from '../../src/core/collections/latency-window.ts';
+import { creationEvent } from '../../src/core/ring/members.ts';
+import { MerkleTree, differences } from '../../src/core/merkle/merkle.ts';
+import { placeHistory } from '../../src/core/ring/placement.ts';
+import { preferenceList } from '../../src/core/quorum/preference.ts';
+import { decodeRecord, encodeRecord } from '../../src/core/record/record-bytes.ts';
 import {
   BLIND,
   EMPTY_RECORD,
@@ -18,9 +25,9 @@ import {
   merge,
   normalForm,
   write,
-} from '../../src/core/record.ts';
-import type { CausalContext, RecordOfKey } from '../../src/core/record.ts';
-import { RingView, ringOf } from '../../src/node/membership/ring-view.ts';
+} from '../../src/core/record/record.ts';
+import type { CausalContext, RecordOfKey } from '../../src/core/record/record.ts';
+import { RingView, ringOf } from '../../src/node/ring/ring-view.ts';
 import type { ValueReply } from '../../src/wire/client-messages.ts';
 import { readCbor } from '../../src/wire/gate.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';

@@ -2,12 +2,12 @@
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
 import { systemClock } from '../../src/adapters/system-clock.ts';
-import { actorId, keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
-import { planWrite, startWrite } from '../../src/core/quorum.ts';
-import { startRead } from '../../src/core/read-tally.ts';
-import { BLIND, EMPTY_RECORD, RECORD_LIMITS, write } from '../../src/core/record.ts';
-import { Nursery } from '../../src/node/requests/nursery.ts';
-import type { ActorHost } from '../../src/node/requests/nursery.ts';
+import { actorId, keyOfText, nodeId, putId, startId } from '../../src/core/base/ids.ts';
+import { planWrite, startWrite } from '../../src/core/quorum/quorum.ts';
+import { startRead } from '../../src/core/quorum/read-tally.ts';
+import { BLIND, EMPTY_RECORD, RECORD_LIMITS, write } from '../../src/core/record/record.ts';
+import { Nursery } from '../../src/node/coordinator/nursery.ts';
+import type { ActorHost } from '../../src/node/coordinator/nursery.ts';
 import { VALUE } from './cases.ts';
 import type { Case } from './cases.ts';
 

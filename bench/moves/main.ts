@@ -7,8 +7,8 @@
  */
 import { Option } from 'commander';
 import { connect } from '../../src/client/index.ts';
-import { integer } from '../../src/cli/exit.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { integer } from '../../src/cli/shared/exit.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';
 import { YCSB, failuresIn } from '../cluster/jobs.ts';

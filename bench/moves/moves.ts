@@ -3,13 +3,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { partitionOf } from '../../src/core/ring.ts';
+import { partitionOf } from '../../src/core/ring/ring.ts';
 import type {
   ChangeResult,
   TransferStatus,
 } from '../../src/node/membership/membership-commands.ts';
-import type { RepairStatus } from '../../src/node/healing/repair-commands.ts';
-import type { Status } from '../../src/node/operators/status.ts';
+import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import type { Status } from '../../src/node/telemetry/status.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import type { Nodes } from '../cluster/nodes.ts';
 import { NOTHING, Tally, minus, plus } from './tally.ts';

@@ -1,8 +1,8 @@
 /** Fig. 6: the share of nodes out of balance, against the load. */
-import { byPartitions, byTokens } from '../../src/core/strategies.ts';
-import { nodeId } from '../../src/core/ids.ts';
-import { creationEvent } from '../../src/core/members.ts';
-import { placeHistory } from '../../src/core/placement.ts';
+import { byPartitions, byTokens } from '../../src/core/ring/strategies.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
+import { creationEvent } from '../../src/core/ring/members.ts';
+import { placeHistory } from '../../src/core/ring/placement.ts';
 import type { Section } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';
 import { seeded } from '../support/random.ts';

@@ -1,15 +1,15 @@
 /** Fig. 8: how evenly the three strategies spread load, for how much metadata; and ours. */
-import { nodeId } from '../../src/core/ids.ts';
-import { creationEvent } from '../../src/core/members.ts';
-import { placeHistory } from '../../src/core/placement.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
+import { creationEvent } from '../../src/core/ring/members.ts';
+import { placeHistory } from '../../src/core/ring/placement.ts';
 import {
   byPartitions,
   byTokens,
   byTokensAndPartitions,
   efficiencyOf,
   loadsOf,
-} from '../../src/core/strategies.ts';
-import type { Range } from '../../src/core/strategies.ts';
+} from '../../src/core/ring/strategies.ts';
+import type { Range } from '../../src/core/ring/strategies.ts';
 import type { Section } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';
 import { seeded } from '../support/random.ts';

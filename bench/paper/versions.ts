@@ -3,8 +3,8 @@
  * same time. In the simulator: real nodes, virtual time, so the numbers are the same everywhere.
  */
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { hexOf, keyOfText, putId } from '../../src/core/ids.ts';
-import { World } from '../../src/sim/world.ts';
+import { hexOf, keyOfText, putId } from '../../src/core/base/ids.ts';
+import { World } from '../../src/sim/world/world.ts';
 import type { PutRequest } from '../../src/wire/client-messages.ts';
 import type { Section } from '../support/page.ts';
 import { rounded } from '../support/numbers.ts';

@@ -7,18 +7,18 @@
  */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openStorage } from '../../src/storage.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { actorId, keyOfText, nodeId, startId } from '../../src/core/ids.ts';
-import type { PutId } from '../../src/core/ids.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
-import { BLIND, EMPTY_RECORD, write } from '../../src/core/record.ts';
-import type { RecordOfKey } from '../../src/core/record.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
+import { actorId, keyOfText, nodeId, startId } from '../../src/core/base/ids.ts';
+import type { PutId } from '../../src/core/base/ids.ts';
+import { encodeRecord } from '../../src/core/record/record-bytes.ts';
+import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
+import type { RecordOfKey } from '../../src/core/record/record.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Node } from '../../src/node/node.ts';
-import { RecordStore } from '../../src/node/store/record-store.ts';
-import type { RepairStatus } from '../../src/node/healing/repair-commands.ts';
-import { NO_RING, RingView } from '../../src/node/membership/ring-view.ts';
+import { RecordStore } from '../../src/node/storage/record-store.ts';
+import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import { NO_RING, RingView } from '../../src/node/ring/ring-view.ts';
 import type { Storage } from '../../src/ports/storage.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { counting, startHere, until } from '../support/node-here.ts';

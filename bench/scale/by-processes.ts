@@ -6,7 +6,7 @@
  * the rate.
  */
 import { connect } from '../../src/client/index.ts';
-import { ownersOf } from '../../src/cli/ring.ts';
+import { ownersOf } from '../../src/cli/admin/ring.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { failuresIn } from '../cluster/jobs.ts';
 import { Nodes } from '../cluster/nodes.ts';

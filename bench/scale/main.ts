@@ -3,7 +3,7 @@
  * and values, and what several processes on one machine reach. `-- --help` lists what it can do.
  */
 import { Option } from 'commander';
-import { integer } from '../../src/cli/exit.ts';
+import { integer } from '../../src/cli/shared/exit.ts';
 import { openEcho } from '../cluster/echo.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { temporaryFolder } from '../support/folder.ts';

@@ -6,9 +6,9 @@
  * for lost writes. Exit 1 if there are any.
  */
 import { connect } from '../../src/client/index.ts';
-import { integer } from '../../src/cli/exit.ts';
-import type { Status } from '../../src/node/operators/status.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { integer } from '../../src/cli/shared/exit.ts';
+import type { Status } from '../../src/node/telemetry/status.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { judge } from '../chaos/oracle.ts';
 import { Workload } from '../chaos/workload.ts';
 import { YCSB, disturbanceOf, percentileMs } from '../cluster/jobs.ts';

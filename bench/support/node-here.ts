@@ -1,12 +1,12 @@
 /** A whole node in this process, on LMDB and WebSockets, to count things rather than time them. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { openStorage } from '../../src/storage.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { systemClock } from '../../src/adapters/system-clock.ts';
 import { systemRandom } from '../../src/adapters/system-random.ts';
 import { openWsLinks } from '../../src/adapters/ws-links.ts';
-import type { NodeId } from '../../src/core/ids.ts';
-import type { Config } from '../../src/node/config.ts';
+import type { NodeId } from '../../src/core/base/ids.ts';
+import type { Config } from '../../src/node/config/config.ts';
 import { Node } from '../../src/node/node.ts';
 import type { Connection, Links } from '../../src/ports/links.ts';
 

@@ -3,8 +3,8 @@
  * at start, and again on SIGHUP; if one is invalid then, nothing changes.
  */
 import { X509Certificate } from 'node:crypto';
-import { doubtsOfTokens, parseTokens } from '../core/access.ts';
-import type { TokenEntry } from '../core/access.ts';
+import { doubtsOfTokens, parseTokens } from '../core/access/access.ts';
+import type { TokenEntry } from '../core/access/access.ts';
 import { parseJson } from '../core/input/json.ts';
 import type { Credentials, SecurityFiles, TlsMaterial } from '../ports/credentials.ts';
 import { textOfFile } from './text-file.ts';

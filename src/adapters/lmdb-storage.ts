@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
 import type { Database, RootDatabase } from 'lmdb';
-import { kept, plainView } from '../core/bytes.ts';
+import { kept, plainView } from '../core/base/bytes.ts';
 import {
   LOG_TABLE,
   STORAGE_KEY_BYTES_MAX,

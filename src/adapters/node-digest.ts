@@ -1,7 +1,7 @@
 /** The digest port on `node:crypto` and `node:zlib`. */
 import { createHmac, hash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { bytesOfString } from '../core/ids.ts';
+import { bytesOfString } from '../core/base/ids.ts';
 import type { Digest } from '../ports/digest.ts';
 
 export const nodeDigest: Digest = {

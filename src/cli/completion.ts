@@ -1,7 +1,7 @@
 /** `coterie completion`: completion scripts for shells, made from the commands themselves. */
 import type { Command } from 'commander';
 import { parseChoice } from '../core/input/words.ts';
-import { usage } from './exit.ts';
+import { usage } from './shared/exit.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 

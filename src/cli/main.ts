@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 /** The `coterie` command: runs nodes, and talks to them. */
 import { CommanderError, InvalidArgumentError } from 'commander';
-import { refuseUndecodable } from './encoding.ts';
-import { CommandFailure, EXIT } from './exit.ts';
+import { refuseUndecodable } from './shared/encoding.ts';
+import { CommandFailure, EXIT } from './shared/exit.ts';
 import { programFor } from './program.ts';
-import { note } from './terminal.ts';
+import { note } from './shared/terminal.ts';
 
 /** Ends with `exitCode`, even if the message cannot be written. */
 const fail = (message: string, exitCode: number): void => {

@@ -1,8 +1,8 @@
 /** Every command of `coterie` and its file. Only the file of the command that runs is loaded. */
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { path } from './flag-values.ts';
-import { printable } from './terminal.ts';
+import { path } from './shared/flag-values.ts';
+import { printable } from './shared/terminal.ts';
 
 type Home = {
   readonly names: readonly string[];
@@ -12,38 +12,47 @@ type Home = {
 
 /** In the order of the help. Loading all takes three times as long as a client's command needs. */
 const HOMES: readonly Home[] = [
-  { names: ['start'], load: async () => (await import('./start.ts')).addStartCommand },
-  { names: ['cluster'], load: async () => (await import('./cluster.ts')).addClusterCommand },
+  { names: ['start'], load: async () => (await import('./run/start.ts')).addStartCommand },
+  { names: ['cluster'], load: async () => (await import('./run/cluster.ts')).addClusterCommand },
   {
     names: ['get', 'put', 'delete', 'scan'],
-    load: async () => (await import('./data.ts')).addDataCommands,
+    load: async () => (await import('./data/data.ts')).addDataCommands,
   },
-  { names: ['shell'], load: async () => (await import('./shell.ts')).addShellCommand },
-  { names: ['status'], load: async () => (await import('./status.ts')).addStatusCommand },
+  { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
+  { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
   {
     names: ['plan', 'node'],
-    load: async () => (await import('./membership.ts')).addMembershipCommands,
+    load: async () => (await import('./admin/membership.ts')).addMembershipCommands,
   },
-  { names: ['transfers'], load: async () => (await import('./transfers.ts')).addTransfersCommand },
-  { names: ['features'], load: async () => (await import('./features.ts')).addFeaturesCommand },
-  { names: ['repair'], load: async () => (await import('./repair.ts')).addRepairCommand },
-  { names: ['ring'], load: async () => (await import('./ring.ts')).addRingCommand },
+  {
+    names: ['transfers'],
+    load: async () => (await import('./admin/transfers.ts')).addTransfersCommand,
+  },
+  {
+    names: ['features'],
+    load: async () => (await import('./admin/features.ts')).addFeaturesCommand,
+  },
+  { names: ['repair'], load: async () => (await import('./admin/repair.ts')).addRepairCommand },
+  { names: ['ring'], load: async () => (await import('./admin/ring.ts')).addRingCommand },
   {
     names: ['hints', 'top-keys', 'explain'],
-    load: async () => (await import('./explain.ts')).addExplainCommands,
+    load: async () => (await import('./admin/explain.ts')).addExplainCommands,
   },
-  { names: ['story'], load: async () => (await import('./story.ts')).addStoryCommand },
-  { names: ['backup'], load: async () => (await import('./backup.ts')).addBackupCommand },
-  { names: ['restore'], load: async () => (await import('./restore.ts')).addRestoreCommand },
+  { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
+  { names: ['backup'], load: async () => (await import('./backup/backup.ts')).addBackupCommand },
+  { names: ['restore'], load: async () => (await import('./backup/restore.ts')).addRestoreCommand },
   {
     names: ['verify', 'compact'],
-    load: async () => (await import('./verify.ts')).addVerifyCommands,
+    load: async () => (await import('./backup/verify.ts')).addVerifyCommands,
   },
-  { names: ['config'], load: async () => (await import('./config.ts')).addConfigCommand },
-  { names: ['token', 'secret'], load: async () => (await import('./token.ts')).addTokenCommand },
-  { names: ['fault'], load: async () => (await import('./fault.ts')).addFaultCommand },
-  { names: ['simulate'], load: async () => (await import('./simulate.ts')).addSimulateCommand },
-  { names: ['inspect'], load: async () => (await import('./inspect.ts')).addInspectCommand },
+  { names: ['config'], load: async () => (await import('./admin/config.ts')).addConfigCommand },
+  {
+    names: ['token', 'secret'],
+    load: async () => (await import('./admin/token.ts')).addTokenCommand,
+  },
+  { names: ['fault'], load: async () => (await import('./admin/fault.ts')).addFaultCommand },
+  { names: ['simulate'], load: async () => (await import('./run/simulate.ts')).addSimulateCommand },
+  { names: ['inspect'], load: async () => (await import('./run/inspect.ts')).addInspectCommand },
 ];
 
 /** The program with the commands in the file of `name`; with all if there is no such command. */

@@ -1,8 +1,8 @@
 /** `coterie/browser`: the client library for web pages, bundled into one file without imports. */
-import type { Client } from './client.ts';
-import { connectOn } from './connect.ts';
-import type { ConnectOptions } from './connect.ts';
-import { webClock, webMd5, webRandom, webSockets } from './web-socket.ts';
+import type { Client } from './api/client.ts';
+import { connectOn } from './api/connect.ts';
+import type { ConnectOptions } from './api/connect.ts';
+import { webClock, webMd5, webRandom, webSockets } from './transport/web-socket.ts';
 
 export * from './exports.ts';
 

@@ -3,10 +3,10 @@
  * both ways, so that neither side sees the other change them later.
  */
 import type { ClientHandler, FinalReply, HandledRequest } from '../wire/client-messages.ts';
-import { Client } from './client.ts';
-import type { ClientParts } from './client.ts';
-import { nodeHeed } from './node-socket.ts';
-import type { Ending, Transport } from './transport.ts';
+import { Client } from './api/client.ts';
+import type { ClientParts } from './api/client.ts';
+import { nodeHeed } from './transport/node-socket.ts';
+import type { Ending, Transport } from './transport/transport.ts';
 
 /** A client of a node in this process: no socket, no codec. */
 export const clientOver = (handler: ClientHandler, parts: ClientParts): Client =>

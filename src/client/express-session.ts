@@ -9,10 +9,15 @@
  * say, and `touch` beats neither. If two servers change a session at once, the later one by the
  * clocks wins.
  */
-import { CoterieError } from '../core/errors.ts';
-import type { Client } from './client.ts';
-import { json } from './codecs.ts';
-import { CLOCK_SKEW_MS_MAX, ORDERED_WRITES, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
+import { CoterieError } from '../core/base/errors.ts';
+import type { Client } from './api/client.ts';
+import { json } from './datatypes/codecs.ts';
+import {
+  CLOCK_SKEW_MS_MAX,
+  ORDERED_WRITES,
+  READ_NEWEST,
+  lastWriteMs,
+} from './api/ordered-writes.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };

@@ -1,10 +1,10 @@
 /** `coterie/client`: the client library for Node. */
 import { inspect } from 'node:util';
-import { CounterFace, MapFace, SetFace } from './causal-types.ts';
-import type { Client } from './client.ts';
-import { connectOn } from './connect.ts';
-import type { ConnectOptions } from './connect.ts';
-import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './node-socket.ts';
+import { CounterFace, MapFace, SetFace } from './datatypes/causal-types.ts';
+import type { Client } from './api/client.ts';
+import { connectOn } from './api/connect.ts';
+import type { ConnectOptions } from './api/connect.ts';
+import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './transport/node-socket.ts';
 
 export * from './exports.ts';
 

@@ -9,7 +9,7 @@
  * assigns its namespace to the store, so the last cache wins. Keyv 6 assigns none to a store like
  * this one, and clears a namespace through `iterator`.
  */
-import { CoterieError } from '../core/errors.ts';
+import { CoterieError } from '../core/base/errors.ts';
 
 const KEYV_6_PREFIX = 'keyv6:';
 

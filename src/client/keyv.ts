@@ -7,11 +7,11 @@
  * of writes that overlap, the newest by the writers' clocks wins. The nodes expire values with a
  * time-to-live. `clear` and `iterator` scan the whole cluster.
  */
-import { textIn } from '../core/bytes.ts';
+import { textIn } from '../core/base/bytes.ts';
 import { badArgument } from '../wire/fields.ts';
-import type { Client } from './client.ts';
+import type { Client } from './api/client.ts';
 import { KeyvKeys } from './keyv-keys.ts';
-import { ORDERED_WRITES, READ_NEWEST } from './ordered-writes.ts';
+import { ORDERED_WRITES, READ_NEWEST } from './api/ordered-writes.ts';
 
 export type KeyvCoterieOptions = {
   /**

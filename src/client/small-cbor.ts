@@ -5,8 +5,8 @@
  *
  * It knows plain data, byte strings, bigints of 64 bits, and Date, Set and Map.
  */
-import { ByteWriter } from '../core/byte-writer.ts';
-import { plainView, textIn, utf8 } from '../core/bytes.ts';
+import { ByteWriter } from '../core/base/byte-writer.ts';
+import { plainView, textIn, utf8 } from '../core/base/bytes.ts';
 import { ARRAY, BYTES, MAP, TEXT, UINT, writeHead } from '../wire/cbor-writer.ts';
 import { readCbor } from '../wire/gate.ts';
 

@@ -6,8 +6,8 @@
  * A cancelled wait leaves the line at once. If it stayed for a while, it could reach V8's old
  * generation, which keeps alive whatever it refers to until a full collection.
  */
-import { Line } from '../core/line.ts';
-import { NumberMap } from '../core/number-map.ts';
+import { Line } from '../core/collections/line.ts';
+import { NumberMap } from '../core/collections/number-map.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
 const EARLY_MS = 0.5;

@@ -7,13 +7,13 @@
  * A lease lasts a few seconds and says how many records the viewer can take; further ones are
  * dropped here and counted. Without a lease nothing is observed, sampled or timed.
  */
-import { bytesOfHex, hexOf, keyOfBytes, keyOfText, nodeId, putId } from '../core/ids.ts';
-import type { Key, NodeId } from '../core/ids.ts';
+import { bytesOfHex, hexOf, keyOfBytes, keyOfText, nodeId, putId } from '../core/base/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 import type { Node } from '../node/node.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { Faults } from './faults.ts';
-import { picturedKey, picturedRing, ringVersionOf } from './pictures.ts';
+import { picturedKey, picturedRing, ringVersionOf } from './data/pictures.ts';
 import type {
   Ask,
   Fault,
@@ -22,8 +22,8 @@ import type {
   Operation,
   StorySummary,
   Tell,
-} from './records.ts';
-import type { Recorder } from './recorder.ts';
+} from './data/records.ts';
+import type { Recorder } from './recorder/recorder.ts';
 
 export type DeskParts = {
   readonly self: NodeId;

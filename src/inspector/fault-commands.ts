@@ -1,11 +1,11 @@
 /** Faults on purpose by command (`coterie fault`), on nodes that allow them. */
-import { CoterieError } from '../core/errors.ts';
-import type { NodeId } from '../core/ids.ts';
-import type { AdminCommands } from '../node/operators/admin-commands.ts';
+import { CoterieError } from '../core/base/errors.ts';
+import type { NodeId } from '../core/base/ids.ts';
+import type { AdminCommands } from '../node/capability/admin-commands.ts';
 import { badArgument, mapOf } from '../wire/fields.ts';
 import { PROCESS_FAULTS } from './faults.ts';
 import type { Faults } from './faults.ts';
-import type { Fault } from './records.ts';
+import type { Fault } from './data/records.ts';
 
 const TYPES: readonly string[] = ['cut', 'heal', 'slow-disk', 'skew', ...PROCESS_FAULTS];
 

@@ -3,12 +3,12 @@
  * can break. Each fault strikes where the real one would: frames vanish, commits are answered late,
  * the wall clock is off. Processes are killed by their parent.
  */
-import type { NodeId } from '../core/ids.ts';
+import type { NodeId } from '../core/base/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Connection, ConnectionEvents, Links } from '../ports/links.ts';
 import type { CommitResult, Storage } from '../ports/storage.ts';
 import { decodePeerFrame } from '../wire/peer-codec.ts';
-import type { Fault, FaultsView, ProcessFault, ProcessHost } from './records.ts';
+import type { Fault, FaultsView, ProcessFault, ProcessHost } from './data/records.ts';
 
 const DELAY_MS_MAX = 5000;
 const SKEW_MS_MAX = 24 * 3600 * 1000;

@@ -4,13 +4,13 @@
  * beyond a window are dropped and counted, so that a slow or hostile one costs bounded memory. What
  * this node forbids its pages to do or see, they cannot get from another node either.
  */
-import type { NodeId } from '../core/ids.ts';
+import type { NodeId } from '../core/base/ids.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { Desk } from './desk.ts';
-import type { Ask, FeedMessage, PageMessage, Tell } from './records.ts';
+import type { Ask, FeedMessage, PageMessage, Tell } from './data/records.ts';
 
 export type FeedParts = {
   readonly self: NodeId;

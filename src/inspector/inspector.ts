@@ -1,5 +1,5 @@
 /** Composes the inspector of one node: recorder, desk and feeds. */
-import type { NodeId } from '../core/ids.ts';
+import type { NodeId } from '../core/base/ids.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -7,8 +7,8 @@ import type { Random } from '../ports/random.ts';
 import { Desk } from './desk.ts';
 import type { Faults } from './faults.ts';
 import { Feed } from './feed.ts';
-import { Recorder } from './recorder.ts';
-import type { RecorderLimits } from './recorder.ts';
+import { Recorder } from './recorder/recorder.ts';
+import type { RecorderLimits } from './recorder/recorder.ts';
 import { StatelyFeed } from './stately.ts';
 
 export type InspectorParts = {

@@ -3,12 +3,12 @@
  * WebSocket receiver to `/inspector/stately` sees the actors, their events and their states. Like a
  * page it has a lease, and gets nothing more while it lags behind.
  */
-import type { NodeId } from '../core/ids.ts';
+import type { NodeId } from '../core/base/ids.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Desk } from './desk.ts';
-import { machineOf } from './machines.ts';
-import type { InspectionRecord, Tell } from './records.ts';
+import { machineOf } from './data/machines.ts';
+import type { InspectionRecord, Tell } from './data/records.ts';
 
 export type StatelyParts = {
   readonly self: NodeId;

@@ -1,8 +1,8 @@
 /** `coterie story`: what a node keeps of requests that were slow, failed or met siblings. */
-import type { NodeId } from '../core/ids.ts';
-import type { AdminCommands } from '../node/operators/admin-commands.ts';
+import type { NodeId } from '../core/base/ids.ts';
+import type { AdminCommands } from '../node/capability/admin-commands.ts';
 import { badArgument } from '../wire/fields.ts';
-import type { Recorder } from './recorder.ts';
+import type { Recorder } from './recorder/recorder.ts';
 
 /** `recorder` undefined: this node has no inspector, and keeps no stories. */
 export const storyCommands = (self: NodeId, recorder: Recorder | undefined): AdminCommands => ({

@@ -1,14 +1,14 @@
 /** Takes each message of a peer to the organ that handles it, unless this node may not act on it. */
 import type { Tell } from '../../actors/node.ts';
-import type { NodeId } from '../core/ids.ts';
-import { digestOf } from '../core/gossip.ts';
-import { isCredible } from '../core/members.ts';
+import type { NodeId } from '../core/base/ids.ts';
+import { digestOf } from '../core/ring/gossip.ts';
+import { isCredible } from '../core/ring/members.ts';
 import type { Watch } from '../ports/watch.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { Organs } from './organs.ts';
 import type { Reply } from './peers/peers.ts';
-import { stateRefusal } from './requests/refusals.ts';
-import type { NodeState } from './operators/status.ts';
+import { stateRefusal } from './coordinator/refusals.ts';
+import type { NodeState } from './telemetry/status.ts';
 
 export type MailParts = {
   readonly organs: Organs;

@@ -1,6 +1,6 @@
 /** What a node is given: its ports, its identity, its settings, and whom it trusts. */
-import type { FeatureSupport } from '../core/features.ts';
-import type { NodeId } from '../core/ids.ts';
+import type { FeatureSupport } from '../core/ring/features.ts';
+import type { NodeId } from '../core/base/ids.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Digest } from '../ports/digest.ts';
 import type { Links } from '../ports/links.ts';
@@ -8,16 +8,16 @@ import type { Random } from '../ports/random.ts';
 import type { Storage } from '../ports/storage.ts';
 import type { LogLevels, Trace } from '../ports/trace.ts';
 import type { Watch } from '../ports/watch.ts';
-import type { AdminCommands } from './operators/admin-commands.ts';
-import type { Incidents } from './operators/incidents.ts';
-import type { Place } from './operators/status-of.ts';
-import type { Founding } from './store/book-store.ts';
-import type { Admit } from './clients/client-access.ts';
-import type { Config } from './config.ts';
-import type { ActorHost } from './requests/nursery.ts';
-import type { KeyDisplay } from './operators/shown-keys.ts';
+import type { AdminCommands } from './capability/admin-commands.ts';
+import type { Incidents } from './telemetry/incidents.ts';
+import type { Place } from './status-of.ts';
+import type { Founding } from './storage/book-store.ts';
+import type { Admit } from './client-api/client-access.ts';
+import type { Config } from './config/config.ts';
+import type { ActorHost } from './coordinator/nursery.ts';
+import type { KeyDisplay } from './telemetry/shown-keys.ts';
 import type { PeerTrust } from './peers/peer-greeting.ts';
-import type { PrefixDefaults } from './requests/prefix-defaults.ts';
+import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
 
 export type NodeParts = {
   readonly self: NodeId;

@@ -7,37 +7,42 @@
  */
 import type { AnyActorRef } from 'xstate';
 import type { NodePorts, Tell } from '../../actors/node.ts';
-import type { Book } from '../core/gossip.ts';
-import { hexOf, partitionId, startId } from '../core/ids.ts';
-import type { Key, NodeId, PartitionId } from '../core/ids.ts';
-import { knownOf } from '../core/members.ts';
-import type { Announcement, Farewell, MembershipChange, MembershipEvent } from '../core/members.ts';
-import type { RecordOfKey } from '../core/record.ts';
+import type { Book } from '../core/ring/gossip.ts';
+import { hexOf, partitionId, startId } from '../core/base/ids.ts';
+import type { Key, NodeId, PartitionId } from '../core/base/ids.ts';
+import { knownOf } from '../core/ring/members.ts';
+import type {
+  Announcement,
+  Farewell,
+  MembershipChange,
+  MembershipEvent,
+} from '../core/ring/members.ts';
+import type { RecordOfKey } from '../core/record/record.ts';
 import type { Metric } from '../ports/metric.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
-import { runAdminCommand } from './operators/admin-commands.ts';
-import type { AdminCommands } from './operators/admin-commands.ts';
-import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './store/book-store.ts';
-import type { Identity } from './store/book-store.ts';
-import type { ClientPort } from './clients/client-port.ts';
-import { composeClients } from './clients/compose-clients.ts';
-import { Departure } from './membership/departure.ts';
-import { handHintsOver } from './healing/hand-over.ts';
+import { runAdminCommand } from './capability/admin-commands.ts';
+import type { AdminCommands } from './capability/admin-commands.ts';
+import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './storage/book-store.ts';
+import type { Identity } from './storage/book-store.ts';
+import type { ClientPort } from './client-api/client-port.ts';
+import { composeClients } from './compose-clients.ts';
+import { Departure } from './transfer/departure.ts';
+import { handHintsOver } from './handoff/hand-over.ts';
 import { handOn } from './mailroom.ts';
 import type { MailParts } from './mailroom.ts';
-import { metricsOf } from './operators/metrics.ts';
-import { statusOf } from './operators/status-of.ts';
-import type { HintGauge } from './store/hint-store.ts';
-import { nodeCommands } from './operators/node-commands.ts';
+import { metricsOf } from './metrics.ts';
+import { statusOf } from './status-of.ts';
+import type { HintGauge } from './storage/hint-store.ts';
+import { nodeCommands } from './node-commands.ts';
 import type { NodeParts } from './node-parts.ts';
-import type { RecordStore } from './store/record-store.ts';
+import type { RecordStore } from './storage/record-store.ts';
 import { composeOrgans } from './organs.ts';
 import type { Organs } from './organs.ts';
 import type { Reply } from './peers/peers.ts';
-import { ringVersionOf } from './clients/ring-answer.ts';
-import type { RingView } from './membership/ring-view.ts';
-import type { NodeState, Status } from './operators/status.ts';
+import { ringVersionOf } from './client-api/ring-answer.ts';
+import type { RingView } from './ring/ring-view.ts';
+import type { NodeState, Status } from './telemetry/status.ts';
 import { superviseOrgans } from './supervision.ts';
 import type { Supervisor } from './supervision.ts';
 

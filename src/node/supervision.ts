@@ -6,7 +6,7 @@ import { nodeMachine } from '../../actors/node.ts';
 import type { NodePorts, Tell } from '../../actors/node.ts';
 import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import { lightly } from '../host/light-logic.ts';
-import type { Book } from '../core/gossip.ts';
+import type { Book } from '../core/ring/gossip.ts';
 import type { NodeParts } from './node-parts.ts';
 import { xstateClock } from '../host/xstate-clock.ts';
 import type { Organs } from './organs.ts';

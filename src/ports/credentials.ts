@@ -1,5 +1,5 @@
 /** What secures a node: the paths of its files, and what was read from them. */
-import type { TokenEntry } from '../core/access.ts';
+import type { TokenEntry } from '../core/access/access.ts';
 
 /** Paths. A certificate without a key is refused, and a CA without a certificate. */
 export type SecurityFiles = {

@@ -1,6 +1,6 @@
 /** The seam between a node and its inspector: optional, and off by default. */
 import type { AnyActorRef, InspectionEvent } from 'xstate';
-import type { Key, NodeId } from '../core/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 import type { PeerMessage, RequestId } from '../wire/peer-messages.ts';
 import type { RequestSeen } from './request-seen.ts';
 

@@ -3,10 +3,10 @@
  * RangeError on bytes it would never have written. The messages between nodes consist of them
  * (peer-codec.ts), so malformed ones get no further.
  */
-import type { ByteReader } from '../core/byte-reader.ts';
-import type { ByteWriter } from '../core/byte-writer.ts';
-import { KEY_BYTES_MAX, isNodeId } from '../core/ids.ts';
-import type { Key, NodeId } from '../core/ids.ts';
+import type { ByteReader } from '../core/base/byte-reader.ts';
+import type { ByteWriter } from '../core/base/byte-writer.ts';
+import { KEY_BYTES_MAX, isNodeId } from '../core/base/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 
 export type Form<T> = {
   write(writer: ByteWriter, value: T): void;

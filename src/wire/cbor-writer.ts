@@ -4,7 +4,7 @@
  *
  *   array(2) uint(3) ascii('a')     82 03 61 61
  */
-import { ByteWriter } from '../core/byte-writer.ts';
+import { ByteWriter } from '../core/base/byte-writer.ts';
 
 export const UINT = 0;
 export const BYTES = 2;

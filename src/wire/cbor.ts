@@ -7,7 +7,7 @@
  * the entire process, the user's own use of cbor-x included.
  */
 import { Decoder, Encoder } from 'cbor-x';
-import { plainView } from '../core/bytes.ts';
+import { plainView } from '../core/base/bytes.ts';
 
 const OPTIONS = {
   // The defaults write tags that only cbor-x reads.

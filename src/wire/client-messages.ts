@@ -8,10 +8,10 @@
  *
  * For the sake of newer clients, elements after the known ones and unknown options are ignored.
  */
-import type { CoterieError } from '../core/errors.ts';
-import type { Key, NodeId } from '../core/ids.ts';
-import type { Degradation } from '../core/read-tally.ts';
-import type { KeyState } from '../core/record.ts';
+import type { CoterieError } from '../core/base/errors.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
+import type { Degradation } from '../core/quorum/read-tally.ts';
+import type { KeyState } from '../core/record/record.ts';
 import type { FailedReply, PutCommand } from './peer-messages.ts';
 
 export const PROTOCOL_VERSION = 1;

@@ -2,9 +2,9 @@
  * Checked readers for single fields of a decoded message. Each throws CoterieError BAD_ARGUMENT, or
  * the narrower code it names, that says what was expected and found, but never quotes bytes.
  */
-import { CoterieError } from '../core/errors.ts';
-import { KEY_BYTES_MAX, isNodeId, keyOfBytes } from '../core/ids.ts';
-import type { Key, NodeId } from '../core/ids.ts';
+import { CoterieError } from '../core/base/errors.ts';
+import { KEY_BYTES_MAX, isNodeId, keyOfBytes } from '../core/base/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 import { TIMEOUT_MS_MAX } from './client-messages.ts';
 
 export type Fields = readonly unknown[];

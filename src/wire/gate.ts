@@ -9,7 +9,7 @@
  *
  * Time is linear in the size, whatever the bytes. Byte strings in the result are copies.
  */
-import { kept, plainView, textIn } from '../core/bytes.ts';
+import { kept, plainView, textIn } from '../core/base/bytes.ts';
 
 export type GateLimits = {
   /** Nesting of containers, the outermost counting as 1: bounds the stack. */

@@ -9,15 +9,15 @@
  * field to the end of its message, as optional. What they must not skip, and every new kind of
  * membership event, needs a cluster feature (RULES B6).
  */
-import { ByteReader } from '../core/byte-reader.ts';
-import { ByteWriter } from '../core/byte-writer.ts';
-import { plainView } from '../core/bytes.ts';
-import { isErrorCode } from '../core/errors.ts';
-import type { ErrorDetails } from '../core/errors.ts';
-import { isFeatureName } from '../core/features.ts';
-import { isPutId, isStartId } from '../core/ids.ts';
-import type { ListedKey } from '../core/key-page.ts';
-import type { Announcement, Founder, MembershipEvent } from '../core/members.ts';
+import { ByteReader } from '../core/base/byte-reader.ts';
+import { ByteWriter } from '../core/base/byte-writer.ts';
+import { plainView } from '../core/base/bytes.ts';
+import { isErrorCode } from '../core/base/errors.ts';
+import type { ErrorDetails } from '../core/base/errors.ts';
+import { isFeatureName } from '../core/ring/features.ts';
+import { isPutId, isStartId } from '../core/base/ids.ts';
+import type { ListedKey } from '../core/quorum/key-page.ts';
+import type { Announcement, Founder, MembershipEvent } from '../core/ring/members.ts';
 import {
   bytes,
   finite,

@@ -2,10 +2,10 @@
  * The messages between nodes. Every protocol here survives loss, duplication and reordering:
  * answers name their request, and everything is idempotent.
  */
-import type { GossipMessage } from '../core/gossip.ts';
-import type { Key, NodeId, PutId, StartId } from '../core/ids.ts';
-import type { KeyPage } from '../core/key-page.ts';
-import type { ErrorCode, ErrorDetails } from '../core/errors.ts';
+import type { GossipMessage } from '../core/ring/gossip.ts';
+import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
+import type { KeyPage } from '../core/quorum/key-page.ts';
+import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 
 /** The number of a request, unique in the life of the asking node. */
 export type RequestId = number;

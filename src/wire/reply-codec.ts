@@ -2,10 +2,10 @@
  * Encodes and decodes answers and pushes to clients. For newer servers, a client ignores unknown
  * ops and turns unknown error codes into INTERNAL, with their marks.
  */
-import { CoterieError, isErrorCode, marksOf, unreachable } from '../core/errors.ts';
-import type { ErrorDetails } from '../core/errors.ts';
-import { bytesOfKey, isNodeId } from '../core/ids.ts';
-import type { KeyState } from '../core/record.ts';
+import { CoterieError, isErrorCode, marksOf, unreachable } from '../core/base/errors.ts';
+import type { ErrorDetails } from '../core/base/errors.ts';
+import { bytesOfKey, isNodeId } from '../core/base/ids.ts';
+import type { KeyState } from '../core/record/record.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';

@@ -2,11 +2,11 @@
  * Decodes client requests, one CBOR array per binary message, and checks all that the message alone
  * can tell (PROTOCOL.md). Byte strings in decoded messages are copies.
  */
-import { kept, textIn } from '../core/bytes.ts';
-import { CONTEXT_BYTES_MAX } from '../core/context.ts';
-import { CoterieError } from '../core/errors.ts';
-import { KEY_BYTES_MAX, hexOf } from '../core/ids.ts';
-import type { Key, PutId } from '../core/ids.ts';
+import { kept, textIn } from '../core/base/bytes.ts';
+import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
+import { CoterieError } from '../core/base/errors.ts';
+import { KEY_BYTES_MAX, hexOf } from '../core/base/ids.ts';
+import type { Key, PutId } from '../core/base/ids.ts';
 import {
   CONTEXTS_MAX,
   MANY_MAX,

@@ -1,6 +1,6 @@
 /** Encodes client requests, one CBOR array per binary message (PROTOCOL.md). */
-import { unreachable } from '../core/errors.ts';
-import { bytesOfHex, bytesOfKey } from '../core/ids.ts';
+import { unreachable } from '../core/base/errors.ts';
+import { bytesOfHex, bytesOfKey } from '../core/base/ids.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';

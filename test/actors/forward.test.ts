@@ -3,9 +3,9 @@ import * as assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
 import { createActor } from 'xstate';
 import { forwardMachine } from '../../actors/forward.ts';
-import { keyOfText, nodeId, putId } from '../../src/core/ids.ts';
+import { keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import type { PutReply } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 

@@ -3,12 +3,12 @@ import * as assert from 'node:assert/strict';
 import { createActor } from 'xstate';
 import { getMachine } from '../../actors/get.ts';
 import type { GetReply } from '../../actors/get.ts';
-import { actorId, keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
-import { startRead } from '../../src/core/read-tally.ts';
-import { EMPTY_RECORD, RECORD_LIMITS } from '../../src/core/record.ts';
-import type { RecordOfKey } from '../../src/core/record.ts';
+import { actorId, keyOfText, nodeId, putId, startId } from '../../src/core/base/ids.ts';
+import { startRead } from '../../src/core/quorum/read-tally.ts';
+import { EMPTY_RECORD, RECORD_LIMITS } from '../../src/core/record/record.ts';
+import type { RecordOfKey } from '../../src/core/record/record.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
 const gets = suite('the get coordinator');

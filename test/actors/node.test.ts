@@ -4,7 +4,7 @@ import { createActor, createMachine } from 'xstate';
 import { nodeMachine } from '../../actors/node.ts';
 import type { LongLivedActor, NodeInput } from '../../actors/node.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
 const supervisor = suite('the supervisor');

@@ -3,11 +3,11 @@ import * as assert from 'node:assert/strict';
 import { createActor } from 'xstate';
 import { putMachine } from '../../actors/put.ts';
 import type { PutEvent, StrictView } from '../../actors/put.ts';
-import { keyOfText, nodeId, putId } from '../../src/core/ids.ts';
-import { planWrite, startWrite } from '../../src/core/quorum.ts';
-import type { WriteTally } from '../../src/core/quorum.ts';
+import { keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
+import { planWrite, startWrite } from '../../src/core/quorum/quorum.ts';
+import type { WriteTally } from '../../src/core/quorum/quorum.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import type { PutReply } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 

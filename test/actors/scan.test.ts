@@ -3,9 +3,9 @@ import * as assert from 'node:assert/strict';
 import { createActor } from 'xstate';
 import { scanMachine } from '../../actors/scan.ts';
 import type { ScanReply } from '../../actors/scan.ts';
-import { nodeId, partitionId } from '../../src/core/ids.ts';
+import { nodeId, partitionId } from '../../src/core/base/ids.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
 const scans = suite('the coordinator of a page of a scan');

@@ -1,7 +1,7 @@
 /** What the benchmark of moves says was carried. */
 import * as assert from 'node:assert/strict';
 import { Tally } from '../../bench/moves/tally.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
 import { suite } from '../suite.ts';
 
 const tallies = suite('the tally of carried records');

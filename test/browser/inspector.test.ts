@@ -16,7 +16,7 @@ import { launchChromium } from '../../bench/support/chromium.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
-import type { FeedMessage } from '../../src/inspector/records.ts';
+import type { FeedMessage } from '../../src/inspector/data/records.ts';
 import { suite } from '../suite.ts';
 
 const inspector = suite('the page of the inspector');

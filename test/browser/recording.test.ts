@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
-import type { Recording } from '../../src/inspector/records.ts';
+import type { Recording } from '../../src/inspector/data/records.ts';
 import { cli } from '../live/harness.ts';
 import { suite } from '../suite.ts';
 

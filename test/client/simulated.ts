@@ -1,7 +1,7 @@
 /** Real clients, each with a clock of its own, of a cluster in the simulator. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { clientOver } from '../../src/client/direct-transport.ts';
-import { LifeClock } from '../../src/sim/clock.ts';
+import { LifeClock } from '../../src/sim/runtime/clock.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
 import { cluster } from '../sim/cluster.ts';
 

@@ -1,16 +1,16 @@
 /** What the tests of the client share: fake sockets, a fake clock, and nodes that answer as told. */
 import * as assert from 'node:assert/strict';
-import { Client } from '../../src/client/client.ts';
-import type { ClientOptions } from '../../src/client/client.ts';
+import { Client } from '../../src/client/api/client.ts';
+import type { ClientOptions } from '../../src/client/api/client.ts';
 import { clientOver } from '../../src/client/direct-transport.ts';
-import { Events } from '../../src/client/events.ts';
-import { nodeHeed } from '../../src/client/node-socket.ts';
-import { SocketTransport } from '../../src/client/socket-transport.ts';
-import type { SocketTransportOptions } from '../../src/client/socket-transport.ts';
-import type { Transport } from '../../src/client/transport.ts';
-import { CoterieError } from '../../src/core/errors.ts';
-import type { ErrorCode, ErrorDetails } from '../../src/core/errors.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { Events } from '../../src/client/transport/events.ts';
+import { nodeHeed } from '../../src/client/transport/node-socket.ts';
+import { SocketTransport } from '../../src/client/transport/socket-transport.ts';
+import type { SocketTransportOptions } from '../../src/client/transport/socket-transport.ts';
+import type { Transport } from '../../src/client/transport/transport.ts';
+import { CoterieError } from '../../src/core/base/errors.ts';
+import type { ErrorCode, ErrorDetails } from '../../src/core/base/errors.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import type { ConnectionEvents } from '../../src/ports/links.ts';
 import type { Random } from '../../src/ports/random.ts';

@@ -1,9 +1,9 @@
 /** WebSockets and the simulated network keep one contract; then the faults of the latter. */
 import * as assert from 'node:assert/strict';
 import type { WsLinks } from '../../src/adapters/ws-links.ts';
-import { WorldClock } from '../../src/sim/clock.ts';
-import { SimNetwork } from '../../src/sim/network.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { WorldClock } from '../../src/sim/runtime/clock.ts';
+import { SimNetwork } from '../../src/sim/runtime/network.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 import { Witness, linksContract } from './links.ts';
 import type { LinksHarness } from './links.ts';

@@ -4,7 +4,7 @@
  */
 import * as assert from 'node:assert/strict';
 import type { Connection, ConnectionEvents, LinkPurpose, Links } from '../../src/ports/links.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 
 export type LinksHarness = {

@@ -8,16 +8,16 @@ import { join } from 'node:path';
 import { DataDirectoryError } from '../../src/adapters/data-lock.ts';
 import type { DataDirectoryProblem } from '../../src/adapters/data-lock.ts';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
-import { withWriteLog } from '../../src/node/store/write-log.ts';
-import type { WriteLogLimits } from '../../src/node/store/write-log.ts';
+import { withWriteLog } from '../../src/node/storage/write-log.ts';
+import type { WriteLogLimits } from '../../src/node/storage/write-log.ts';
 import type { Random } from '../../src/ports/random.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
 import type { CommitResult, Storage, StorageOp, StorageTable } from '../../src/ports/storage.ts';
-import { openStorage } from '../../src/storage.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
-import { SimDisk } from '../../src/sim/disk.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { SimDisk } from '../../src/sim/runtime/disk.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 import { storageContract } from './storage.ts';
 import type { StorageHarness } from './storage.ts';
@@ -118,7 +118,7 @@ const lmdb = suite('LMDB only');
 
 /** Runs `script` as a module in a process of its own; `storage` is open in `dir` there. */
 const inChild = (dir: string, script: string, shellPrefix = ''): ChildProcess => {
-  const opener = new URL('../../src/storage.js', import.meta.url);
+  const opener = new URL('../../src/server/storage.js', import.meta.url);
   const module = `import { openStorage } from '${opener}';
     const storage = openStorage(${JSON.stringify(dir)});
     const bytes = (text) => new TextEncoder().encode(text);

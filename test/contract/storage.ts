@@ -5,7 +5,7 @@
 import * as assert from 'node:assert/strict';
 import { STORAGE_TABLES } from '../../src/ports/storage.ts';
 import type { CommitResult, Storage, StorageOp, StorageRange } from '../../src/ports/storage.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 
 export type StorageHarness = {

@@ -1,13 +1,13 @@
 /** The write log through crashes and power cuts: what was answered is there, in the order it came. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { withWriteLog } from '../../src/node/store/write-log.ts';
+import { withWriteLog } from '../../src/node/storage/write-log.ts';
 import { LOG_TABLE, STORAGE_TABLES } from '../../src/ports/storage.ts';
 import type { Storage, StorageEntry, StorageOp, StorageTable } from '../../src/ports/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
-import { SimDisk } from '../../src/sim/disk.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { SimDisk } from '../../src/sim/runtime/disk.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 
 const logs = suite('the write log');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import type { RepairStatus } from '../../src/node/healing/repair-commands.ts';
+import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
 import { assertEqualOnDisk } from '../live/disks.ts';
 import { LiveCluster, cli } from '../live/harness.ts';
 import { suite } from '../suite.ts';

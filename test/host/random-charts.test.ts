@@ -11,7 +11,7 @@ import { chartOf } from '../../src/host/chart.ts';
 import { LightLife } from '../../src/host/light-host.ts';
 import { lightly } from '../../src/host/light-logic.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 import { EVENTS, configOf, implementationsWith, shapes } from './chart-generator.ts';
 

@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { Timers } from '../../src/host/timers.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
 const timers = suite('timers of coordinators');

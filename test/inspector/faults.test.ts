@@ -1,15 +1,15 @@
 /** What the inspector breaks on purpose breaks as the real thing would, and heals. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
 import { Faults } from '../../src/inspector/faults.ts';
-import type { ProcessHost } from '../../src/inspector/records.ts';
-import type { Fault, ProcessFault } from '../../src/inspector/records.ts';
-import { withWriteLog } from '../../src/node/store/write-log.ts';
+import type { ProcessHost } from '../../src/inspector/data/records.ts';
+import type { Fault, ProcessFault } from '../../src/inspector/data/records.ts';
+import { withWriteLog } from '../../src/node/storage/write-log.ts';
 import type { Connection, ConnectionEvents, Links } from '../../src/ports/links.ts';
-import { WorldClock, LifeClock } from '../../src/sim/clock.ts';
-import { SimDisk } from '../../src/sim/disk.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { WorldClock, LifeClock } from '../../src/sim/runtime/clock.ts';
+import { SimDisk } from '../../src/sim/runtime/disk.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 

@@ -1,12 +1,12 @@
 /** What the node that serves a page takes from its viewers, and what it keeps for them. */
 import * as assert from 'node:assert/strict';
-import { nodeId } from '../../src/core/ids.ts';
-import type { NodeId } from '../../src/core/ids.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
+import type { NodeId } from '../../src/core/base/ids.ts';
 import type { Desk } from '../../src/inspector/desk.ts';
 import { FEED_CLOSE, Feed } from '../../src/inspector/feed.ts';
-import type { Ask, PageMessage, Tell } from '../../src/inspector/records.ts';
+import type { Ask, PageMessage, Tell } from '../../src/inspector/data/records.ts';
 import type { Node } from '../../src/node/node.ts';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
 const feeds = suite('the feed of a page');

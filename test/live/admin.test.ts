@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { freePorts } from '../../src/cli/free-ports.ts';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import type { RequestSeen } from '../../src/ports/request-seen.ts';
-import { tokenHash } from '../../src/node/clients/client-access.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { suite } from '../suite.ts';
 
 const admin = suite('health and metrics');

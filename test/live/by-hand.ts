@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
-import type { FaultsView } from '../../src/inspector/records.ts';
+import type { FaultsView } from '../../src/inspector/data/records.ts';
 import { MAIN } from './harness.ts';
 import { until } from './lone-node.ts';
 

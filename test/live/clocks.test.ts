@@ -5,9 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
-import { connectOn } from '../../src/client/connect.ts';
-import type { Sockets } from '../../src/client/node-connection.ts';
-import { nodeClock, nodeMd5, nodeRandom, nodeSockets } from '../../src/client/node-socket.ts';
+import { connectOn } from '../../src/client/api/connect.ts';
+import type { Sockets } from '../../src/client/transport/node-connection.ts';
+import {
+  nodeClock,
+  nodeMd5,
+  nodeRandom,
+  nodeSockets,
+} from '../../src/client/transport/node-socket.ts';
 import { startNode } from '../../src/index.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { suite } from '../suite.ts';

@@ -1,13 +1,13 @@
 /** The garbage collector of a real process with a node's flags; collections are counted, not timed. */
 import * as assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { NODE_FLAGS } from '../../src/cli/node-flags.ts';
+import { NODE_FLAGS } from '../../src/cli/run/node-flags.ts';
 import { suite } from '../suite.ts';
 
 const collector = suite('the collector of a node');
 
 const TUNED = `
-  import { tuneCollector } from '${new URL('../../src/cli/node-flags.js', import.meta.url).href}';
+  import { tuneCollector } from '${new URL('../../src/cli/run/node-flags.js', import.meta.url).href}';
   import { setImmediate } from 'node:timers/promises';
 `;
 

@@ -4,7 +4,7 @@ import { fork } from 'node:child_process';
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bytesText, tableText } from '../../src/cli/table.ts';
+import { bytesText, tableText } from '../../src/cli/shared/table.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { suite } from '../suite.ts';

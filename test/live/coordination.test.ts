@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { partitionOf } from '../../src/core/ring.ts';
+import { partitionOf } from '../../src/core/ring/ring.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 

@@ -1,10 +1,10 @@
 /** What lies on the disks of stopped nodes. */
 import * as assert from 'node:assert/strict';
-import { openStorage } from '../../src/storage.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { sameRecord } from '../../src/core/record.ts';
-import type { RecordOfKey } from '../../src/core/record.ts';
-import { decodeStored } from '../../src/node/store/stored.ts';
+import { sameRecord } from '../../src/core/record/record.ts';
+import type { RecordOfKey } from '../../src/core/record/record.ts';
+import { decodeStored } from '../../src/node/storage/stored.ts';
 import type { LiveCluster } from './harness.ts';
 
 /** All replicas of stopped nodes are equal: `count` keys, and the same record of each everywhere. */

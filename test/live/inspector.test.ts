@@ -12,10 +12,10 @@ import type {
   InspectionRecord,
   KeyPicture,
   RingPicture,
-} from '../../src/inspector/records.ts';
+} from '../../src/inspector/data/records.ts';
 import { connect } from '../../src/client/index.ts';
-import { spansOf } from '../../src/inspector/spans.ts';
-import { stepsOf } from '../../src/inspector/steps.ts';
+import { spansOf } from '../../src/inspector/data/spans.ts';
+import { stepsOf } from '../../src/inspector/data/steps.ts';
 import { suite } from '../suite.ts';
 import { Viewer } from './viewer.ts';
 

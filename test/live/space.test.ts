@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { startNode } from '../../src/index.ts';
-import { loadPassedMs, passedTimeOps } from '../../src/node/store/passed-time.ts';
-import { compactDataDirectory, verifyDataDirectory } from '../../src/offline.ts';
+import { loadPassedMs, passedTimeOps } from '../../src/node/storage/passed-time.ts';
+import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
 import { suite } from '../suite.ts';
 
 const files = suite('the data file');

@@ -5,10 +5,17 @@ import { createConnection, createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../src/cli/free-ports.ts';
-import { actorId, keyOfText, nodeId, partitionId, putId, startId } from '../../src/core/ids.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
-import { BLIND, EMPTY_RECORD, write } from '../../src/core/record.ts';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import {
+  actorId,
+  keyOfText,
+  nodeId,
+  partitionId,
+  putId,
+  startId,
+} from '../../src/core/base/ids.ts';
+import { encodeRecord } from '../../src/core/record/record-bytes.ts';
+import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { RunningNode } from '../../src/index.ts';

@@ -9,7 +9,7 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { StorageOp } from '../../src/ports/storage.ts';
-import { openStorage } from '../../src/storage.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 import { DEADLINE_MS, startLoneNode, until } from './lone-node.ts';

@@ -7,7 +7,7 @@ import type {
   InspectionRecord,
   PageMessage,
   StorySummary,
-} from '../../src/inspector/records.ts';
+} from '../../src/inspector/data/records.ts';
 
 const DEADLINE_MS = 15_000;
 type Question = Ask extends infer A ? (A extends { id: number } ? Omit<A, 'id'> : never) : never;

@@ -8,7 +8,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { freePorts } from '../../src/cli/free-ports.ts';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { buildAt, eventually, isSettled, keptOf } from './build.ts';
 import { writeSample } from './sample.ts';
 import { surfaceOf } from './surface.ts';

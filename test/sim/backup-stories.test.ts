@@ -1,13 +1,13 @@
 /** A disk that is not the newest this node had is recognised, and refilled before it is read (C7). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { bytesOfKey, keyOfText } from '../../src/core/ids.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
-import { checkTrees, rootsAreEqual } from '../../src/sim/checks.ts';
+import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
+import { encodeRecord } from '../../src/core/record/record-bytes.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
-import type { Host, World } from '../../src/sim/world.ts';
+import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Virtual time: the order of tasks, and what one node's view of it can suffer. */
 import * as assert from 'node:assert/strict';
-import { LifeClock, WorldClock } from '../../src/sim/clock.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { suite } from '../suite.ts';
 
 const clock = suite('virtual clock');

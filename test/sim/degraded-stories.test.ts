@@ -1,15 +1,20 @@
 /** Reads and updates while most owners of a key are down (RULES A13), by the real client. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { addWinsMap, counter, observedRemoveSet } from '../../src/client/causal-types.ts';
-import type { ClientOptions } from '../../src/client/client.ts';
-import { Client } from '../../src/client/client.ts';
-import { lastWriteWins, maximum, minimum, unionOfSets } from '../../src/client/mergeable.ts';
-import { CoterieError } from '../../src/core/errors.ts';
-import { keyOfText } from '../../src/core/ids.ts';
-import { parsePrefixDefaults } from '../../src/node/requests/prefix-defaults.ts';
-import { LifeClock } from '../../src/sim/clock.ts';
-import { World } from '../../src/sim/world.ts';
+import { addWinsMap, counter, observedRemoveSet } from '../../src/client/datatypes/causal-types.ts';
+import type { ClientOptions } from '../../src/client/api/client.ts';
+import { Client } from '../../src/client/api/client.ts';
+import {
+  lastWriteWins,
+  maximum,
+  minimum,
+  unionOfSets,
+} from '../../src/client/datatypes/mergeable.ts';
+import { CoterieError } from '../../src/core/base/errors.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { LifeClock } from '../../src/sim/runtime/clock.ts';
+import { World } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { until } from './cluster.ts';

@@ -1,9 +1,9 @@
 /** Cluster features under upgrades, rollbacks, cuts and crashes (RULES B6). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { enabledIn } from '../../src/core/features.ts';
+import { enabledIn } from '../../src/core/ring/features.ts';
 import { decodeCbor } from '../../src/wire/cbor.ts';
-import { World } from '../../src/sim/world.ts';
+import { World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { until } from './cluster.ts';
 

@@ -1,6 +1,6 @@
 /** When replicas write what they hold in memory only (paper § 6.1). */
 import * as assert from 'node:assert/strict';
-import { keyOfText } from '../../src/core/ids.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

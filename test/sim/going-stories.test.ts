@@ -1,9 +1,9 @@
 /** Nodes that go, by themselves or by an operator's word, and what the others make of them (RULES C8). */
 import * as assert from 'node:assert/strict';
-import { keyOfText, nodeId } from '../../src/core/ids.ts';
-import type { MembershipChange } from '../../src/core/members.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
-import type { Host } from '../../src/sim/world.ts';
+import { keyOfText, nodeId } from '../../src/core/base/ids.ts';
+import type { MembershipChange } from '../../src/core/ring/members.ts';
+import { encodeRecord } from '../../src/core/record/record-bytes.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, REAPING, cluster, codeOf, until } from './cluster.ts';
 

@@ -5,10 +5,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { addWinsMap, counter, observedRemoveSet } from '../../src/client/causal-types.ts';
-import { lastWriteWins, unionOfSets } from '../../src/client/mergeable.ts';
-import { checkMerger } from '../../src/simulator.ts';
-import type { MergerOfValues, MergerOnTrial, MergerTrial } from '../../src/simulator.ts';
+import { addWinsMap, counter, observedRemoveSet } from '../../src/client/datatypes/causal-types.ts';
+import { lastWriteWins, unionOfSets } from '../../src/client/datatypes/mergeable.ts';
+import { checkMerger } from '../../src/sim/simulator.ts';
+import type { MergerOfValues, MergerOnTrial, MergerTrial } from '../../src/sim/simulator.ts';
 import { suite } from '../suite.ts';
 
 const mergers = suite('a merger on trial');

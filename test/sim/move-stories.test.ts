@@ -1,10 +1,10 @@
 /** Partitions change owners (RULES C): joins, leaves, removals, replacements, and what crosses them. */
 import * as assert from 'node:assert/strict';
-import { keyOfText, nodeId } from '../../src/core/ids.ts';
-import type { MembershipChange } from '../../src/core/members.ts';
+import { keyOfText, nodeId } from '../../src/core/base/ids.ts';
+import type { MembershipChange } from '../../src/core/ring/members.ts';
 import type { MembershipPlan } from '../../src/node/membership/membership-plan.ts';
-import { checkTrees, rootsAreEqual } from '../../src/sim/checks.ts';
-import type { Host, World } from '../../src/sim/world.ts';
+import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
+import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

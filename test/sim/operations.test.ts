@@ -1,15 +1,15 @@
 /** Conditions, time-to-live and defaults by prefix, on a simulated cluster. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { hexOf, keyOfText, putId } from '../../src/core/ids.ts';
-import type { Key } from '../../src/core/ids.ts';
+import { hexOf, keyOfText, putId } from '../../src/core/base/ids.ts';
+import type { Key } from '../../src/core/base/ids.ts';
 import { Desk } from '../../src/inspector/desk.ts';
-import { Recorder } from '../../src/inspector/recorder.ts';
-import type { Gauges } from '../../src/inspector/records.ts';
-import type { Config } from '../../src/node/config.ts';
-import { parsePrefixDefaults } from '../../src/node/requests/prefix-defaults.ts';
-import { randomStream } from '../../src/sim/random.ts';
-import { World } from '../../src/sim/world.ts';
+import { Recorder } from '../../src/inspector/recorder/recorder.ts';
+import type { Gauges } from '../../src/inspector/data/records.ts';
+import type { Config } from '../../src/node/config/config.ts';
+import { parsePrefixDefaults } from '../../src/node/coordinator/prefix-defaults.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
+import { World } from '../../src/sim/world/world.ts';
 import type {
   GetRequest,
   HandledReply,

@@ -1,6 +1,6 @@
 /** A node that is late lets only so many wait, and fewer for one key. */
 import * as assert from 'node:assert/strict';
-import { keyOfText } from '../../src/core/ids.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
 import type { HandledRequest } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';

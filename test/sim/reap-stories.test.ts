@@ -1,11 +1,11 @@
 /** How deletes are forgotten, by agreement only (RULES A9). */
 import * as assert from 'node:assert/strict';
-import { keyOfText, putId } from '../../src/core/ids.ts';
-import { encodeRecord } from '../../src/core/record-bytes.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
-import type { Config } from '../../src/node/config.ts';
-import { rootsAreEqual } from '../../src/sim/checks.ts';
-import type { Host } from '../../src/sim/world.ts';
+import { keyOfText, putId } from '../../src/core/base/ids.ts';
+import { encodeRecord } from '../../src/core/record/record-bytes.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import type { Config } from '../../src/node/config/config.ts';
+import { rootsAreEqual } from '../../src/sim/checkers/checks.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import type { PutCommand } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';

@@ -1,6 +1,6 @@
 /** Time and chance are replaced while a simulated world runs: a leak fails loudly. */
 import * as assert from 'node:assert/strict';
-import { RealTimeLeak, withoutRealTime } from '../../src/sim/sandbox.ts';
+import { RealTimeLeak, withoutRealTime } from '../../src/sim/runtime/sandbox.ts';
 import { suite } from '../suite.ts';
 
 const sandbox = suite('no real time');

@@ -1,15 +1,15 @@
 /** How a node finds damage that nobody reads, and mends it from its peers (RULES C7). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import type { Standing } from '../../src/core/backup.ts';
-import { keyOfText } from '../../src/core/ids.ts';
-import { leafOf } from '../../src/core/merkle.ts';
-import { partitionOf } from '../../src/core/ring.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
-import { checkTrees, rootsAreEqual } from '../../src/sim/checks.ts';
+import type { Standing } from '../../src/core/backup/backup.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { leafOf } from '../../src/core/merkle/merkle.ts';
+import { partitionOf } from '../../src/core/ring/ring.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { LOG_TABLE } from '../../src/ports/storage.ts';
-import { HASTY_LOG } from '../../src/sim/world.ts';
-import type { Host, World } from '../../src/sim/world.ts';
+import { HASTY_LOG } from '../../src/sim/world/world.ts';
+import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { NO_LOG, cluster, codeOf } from './cluster.ts';
 

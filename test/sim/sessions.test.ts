@@ -1,8 +1,8 @@
 /** What a client has seen does not un-happen for it: sessions over a simulated cluster that splits. */
 import * as assert from 'node:assert/strict';
-import { Client } from '../../src/client/client.ts';
-import type { ClientOptions } from '../../src/client/client.ts';
-import { CoterieError } from '../../src/core/errors.ts';
+import { Client } from '../../src/client/api/client.ts';
+import type { ClientOptions } from '../../src/client/api/client.ts';
+import { CoterieError } from '../../src/core/base/errors.ts';
 import type { FinalReply } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { cluster } from './cluster.ts';

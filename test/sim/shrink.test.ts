@@ -1,11 +1,11 @@
 /** A failing story is made short, and told with the command that replays it. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { InvariantBroken } from '../../src/sim/invariants.ts';
-import { parseList, replayOf, reportOf } from '../../src/sim/report.ts';
-import type { RunOptions, RunResult } from '../../src/sim/run.ts';
-import { scenarioOf } from '../../src/sim/scenario.ts';
-import { shrink } from '../../src/sim/shrink.ts';
+import { InvariantBroken } from '../../src/sim/runtime/invariants.ts';
+import { parseList, replayOf, reportOf } from '../../src/sim/runner/report.ts';
+import type { RunOptions, RunResult } from '../../src/sim/runner/run.ts';
+import { scenarioOf } from '../../src/sim/world/scenario.ts';
+import { shrink } from '../../src/sim/runner/shrink.ts';
 import { suite } from '../suite.ts';
 
 const shrinking = suite('a failing story');

@@ -1,15 +1,15 @@
 /** Space comes back: deletes below the free-space floor (A14), and the bytes of expired values (A15). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { keyOfText } from '../../src/core/ids.ts';
-import { valueBytesIn } from '../../src/core/record-bytes.ts';
-import type { RecordOfKey } from '../../src/core/record.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
-import type { Config } from '../../src/node/config.ts';
-import { decodeStored, recordKey } from '../../src/node/store/stored.ts';
-import { recordThroughLog } from '../../src/node/store/write-log.ts';
-import { HASTY_LOG } from '../../src/sim/world.ts';
-import type { Host } from '../../src/sim/world.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { valueBytesIn } from '../../src/core/record/record-bytes.ts';
+import type { RecordOfKey } from '../../src/core/record/record.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import type { Config } from '../../src/node/config/config.ts';
+import { decodeStored, recordKey } from '../../src/node/storage/stored.ts';
+import { recordThroughLog } from '../../src/node/storage/write-log.ts';
+import { HASTY_LOG } from '../../src/sim/world/world.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import type { PutCommand } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';
 import { REAPING, cluster, codeOf, until } from './cluster.ts';

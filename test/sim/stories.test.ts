@@ -1,9 +1,9 @@
 /** Single stories on a simulated cluster: each refusal writes nothing, each rare path is walked once. */
 import * as assert from 'node:assert/strict';
-import { keyOfText, putId } from '../../src/core/ids.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
+import { keyOfText, putId } from '../../src/core/base/ids.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Node } from '../../src/node/node.ts';
-import type { Host } from '../../src/sim/world.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';

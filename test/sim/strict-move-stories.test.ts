@@ -3,13 +3,13 @@
  * as an owner that has it. A read may be refused in these stories; a stale answer is what they look for.
  */
 import * as assert from 'node:assert/strict';
-import { keyOfText, nodeId, showKey } from '../../src/core/ids.ts';
-import type { Key, PartitionId } from '../../src/core/ids.ts';
-import type { MembershipChange } from '../../src/core/members.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config.ts';
-import type { Config } from '../../src/node/config.ts';
+import { keyOfText, nodeId, showKey } from '../../src/core/base/ids.ts';
+import type { Key, PartitionId } from '../../src/core/base/ids.ts';
+import type { MembershipChange } from '../../src/core/ring/members.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import type { Config } from '../../src/node/config/config.ts';
 import type { Node } from '../../src/node/node.ts';
-import { nameIn } from '../../src/sim/history.ts';
+import { nameIn } from '../../src/sim/world/history.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

@@ -1,9 +1,9 @@
 /** Dead, slow and paused peers, as the others see them (paper § 4.8). */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { keyOfText } from '../../src/core/ids.ts';
-import { World } from '../../src/sim/world.ts';
-import type { Host } from '../../src/sim/world.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { World } from '../../src/sim/world/world.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 

@@ -1,9 +1,9 @@
 /** A fixed batch of simulated clusters under faults; and that a seed is one story. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { FAULT_NAMES } from '../../src/sim/faults.ts';
-import { PATHS } from '../../src/sim/paths.ts';
-import { runSeed } from '../../src/sim/run.ts';
+import { FAULT_NAMES } from '../../src/sim/world/faults.ts';
+import { PATHS } from '../../src/sim/checkers/paths.ts';
+import { runSeed } from '../../src/sim/runner/run.ts';
 import { suite } from '../suite.ts';
 import { CORPUS } from './corpus.ts';
 

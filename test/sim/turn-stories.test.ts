@@ -1,9 +1,9 @@
 /**
  * Where several replicas would do equally well all coordinators ask the same one for a second, and its
- * disk makes puts durable: so that requests share frames and commits (src/core/preference.ts).
+ * disk makes puts durable: so that requests share frames and commits (src/core/quorum/preference.ts).
  */
 import * as assert from 'node:assert/strict';
-import { keyOfText } from '../../src/core/ids.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';

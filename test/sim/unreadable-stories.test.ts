@@ -1,7 +1,7 @@
 /** What becomes of a node whose disk cannot be read any more, and of requests that meet it. */
 import * as assert from 'node:assert/strict';
-import { keyOfText, partitionId } from '../../src/core/ids.ts';
-import type { Host } from '../../src/sim/world.ts';
+import { keyOfText, partitionId } from '../../src/core/base/ids.ts';
+import type { Host } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf, until } from './cluster.ts';
 

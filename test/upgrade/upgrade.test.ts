@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../../src/cli/free-ports.ts';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { RELEASES, ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';

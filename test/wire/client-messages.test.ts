@@ -2,9 +2,9 @@
 import * as assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
-import { CoterieError, ERROR_KINDS } from '../../src/core/errors.ts';
-import type { ErrorCode } from '../../src/core/errors.ts';
-import { keyOfBytes, keyOfText, nodeId, putId } from '../../src/core/ids.ts';
+import { CoterieError, ERROR_KINDS } from '../../src/core/base/errors.ts';
+import type { ErrorCode } from '../../src/core/base/errors.ts';
+import { keyOfBytes, keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
 import { encodeCbor } from '../../src/wire/cbor.ts';
 import { CONTEXTS_MAX, OPS } from '../../src/wire/client-messages.ts';
 import type { ClientRequest, ServerReply } from '../../src/wire/client-messages.ts';

@@ -8,8 +8,8 @@
  */
 import * as assert from 'node:assert/strict';
 import { fileURLToPath } from 'node:url';
-import { keyOfText, nodeId, putId } from '../../src/core/ids.ts';
-import { randomStream } from '../../src/sim/random.ts';
+import { keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { decodeClientRequest } from '../../src/wire/request-decoder.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';

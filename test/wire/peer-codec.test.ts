@@ -1,7 +1,7 @@
 /** Frames between nodes: every message survives the way, and nothing else gets in. */
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { bytesOfHex, hexOf, keyOfText, nodeId, putId, startId } from '../../src/core/ids.ts';
+import { bytesOfHex, hexOf, keyOfText, nodeId, putId, startId } from '../../src/core/base/ids.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
 import { suite } from '../suite.ts';

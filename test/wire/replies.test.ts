@@ -1,6 +1,6 @@
 /** Answers to clients whose sizes or places are at an edge. */
 import * as assert from 'node:assert/strict';
-import { nodeId } from '../../src/core/ids.ts';
+import { nodeId } from '../../src/core/base/ids.ts';
 import type { RingReply, ValueReply } from '../../src/wire/client-messages.ts';
 import { decodeServerReply, encodeServerReply } from '../../src/wire/reply-codec.ts';
 import { suite } from '../suite.ts';

@@ -1,8 +1,8 @@
 /** What is exactly as large as the protocol allows is taken, and one more is not. */
 import * as assert from 'node:assert/strict';
-import { CONTEXT_BYTES_MAX } from '../../src/core/context.ts';
-import { KEY_BYTES_MAX, keyOfText, putId } from '../../src/core/ids.ts';
-import type { Key } from '../../src/core/ids.ts';
+import { CONTEXT_BYTES_MAX } from '../../src/core/record/context.ts';
+import { KEY_BYTES_MAX, keyOfText, putId } from '../../src/core/base/ids.ts';
+import type { Key } from '../../src/core/base/ids.ts';
 import { encodeCbor } from '../../src/wire/cbor.ts';
 import { CONTEXTS_MAX, MANY_MAX, OPS } from '../../src/wire/client-messages.ts';
 import type { ClientRequest, PutRequest } from '../../src/wire/client-messages.ts';

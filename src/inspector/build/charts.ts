@@ -1,8 +1,8 @@
 /** The charts of all machines, laid out at build time by ELK from the machines themselves. */
 import ElkConstructor from 'elkjs/lib/elk.bundled.js';
 import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk-api.js';
-import { MACHINES } from '../machines.ts';
-import type { Chart, ChartEdge, ChartState } from '../charts.ts';
+import { MACHINES } from '../data/machines.ts';
+import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
 
 type StateNode = {
   readonly id: string;

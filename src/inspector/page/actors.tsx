@@ -1,6 +1,6 @@
 /** The long-lived actors of each node, as a tree, and one of them with its chart. */
 import { signal } from '@preact/signals';
-import type { ActorGauge, InspectionRecord } from '../records.ts';
+import type { ActorGauge, InspectionRecord } from '../data/records.ts';
 import { Empty, NodeName, Panel, clockTime, duration, factsText, moveFocus } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { ask, happened, isSilent, memberIds, nodes, recording, records, tick } from './store.ts';

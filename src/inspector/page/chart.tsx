@@ -1,6 +1,6 @@
 /** A machine's statechart, with the states it is in lit. */
 import charts from 'charts';
-import type { Chart, ChartEdge, ChartState } from '../charts.ts';
+import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
 
 const LINE_PX = 14;
 

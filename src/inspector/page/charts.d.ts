@@ -1,5 +1,5 @@
 declare module 'charts' {
-  import type { Chart } from '../charts.ts';
+  import type { Chart } from '../data/charts.ts';
   const charts: Readonly<Record<string, Chart>>;
   export default charts;
 }

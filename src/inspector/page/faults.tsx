@@ -1,6 +1,6 @@
 /** Buttons that break links, disks, clocks and processes of a local cluster. */
 import { signal } from '@preact/signals';
-import type { Fault, FaultsView, Operation } from '../records.ts';
+import type { Fault, FaultsView, Operation } from '../data/records.ts';
 import { Empty, NodeName, Panel } from './bits.tsx';
 import { breakIt, nextId, operate, processOf, serving, trouble } from './hands.ts';
 import type { Written } from './hands.ts';

@@ -1,6 +1,6 @@
 /** What the page may do to the cluster: make requests, and cause faults. */
 import { signal } from '@preact/signals';
-import type { Fault, Operation, ProcessState } from '../records.ts';
+import type { Fault, Operation, ProcessState } from '../data/records.ts';
 import { ask, memberIds, nodes, welcome } from './store.ts';
 
 /** Why the last fault was refused. */

@@ -1,6 +1,6 @@
 /** How the cluster is doing: latencies, event loops, buffers, hints, repair. */
 import { signal } from '@preact/signals';
-import type { Gauges } from '../records.ts';
+import type { Gauges } from '../data/records.ts';
 import { Empty, NodeName, Panel, duration } from './bits.tsx';
 import { Plot } from './plot.tsx';
 import type { Measure } from './plot.tsx';

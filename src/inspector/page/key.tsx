@@ -1,7 +1,7 @@
 /** One key: its preference list, and what every replica holds of it. */
 import { computed, effect, signal, untracked } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { KeyPicture } from '../records.ts';
+import type { KeyPicture } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel, clockTime } from './bits.tsx';
 import { ask, colourOf, memberIds } from './store.ts';
 

@@ -1,6 +1,6 @@
 /** Everything that happened, to filter, pause and export. */
 import { signal } from '@preact/signals';
-import type { InspectionRecord, Recording } from '../records.ts';
+import type { InspectionRecord, Recording } from '../data/records.ts';
 import {
   ClockTime,
   Empty,
@@ -13,8 +13,8 @@ import {
   moveFocus,
   shortActor,
 } from './bits.tsx';
-import { spansOf } from '../spans.ts';
-import { exportOf } from '../story-rows.ts';
+import { spansOf } from '../data/spans.ts';
+import { exportOf } from '../data/story-rows.ts';
 import { perfettoOf } from './perfetto.ts';
 import { openStory } from './story.tsx';
 import { droppedTotal, frozen, happened, memberIds, records, stories, tick } from './store.ts';

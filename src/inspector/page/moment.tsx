@@ -1,5 +1,5 @@
 /** A recorded cluster at one moment: which nodes live, what actors do, which requests are open. */
-import type { InspectionRecord } from '../records.ts';
+import type { InspectionRecord } from '../data/records.ts';
 import { NodeName, Panel, clockTime, shortActor } from './bits.tsx';
 import { openStory } from './story.tsx';
 import { happened, memberIds, stories } from './store.ts';

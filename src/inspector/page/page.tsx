@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
-import type { Recording } from '../records.ts';
+import type { Recording } from '../data/records.ts';
 import { Actors } from './actors.tsx';
 import { followAddress } from './address.ts';
 import { NodeName } from './bits.tsx';

@@ -1,5 +1,5 @@
 /** Records as a Chrome trace (JSON array format), which Perfetto and chrome://tracing open. */
-import type { InspectionRecord } from '../records.ts';
+import type { InspectionRecord } from '../data/records.ts';
 
 type TraceEvent = { readonly [name: string]: unknown };
 

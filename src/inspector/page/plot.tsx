@@ -1,6 +1,6 @@
 /** Lines over the last two minutes, one for each node; pointing at one plot reads all of them. */
 import { signal } from '@preact/signals';
-import type { Gauges } from '../records.ts';
+import type { Gauges } from '../data/records.ts';
 import { NodeName, useWidth } from './bits.tsx';
 import { colourOf, memberIds, nodes } from './store.ts';
 import type { HistoryPoint } from './store.ts';

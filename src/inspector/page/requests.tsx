@@ -1,7 +1,7 @@
 /** The live list of requests, and beside it the open one. */
 import { signal } from '@preact/signals';
-import type { InspectionRecord } from '../records.ts';
-import type { StoryRow } from '../story-rows.ts';
+import type { InspectionRecord } from '../data/records.ts';
+import type { StoryRow } from '../data/story-rows.ts';
 import {
   ClockTime,
   Empty,

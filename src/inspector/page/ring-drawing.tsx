@@ -1,6 +1,6 @@
 /** Draws the ring: partitions in the colours of their owners, moves, and the place of a key. */
 import { computed, signal } from '@preact/signals';
-import type { RingPicture } from '../records.ts';
+import type { RingPicture } from '../data/records.ts';
 import { NodeName } from './bits.tsx';
 import { looked, replicas } from './key.tsx';
 import { colourOf, memberIds, nodes, ring } from './store.ts';

@@ -1,5 +1,5 @@
 /** Partitions and their owners, what nodes believe of each other, and where one key lives. */
-import type { HotKey } from '../records.ts';
+import type { HotKey } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel } from './bits.tsx';
 import { KeyDetail, lookUp, looked, typed } from './key.tsx';
 import { RecordedMoment } from './moment.tsx';

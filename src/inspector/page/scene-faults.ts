@@ -1,5 +1,5 @@
 /** The fault that a scene of the tour has in force, so that it is healed however the scene ends. */
-import type { Fault } from '../records.ts';
+import type { Fault } from '../data/records.ts';
 import { breakIt } from './hands.ts';
 
 type Remedy = () => Promise<void>;

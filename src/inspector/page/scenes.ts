@@ -1,5 +1,5 @@
 /** The scenes of the tour: each step acts on the cluster, then waits until the effect is seen. */
-import type { KeyPicture } from '../records.ts';
+import type { KeyPicture } from '../data/records.ts';
 import { allowsFaults, breakIt, nextId, operate, processOf, serving } from './hands.ts';
 import { lookUp, refreshKey, replicas } from './key.tsx';
 import { heal, inject } from './scene-faults.ts';

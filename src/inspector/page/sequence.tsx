@@ -1,8 +1,8 @@
 /** One request as a sequence diagram and as a waterfall over the nodes. */
 import { useLayoutEffect } from 'preact/hooks';
 import { duration, shortActor, useWidth } from './bits.tsx';
-import { CLIENT } from '../steps.ts';
-import type { Step } from '../steps.ts';
+import { CLIENT } from '../data/steps.ts';
+import type { Step } from '../data/steps.ts';
 import { colourOf, memberIds } from './store.ts';
 
 type Props = {

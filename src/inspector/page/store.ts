@@ -9,9 +9,9 @@ import type {
   Recording,
   RingPicture,
   Tell,
-} from '../records.ts';
-import { forgetOldest, isNews, takeRecord, takeStory } from '../story-rows.ts';
-import type { StoryRow } from '../story-rows.ts';
+} from '../data/records.ts';
+import { forgetOldest, isNews, takeRecord, takeStory } from '../data/story-rows.ts';
+import type { StoryRow } from '../data/story-rows.ts';
 
 export type NodeSeen = {
   readonly id: string;

@@ -2,13 +2,13 @@
 import { computed, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import type { InspectionRecord } from '../records.ts';
-import type { StoryRow } from '../story-rows.ts';
+import type { InspectionRecord } from '../data/records.ts';
+import type { StoryRow } from '../data/story-rows.ts';
 import { Empty, Icon, NodeName, Panel, duration, factsText, shortActor } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { Sequence, Waterfall } from './sequence.tsx';
-import { CLIENT, stepsOf } from '../steps.ts';
-import type { Step } from '../steps.ts';
+import { CLIENT, stepsOf } from '../data/steps.ts';
+import type { Step } from '../data/steps.ts';
 import { ask, recording, selectedCause, stories, tellingSince, tick } from './store.ts';
 import { show } from './views.ts';
 

@@ -2,12 +2,12 @@
  * The features that each node announced in its last greeting. They are stored, because a removed
  * node that may return must have announced a feature too (RULES B6), and cannot say it again.
  */
-import type { FeatureSupport } from '../../core/features.ts';
-import type { NodeId } from '../../core/ids.ts';
+import type { FeatureSupport } from '../../core/ring/features.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Storage } from '../../ports/storage.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
 import type { Hello } from '../../wire/peer-messages.ts';
-import { META } from '../store/meta-rows.ts';
+import { META } from '../storage/meta-rows.ts';
 
 /** Above this many nodes, the one that greeted longest ago is forgotten. */
 const NODES_MAX = 4096;

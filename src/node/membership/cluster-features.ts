@@ -3,14 +3,14 @@
  *
  *   supported here ──every node announces it──▶ event issued ──event on this disk──▶ enabled
  */
-import { CoterieError } from '../../core/errors.ts';
-import { behindOn, enabledIn, pendingText, unsupported } from '../../core/features.ts';
-import type { Behind, FeatureSupport } from '../../core/features.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { MembershipEvent } from '../../core/members.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import { behindOn, enabledIn, pendingText, unsupported } from '../../core/ring/features.ts';
+import type { Behind, FeatureSupport } from '../../core/ring/features.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { MembershipEvent } from '../../core/ring/members.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
-import type { FeaturesReport } from '../operators/status.ts';
+import type { FeaturesReport } from '../telemetry/status.ts';
 import type { AnnouncedFeatures } from './announced-features.ts';
 import type { ClusterMap } from './cluster-map.ts';
 

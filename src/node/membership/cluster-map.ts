@@ -7,11 +7,11 @@
  *                      ├──▶ ring ──▶ RingView, read by everybody
  *   registers ─────────┘
  */
-import { withBook } from '../../core/gossip.ts';
-import type { Book, GossipMessage } from '../../core/gossip.ts';
-import { hexOf, partitionId } from '../../core/ids.ts';
-import type { NodeId, PartitionId, StartId } from '../../core/ids.ts';
-import { applyEvent, digestText, foldHistory, mergeHistories } from '../../core/members.ts';
+import { withBook } from '../../core/ring/gossip.ts';
+import type { Book, GossipMessage } from '../../core/ring/gossip.ts';
+import { hexOf, partitionId } from '../../core/base/ids.ts';
+import type { NodeId, PartitionId, StartId } from '../../core/base/ids.ts';
+import { applyEvent, digestText, foldHistory, mergeHistories } from '../../core/ring/members.ts';
 import type {
   Announcement,
   Farewell,
@@ -19,20 +19,20 @@ import type {
   MembershipChange,
   MembershipEvent,
   UnissuedEvent,
-} from '../../core/members.ts';
-import { bump, dropLeavers } from '../../core/registers.ts';
-import type { Register } from '../../core/registers.ts';
+} from '../../core/ring/members.ts';
+import { bump, dropLeavers } from '../../core/ring/registers.ts';
+import type { Register } from '../../core/ring/registers.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { RegisterGossip } from '../../wire/peer-messages.ts';
-import { foundingBook, loadBook } from '../store/book-store.ts';
-import type { Founding } from '../store/book-store.ts';
-import { Placements } from './placements.ts';
+import { foundingBook, loadBook } from '../storage/book-store.ts';
+import type { Founding } from '../storage/book-store.ts';
+import { Placements } from '../ring/placements.ts';
 import { RegisterStore, messagesOf } from './register-store.ts';
-import { RingView, ringOf } from './ring-view.ts';
-import type { Ring } from './ring-view.ts';
+import { RingView, ringOf } from '../ring/ring-view.ts';
+import type { Ring } from '../ring/ring-view.ts';
 
 export type ClusterMapParts = {
   readonly self: NodeId;

@@ -1,9 +1,9 @@
 /** The admin commands for cluster features: `coterie features`, and the check before a restore. */
-import { isFeatureName } from '../../core/features.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { isFeatureName } from '../../core/ring/features.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import { badArgument } from '../../wire/fields.ts';
-import type { AdminCommand, AdminCommands } from '../operators/admin-commands.ts';
-import type { FeaturesReport } from '../operators/status.ts';
+import type { AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
+import type { FeaturesReport } from '../telemetry/status.ts';
 import type { ClusterFeatures } from './cluster-features.ts';
 
 /** The answer to each of these commands. */

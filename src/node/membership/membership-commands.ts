@@ -3,20 +3,20 @@
  * `coterie transfers`). A change is issued on the node that is asked, persisted there and spread by
  * gossip (paper § 4.8.1).
  */
-import { CoterieError } from '../../core/errors.ts';
-import { hexOf, isNodeId, nodeId } from '../../core/ids.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { MembershipChange, MembershipEvent } from '../../core/members.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import { hexOf, isNodeId, nodeId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { MembershipChange, MembershipEvent } from '../../core/ring/members.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { badArgument } from '../../wire/fields.ts';
-import type { Config } from '../config.ts';
-import { uintArgument } from '../operators/admin-commands.ts';
-import type { AdminArguments, AdminCommands } from '../operators/admin-commands.ts';
+import type { Config } from '../config/config.ts';
+import { uintArgument } from '../capability/admin-commands.ts';
+import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
 import type { Organs } from '../organs.ts';
 import { absenceIn, planChange } from './membership-plan.ts';
 import type { MembershipPlan } from './membership-plan.ts';
 import { bytesPerPartition } from './partition-bytes.ts';
-import type { Awaited } from '../operators/status.ts';
+import type { Awaited } from '../telemetry/status.ts';
 
 type MembershipParts = Organs & {
   readonly self: NodeId;

@@ -3,10 +3,10 @@
  * many bytes that is, and what speaks against it. It begins with who owns what now, so what earlier
  * changes still have to move is counted, too.
  */
-import type { MembershipChange } from '../../core/members.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { OwnerTable, Placement } from '../../core/placement.ts';
-import type { Ring } from './ring-view.ts';
+import type { MembershipChange } from '../../core/ring/members.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { OwnerTable, Placement } from '../../core/ring/placement.ts';
+import type { Ring } from '../ring/ring-view.ts';
 
 /** What one node would own, take in and give away. */
 export type NodeShare = {

@@ -2,10 +2,10 @@
  * Estimates the bytes of records in a partition, for plans. The size of the data file would not do:
  * it includes free pages, Merkle trees and the write log.
  */
-import type { PartitionId } from '../../core/ids.ts';
-import { encodeRecord } from '../../core/record-bytes.ts';
+import type { PartitionId } from '../../core/base/ids.ts';
+import { encodeRecord } from '../../core/record/record-bytes.ts';
 import { SHARING_BYTES_MAX } from '../../ports/storage.ts';
-import type { RecordStore } from '../store/record-store.ts';
+import type { RecordStore } from '../storage/record-store.ts';
 
 const PARTITIONS = 8;
 const RECORDS = 64;

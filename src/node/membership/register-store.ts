@@ -3,17 +3,17 @@
  * and compared with a random peer in every round of gossip, so that no node misses a change for
  * long.
  */
-import { ByteReader } from '../../core/byte-reader.ts';
-import { ByteWriter } from '../../core/byte-writer.ts';
-import { sameBytes } from '../../core/bytes.ts';
-import { nodeId, partitionId } from '../../core/ids.ts';
-import type { NodeId, PartitionId } from '../../core/ids.ts';
-import { mergeRegisters } from '../../core/registers.ts';
-import type { Register, Registers } from '../../core/registers.ts';
+import { ByteReader } from '../../core/base/byte-reader.ts';
+import { ByteWriter } from '../../core/base/byte-writer.ts';
+import { sameBytes } from '../../core/base/bytes.ts';
+import { nodeId, partitionId } from '../../core/base/ids.ts';
+import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { mergeRegisters } from '../../core/ring/registers.ts';
+import type { Register, Registers } from '../../core/ring/registers.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import type { RegisterGossip } from '../../wire/peer-messages.ts';
-import { eachEntry } from '../store/stored.ts';
+import { eachEntry } from '../storage/stored.ts';
 
 /** In the members table, before the partition: the book itself lies under another name. */
 const PREFIX = 0x01;

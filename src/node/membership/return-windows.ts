@@ -7,13 +7,13 @@
  *   removed ──heard of──▶ may return ──somebody's count is full──▶ gone: nothing is taken from it
  *                             └──it came, gave all away and left──▶ left
  */
-import { isNodeId } from '../../core/ids.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { isNodeId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
-import type { Config } from '../config.ts';
-import { META } from '../store/meta-rows.ts';
+import type { Config } from '../config/config.ts';
+import { META } from '../storage/meta-rows.ts';
 import type { ClusterMap } from './cluster-map.ts';
 
 /** A restart loses at most this much of a count, ms. */

@@ -3,7 +3,7 @@
  * take an old retry for a new put, so a node whose clock is far from most others uses theirs. It
  * asks one peer in each round of gossip, and all peers when its metrics are read.
  */
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Heartbeat } from '../../wire/peer-messages.ts';
 

@@ -11,9 +11,9 @@
  * replayed, reflected or used with another node. While a cluster changes its secret node by node it
  * has two: the first one proves, either is accepted.
  */
-import { ByteWriter } from '../../core/byte-writer.ts';
-import { isNodeId } from '../../core/ids.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { ByteWriter } from '../../core/base/byte-writer.ts';
+import { isNodeId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Connection } from '../../ports/links.ts';
 import type { Random } from '../../ports/random.ts';

@@ -5,8 +5,8 @@
  *   ours    sent with every ping and pong until a pong confirms them, and again when they change
  *   theirs  waited for; an older one that a network brings late or twice is passed over
  */
-import type { NodeId, StartId } from '../../core/ids.ts';
-import type { PeerSigns } from '../../core/suspicion.ts';
+import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { PeerSigns } from '../../core/ring/suspicion.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Connection } from '../../ports/links.ts';
 import { encodePeerFrame } from '../../wire/peer-codec.ts';

@@ -1,5 +1,5 @@
 /** An address to keep connected, of a seed or a member, and why it leads to no link. */
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 

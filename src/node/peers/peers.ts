@@ -8,8 +8,8 @@
  * dialled stays, so both sides leave the same one. The peer may learn later that there are two, so
  * a link that is left is still heard for a while.
  */
-import type { NodeId } from '../../core/ids.ts';
-import type { PeerSigns } from '../../core/suspicion.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { PeerSigns } from '../../core/ring/suspicion.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Connection, ConnectionEvents, Links } from '../../ports/links.ts';
@@ -17,7 +17,7 @@ import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, PeerMessage } from '../../wire/peer-messages.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/config.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
 import type { PeerTrust } from './peer-greeting.ts';
 import { PeerLink, say, unlinked } from './peer-link.ts';

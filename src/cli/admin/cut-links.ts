@@ -1,0 +1,34 @@
+/** Compares what the nodes think of each other: only its two ends know that a link is cut. */
+import type { NodeStatus, Status } from '../../index.ts';
+
+export type NodeSeenByAll = NodeStatus & {
+  /** The nodes that answered, and do not find this one healthy. */
+  readonly notHealthyFor: readonly string[];
+};
+
+/** The nodes of `status`. One that is healthy there, but not in all of `views`, is `suspect`. */
+export const seenByAll = (status: Status, views: readonly Status[]): readonly NodeSeenByAll[] =>
+  status.nodes.map((node) => {
+    const doubts = ({ nodes }: Status): boolean =>
+      nodes.some(({ id, health }) => id === node.id && health !== 'healthy');
+    const notHealthyFor = [...new Set(views.filter(doubts).map((view) => view.node))].sort();
+    const isDisputed = node.health === 'healthy' && notHealthyFor.length > 0;
+    return { ...node, health: isDisputed ? 'suspect' : node.health, notHealthyFor };
+  });
+
+/** A note for each pair of nodes that both answered, and of which one finds the other down. */
+export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
+  const running = new Set(views.map(({ node }) => node));
+  const pairs = views.flatMap(({ node, nodes }) =>
+    nodes
+      .filter(
+        ({ id, health, state }) => running.has(id) && health === 'down' && state !== 'removed',
+      )
+      .map(({ id }) => [node, id].sort().join(' and ')),
+  );
+  return [...new Set(pairs)]
+    .sort()
+    .map(
+      (pair) => `the link between ${pair} is down, though both run: check the network between them`,
+    );
+};

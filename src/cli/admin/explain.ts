@@ -1,0 +1,191 @@
+/** `coterie hints`, `top-keys` and `explain`: why a node is busy, and why a key is as it is. */
+import { ageText } from '../../core/base/age-text.ts';
+import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
+import { integer } from '../shared/exit.ts';
+import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
+import type { OfNode, OperatorFlags } from './operator.ts';
+import { byName, tableText } from '../shared/table.ts';
+
+/** Requests shown, over all nodes. */
+const REQUESTS_MAX = 10;
+
+export const addExplainCommands = (program: Command): void => {
+  shows(program.command('hints'), 'hints --every-node --watch')
+    .description('hints kept for nodes that missed writes: how many, for whom, since when')
+    .option('--every-node', 'ask all nodes, not only the one of --url')
+    .action((flags: OperatorFlags) =>
+      showing(
+        flags,
+        (client) => fromNodes<HintsShown>(client, flags, 'hints.show'),
+        (nodes) => hintsText(nodes) ?? nothing('no hints', nodes, flags),
+      ),
+    );
+  shows(program.command('top-keys'), 'top-keys --many 20 --watch')
+    .description('the most requested keys of the last minutes, from a sample of the requests')
+    .option('--many <count>', 'how many, up to 100', integer, 10)
+    .option('--every-node', 'ask all nodes, not only the one of --url')
+    .action((flags: OperatorFlags & { readonly many: number }) =>
+      showing(
+        flags,
+        (client) => fromNodes<TopKeys>(client, flags, 'keys.top', { many: flags.many }),
+        (nodes) => topText(nodes) ?? nothing('no key stands out', nodes, flags),
+      ),
+    );
+  shows(program.command('explain').argument('<key>'), 'explain cart:alice')
+    .description(
+      'where a key lives, what each node holds of it, and its last requests; never the value',
+    )
+    .addOption(escapedOption())
+    .action((key: string, flags: OperatorFlags & KeyFlags) =>
+      showing(
+        flags,
+        (client) =>
+          fromNodes<Explained>(client, { ...flags, everyNode: true }, 'key.explain', {
+            key: keyFrom(key, flags),
+          }),
+        explainText,
+      ),
+    );
+};
+
+/** The answers of one node, or of all. */
+const fromNodes = async <T extends { readonly node: string }>(
+  client: Client,
+  flags: OperatorFlags,
+  command: string,
+  args: Readonly<Record<string, unknown>> = {},
+): Promise<readonly OfNode<T>[]> => {
+  const look = (from: Client) => ask<T>(from, command, args);
+  if (flags.everyNode === true) {
+    const nodes = await askEveryNode(client, flags, look);
+    // All refuse the token, say.
+    if (answered(nodes).length === 0) refuseSilence(nodes);
+    return nodes;
+  }
+  const answer = await look(client);
+  return [{ node: answer.node, answer }];
+};
+
+/** A line for each node that did not answer. */
+const silence = (nodes: readonly OfNode<unknown>[]): string =>
+  nodes
+    .flatMap((each) => ('unreachable' in each ? [`${each.node}: ${each.unreachable}\n`] : []))
+    .join('');
+
+/** If only one node was asked, also says how to ask all. */
+const nothing = (
+  what: string,
+  nodes: readonly OfNode<unknown>[],
+  { everyNode }: OperatorFlags,
+): string =>
+  everyNode === true
+    ? `${what}\n${silence(nodes)}`
+    : `${nodes[0]!.node}: ${what} (--every-node asks all)\n`;
+
+const hintsText = (nodes: readonly OfNode<HintsShown>[]): string | undefined => {
+  const rows = answered(nodes).flatMap(({ node, targets }) =>
+    targets.map(({ target, health, count, oldestMs }) => [
+      node,
+      target,
+      health,
+      String(count),
+      ageText(oldestMs),
+    ]),
+  );
+  if (rows.length === 0) return undefined;
+  return (
+    tableText(['KEPT BY', 'FOR', 'HEALTH', 'HINTS', 'OLDEST'], byName(rows, 2)) + silence(nodes)
+  );
+};
+
+const topText = (nodes: readonly OfNode<TopKeys>[]): string | undefined => {
+  const rows = answered(nodes).flatMap(({ node, asked, sampledOf, keys }) =>
+    keys.map(({ key, count }) => {
+      const about = count * sampledOf;
+      return [node, key, `~${Math.round(about)}`, `${Math.round((100 * about) / asked)} %`];
+    }),
+  );
+  if (rows.length === 0) return undefined;
+  return tableText(['NODE', 'KEY', 'REQUESTS', 'SHARE'], byName(rows)) + silence(nodes);
+};
+
+const explainText = (nodes: readonly OfNode<Explained>[]): string => {
+  const found = answered(nodes);
+  const [one] = found;
+  if (one === undefined) return silence(nodes);
+  const order = one.preference.map(({ node, role, health }) => {
+    const marks = [role === 'fallback' ? 'fallback' : '', health === 'healthy' ? '' : health];
+    const said = marks.filter((mark) => mark !== '').join(', ');
+    return said === '' ? node : `${node} (${said})`;
+  });
+  const owners = one.preference.flatMap(({ node, role }) => (role === 'owner' ? [node] : []));
+  const hashes = new Set(found.filter(({ node }) => owners.includes(node)).map(({ hash }) => hash));
+  const rows = found.map(({ node, complete, record, hintsFor, hash }) => [
+    node,
+    owners.includes(node) ? (complete ? 'owner' : 'owner, being refilled') : '-',
+    record === null ? 'nothing' : hash,
+    record === null ? '-' : siblingsText(record.siblings),
+    String(record?.vector.length ?? 0),
+    hintsFor.join(' ') || '-',
+  ]);
+  return [
+    `${one.key}: partition ${one.partition}, position ${one.position}`,
+    `asked in this order: ${order.join(', ')}`,
+    ...(one.newcomers.length === 0 ? [] : [`on its way to ${one.newcomers.join(', ')}`]),
+    tableText(
+      ['NODE', 'ROLE', 'RECORD', 'SIBLINGS', 'WRITERS', 'HINTS FOR'],
+      byName(rows),
+    ).trimEnd(),
+    hashes.size === 0
+      ? 'no owner answered'
+      : `the owners that answered ${hashes.size > 1 ? 'differ' : 'are equal'}`,
+    ...vectorTexts(found),
+    requestsText(found) + silence(nodes),
+  ].join('\n');
+};
+
+/** One line if all nodes that hold something hold the same; none if nobody holds anything. */
+const vectorTexts = (found: readonly Explained[]): readonly string[] => {
+  const texts = found.flatMap(({ node, record }) =>
+    record === null ? [] : [{ node, text: record.vector.map(dotText).join(' ') }],
+  );
+  if (new Set(texts.map(({ text }) => text)).size === 1) return [`vector ${texts[0]!.text}`];
+  return texts.map(({ node, text }) => `vector of ${node} ${text}`);
+};
+
+/** The last requests over all nodes. */
+const requestsText = (found: readonly Explained[]): string => {
+  const deaf = found.flatMap(({ node, requests }) => (requests === null ? [node] : []));
+  const rows = found
+    .flatMap(({ requests }) => requests ?? [])
+    .sort((a, b) => b.bornAtMs - a.bornAtMs)
+    .slice(0, REQUESTS_MAX)
+    .map(({ cause, machine, bornAtMs, replyMs, outcome, why }) => [
+      new Date(bornAtMs).toISOString(),
+      cause,
+      machine,
+      outcome,
+      replyMs === undefined ? '-' : `${replyMs.toFixed(1)} ms`,
+      why,
+    ]);
+  const note =
+    deaf.length === 0 ? '' : `only nodes with --admin remember requests; not ${deaf.join(', ')}\n`;
+  if (rows.length === 0)
+    return deaf.length === found.length ? note : `no slow, failed or recorded request\n${note}`;
+  return tableText(['LAST REQUESTS', 'STORY', 'OPERATION', 'OUTCOME', 'REPLY', 'WHY'], rows) + note;
+};
+
+const siblingsText = (siblings: NonNullable<Explained['record']>['siblings']): string =>
+  siblings
+    .map(
+      ({ actor, n, kind, bytes }) =>
+        `${kind === 'value' ? `${bytes} B` : kind} by ${dotText({ actor, n })}`,
+    )
+    .join(', ');
+
+const dotText = ({ actor, n }: { readonly actor: string; readonly n: number }): string =>
+  `${actor.slice(0, 6)}…${actor.slice(-2)}:${n}`;

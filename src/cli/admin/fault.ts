@@ -1,0 +1,115 @@
+/** `coterie fault`: breaks a node on purpose and mends it, in clusters that allow it. */
+import type { Command } from 'commander';
+import { parseDuration } from '../../core/input/quantities.ts';
+import type { FaultsView } from '../../inspector/data/records.ts';
+import { withConnection } from '../data/data.ts';
+import { usage } from '../shared/exit.ts';
+import { ask, showing, shows } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { tableText } from '../shared/table.ts';
+
+type Shown = FaultsView & { readonly node: string };
+
+/** Each fault as typed, and as the node gets it. */
+const FAULTS: readonly {
+  readonly name: string;
+  readonly argument: string;
+  readonly does: string;
+  readonly example: string;
+  readonly faultOf: (argument: string) => Readonly<Record<string, string | number>>;
+}[] = [
+  {
+    name: 'cut',
+    argument: '<peer>',
+    does: 'cut the node off from that peer, both ways',
+    example: 'fault cut n3',
+    faultOf: (peer) => ({ type: 'cut', peer }),
+  },
+  {
+    name: 'heal',
+    argument: '<peer>',
+    does: 'undo a cut',
+    example: 'fault heal n3',
+    faultOf: (peer) => ({ type: 'heal', peer }),
+  },
+  {
+    name: 'slow-disk',
+    argument: '<ms>',
+    does: 'delay every commit of the node by this much; 0 ends it',
+    example: 'fault slow-disk 200',
+    faultOf: (ms) => ({ type: 'slow-disk', delayMs: number(ms) }),
+  },
+  {
+    name: 'skew',
+    argument: '<ms>',
+    does: 'shift the wall clock of the node by this much; 0 ends it',
+    example: 'fault skew 60000',
+    faultOf: (ms) => ({ type: 'skew', skewMs: number(ms) }),
+  },
+  ...(
+    [
+      ['kill', 'send SIGKILL to a node of `coterie cluster`'],
+      ['pause', 'send SIGSTOP to a node'],
+      ['resume', 'send SIGCONT to a node'],
+      ['restart', 'kill a node and start it again on its data'],
+      ['wipe', 'kill a node, empty its disk and start it again'],
+    ] as const
+  ).map(([name, does]) => ({
+    name,
+    does,
+    argument: '<node>',
+    example: `fault ${name} n3`,
+    faultOf: (node: string) => ({ type: name, node }),
+  })),
+];
+
+export const addFaultCommand = (program: Command): void => {
+  const fault = program
+    .command('fault')
+    .description('break a node on purpose; it must have been started with --allow-faults');
+  shows(fault.command('show'), 'fault show')
+    .description('what is broken on purpose right now')
+    .action((flags: OperatorFlags) =>
+      showing(flags, (client) => ask<Shown>(client, 'fault.show'), textOf),
+    );
+  for (const { name, argument, does, example, faultOf } of FAULTS) {
+    withConnection(fault.command(name).argument(argument), example)
+      .description(does)
+      .action((said: string, flags: OperatorFlags) =>
+        showing(
+          flags,
+          async (client) => ask<Shown>(client, 'fault.apply', { fault: faultOf(said) }),
+          (shown) =>
+            shown.node === said
+              ? `${said} answered before it took effect: ask another node\n`
+              : textOf(shown),
+        ),
+      );
+  }
+};
+
+const number = (text: string): number => {
+  const sign = text.startsWith('-') ? -1 : 1;
+  const value = sign * (parseDuration(text.replace(/^-/, '')) ?? sign * Number(text));
+  if (text.trim() === '' || !Number.isFinite(value)) {
+    throw usage(`expected a duration such as 2s, or a number of ms, found ${JSON.stringify(text)}`);
+  }
+  return value;
+};
+
+const textOf = ({ node, cutTo, diskDelayMs, skewMs, processes }: Shown): string => {
+  const broken = [
+    ...cutTo.map((peer) => `cut from ${peer}`),
+    ...(diskDelayMs === 0 ? [] : [`disk ${diskDelayMs} ms slower`]),
+    ...(skewMs === 0 ? [] : [`clock off by ${skewMs} ms`]),
+  ];
+  const line = `${node}: ${broken.length === 0 ? 'nothing is broken' : broken.join(', ')}\n`;
+  if (processes.length === 0) return line;
+  return (
+    line +
+    tableText(
+      ['PROCESS', 'STATE'],
+      processes.map(({ id, state }) => [id, state]),
+    )
+  );
+};

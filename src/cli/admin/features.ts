@@ -1,0 +1,30 @@
+/** `coterie features`: shows the cluster features, and enables those that were held back. */
+import type { Command } from 'commander';
+import { pendingText } from '../../core/ring/features.ts';
+import type { FeaturesAnswer } from '../../node/membership/feature-commands.ts';
+import { withConnection } from '../data/data.ts';
+import { ask, showing, shows } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+
+export const addFeaturesCommand = (program: Command): void => {
+  const features = shows(program.command('features'), 'features')
+    .description('cluster features that are enabled, and which nodes the others wait for')
+    .action((flags: OperatorFlags) => show(flags, 'features.status'));
+  withConnection(features.command('enable'), 'features enable')
+    .description('enable the features that --hold-features holds back; this ends rollback')
+    .action((_: OperatorFlags, command: Command) =>
+      show(command.optsWithGlobals(), 'features.enable'),
+    );
+};
+
+const show = (flags: OperatorFlags, command: string): Promise<void> =>
+  showing(flags, (client) => ask<FeaturesAnswer>(client, command), textOf);
+
+const textOf = ({ enabled, pending }: FeaturesAnswer): string => {
+  const first =
+    enabled.length === 0
+      ? 'no cluster feature is enabled: nodes can be rolled back to any earlier release'
+      : `enabled: ${enabled.join(', ')}`;
+  const others = pending.map(({ feature, behind }) => pendingText(feature, behind));
+  return `${[first, ...others].join('\n')}\n`;
+};

@@ -1,0 +1,116 @@
+/** What the commands for operators share: asking one node or all of them, and watching. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { Status } from '../../index.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import type { ConnectionFlags } from '../data/data.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { printable } from '../shared/terminal.ts';
+import { reachNode } from './node-clients.ts';
+
+export type OperatorFlags = ConnectionFlags & {
+  /** Seconds between two looks; `true`: the default. */
+  readonly watch?: number | true;
+  readonly everyNode?: boolean;
+};
+
+const WATCH_SECONDS = 1;
+
+/**
+ * Adds the flags of a command that shows something of a running node. `example` omits the program;
+ * `until` says when --watch ends.
+ */
+export const shows = (command: Command, example: string, until = 'until interrupted'): Command =>
+  withConnection(command, example).option(
+    '--watch [interval]',
+    `refresh ${until}; seconds or a duration, at least 1s`,
+    durationIn('seconds'),
+  );
+
+/** Goes to the top left and clears the screen. */
+const CLEAR = '\x1b[H\x1b[J';
+
+/**
+ * Prints what `look` finds, as text or a line of JSON; with --watch repeatedly, until `isOver` or
+ * an interrupt.
+ */
+export const showing = <T>(
+  flags: OperatorFlags,
+  look: (client: Client) => Promise<T>,
+  textOf: (found: T) => string,
+  isOver: (found: T) => boolean = () => false,
+): Promise<void> =>
+  withClient(flags, async (client) => {
+    for (;;) {
+      const found = await look(client);
+      if (flags.json === true) print(found);
+      else
+        process.stdout.write((flags.watch === undefined ? '' : CLEAR) + printable(textOf(found)));
+      if (flags.watch === undefined || isOver(found)) return;
+      await sleep(1000 * (flags.watch === true ? WATCH_SECONDS : Math.max(1, flags.watch)));
+    }
+  });
+
+/** The answer to an operator's command; the caller knows its type. */
+export const ask = async <T>(
+  client: Client,
+  command: string,
+  args: Readonly<Record<string, unknown>> = {},
+): Promise<T> => (await client.admin(command, args)) as unknown as T;
+
+/** The cluster as the asked node sees it. */
+export const statusOf = async (client: Client): Promise<Status> =>
+  (await client.status()) as unknown as Status;
+
+/** All nodes but removed ones, which nobody should wait for. */
+export const nodesIn = ({ nodes }: Status): Status['nodes'] =>
+  nodes.filter(({ state }) => state !== 'removed');
+
+export type OfNode<T> =
+  | { readonly node: string; readonly answer: T }
+  | { readonly node: string; readonly unreachable: string };
+
+/** For a node that the others see down: who looks at a cluster in trouble should not wait for it. */
+const DOWN_TIMEOUT_MS = 1000;
+
+/** Asks every node of the cluster. A node that does not answer is listed with the reason. */
+export const askEveryNode = async <T>(
+  client: Client,
+  flags: ConnectionFlags,
+  look: (client: Client) => Promise<T>,
+): Promise<readonly OfNode<T>[]> => {
+  const status = await statusOf(client);
+  return Promise.all(
+    nodesIn(status).map(async (node): Promise<OfNode<T>> => {
+      const { id, health } = node;
+      const patience = health === 'down' ? { timeout: DOWN_TIMEOUT_MS } : {};
+      const reached = await reachNode(client, { ...patience, ...flags }, status.cluster, node);
+      if ('unreachable' in reached) return { node: id, ...reached };
+      const own = reached.client;
+      try {
+        return { node: id, answer: await look(own) };
+      } catch (error) {
+        if (!(error instanceof CoterieError)) throw error;
+        return { node: id, unreachable: `${error.code}: ${error.message}` };
+      } finally {
+        await own.close('now');
+      }
+    }),
+  );
+};
+
+/** The answers of the nodes that gave one. */
+export const answered = <T>(nodes: readonly OfNode<T>[]): readonly T[] =>
+  nodes.flatMap((each) => ('answer' in each ? [each.answer] : []));
+
+/** Throws a failure that names the nodes that did not answer, if any. */
+export const refuseSilence = (nodes: readonly OfNode<unknown>[]): void => {
+  const silent = nodes.flatMap((each) =>
+    'unreachable' in each ? [`${each.node} (${each.unreachable})`] : [],
+  );
+  if (silent.length === 0) return;
+  throw new CommandFailure(`no answer from ${silent.join(', ')}`, EXIT.refused);
+};

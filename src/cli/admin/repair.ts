@@ -1,0 +1,158 @@
+/** `coterie repair`: repairs one node against its co-owners now, or shows the state of repairs. */
+import { ageText } from '../../core/base/age-text.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import type { ExchangeProgress } from '../../node/anti-entropy/exchange-desk.ts';
+import type { RepairOfPeer, RepairProgress } from '../../node/anti-entropy/repair-run.ts';
+import type { RepairStatus } from '../../node/anti-entropy/repair-commands.ts';
+import { ambiguityIn, parseCount, parseDuration } from '../../core/input/quantities.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
+import { ask, showing, shows } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { byName, tableText } from '../shared/table.ts';
+
+type RepairFlags = OperatorFlags & {
+  readonly partition?: number;
+  readonly since?: string;
+};
+
+const LOOK_MS = 500;
+const SCRUB_LOOK_MS = 1000;
+
+export const addRepairCommand = (program: Command): void => {
+  const repair = withConnection(program.command('repair'), 'repair --url ws://127.0.0.1:7400')
+    .description('compare a node with all co-owners of its partitions, and repair what differs')
+    .option('--partition <p>', 'only this partition', integer)
+    .option('--since <duration>', 'skip nodes found equal within this time: 30s, 10m, 2h')
+    .action((flags: RepairFlags) => withClient(flags, (client) => run(client, flags)));
+
+  shows(repair.command('status'), 'repair status --watch')
+    .description('what anti-entropy has found and moved since the node started')
+    // The connection may be named before or after `status`.
+    .action((_: RepairFlags, command: Command) =>
+      showing(command.optsWithGlobals(), repairOf, tableOf),
+    );
+
+  withConnection(repair.command('scrub'), 'repair scrub --url ws://127.0.0.1:7400')
+    .description('check every row of the node now, and refill damaged ones from its peers')
+    .action((_: RepairFlags, command: Command) => {
+      const flags: RepairFlags = command.optsWithGlobals();
+      return withClient(flags, (client) => scrub(client, flags));
+    });
+};
+
+/** Starts a scrub and shows its progress until the round is over. */
+const scrub = async (client: Client, { json }: RepairFlags): Promise<void> => {
+  const begun = await ask<RepairStatus>(client, 'repair.scrub');
+  let now = begun;
+  for (;;) {
+    if (json !== true) process.stdout.write(`${scrubOf(now)}\n`);
+    if (now.scrub.state === 'resting') break;
+    await sleep(SCRUB_LOOK_MS);
+    now = await repairOf(client);
+    if (now.node !== begun.node || now.scrub.rounds < begun.scrub.rounds) {
+      throw new CommandFailure(`${begun.node} restarted during the scrub`, EXIT.unknown);
+    }
+  }
+  if (json === true) print(now.scrub);
+};
+
+const run = async (client: Client, flags: RepairFlags): Promise<void> => {
+  const { partition, since, json } = flags;
+  const begun = await ask<RepairStatus>(client, 'repair.start', {
+    ...(partition === undefined ? {} : { partition }),
+    ...(since === undefined ? {} : { sinceMs: durationMs(since) }),
+  });
+  let shown = '';
+  let now = begun;
+  for (;;) {
+    const text = stepOf(now);
+    if (json !== true && text !== shown) process.stdout.write(`${text}\n`);
+    shown = text;
+    if (now.run?.state === 'done') break;
+    await sleep(LOOK_MS);
+    now = await repairOf(client);
+    if (now.node !== begun.node || now.run?.run !== begun.run?.run) {
+      throw new CommandFailure(
+        `${begun.node} no longer knows of this repair: it restarted, or another was started`,
+        EXIT.unknown,
+      );
+    }
+  }
+  const { peers = [] } = now.run;
+  if (json === true) print(now.run);
+  const left = peers.filter(({ state }) => state !== 'equal').map(({ peer }) => peer);
+  if (left.length > 0) {
+    throw new CommandFailure(`not compared with ${left.join(', ')}`, EXIT.refused);
+  }
+};
+
+const repairOf = (client: Client): Promise<RepairStatus> => ask(client, 'repair.status');
+
+/** One line of progress: what is done, and what is under way. */
+const stepOf = ({ run: repair, underWay }: RepairStatus): string => {
+  if (repair === undefined) return '';
+  const open = repair.peers.some((each) => each.peer === underWay?.peer && isOpen(each));
+  return progressOf(repair) + (open ? ` (${underWayOf(underWay!)})` : '');
+};
+
+const isOpen = ({ state }: RepairOfPeer): boolean =>
+  state === 'waiting' || state === 'looking again';
+
+const progressOf = ({ peers, partition }: RepairProgress): string => {
+  const what = partition === undefined ? '' : `partition ${partition}: `;
+  const each = peers.map(
+    ({ peer, state, pulled, pushed }) => `${peer} ${state}, ${pulled} taken, ${pushed} given`,
+  );
+  return what + (each.join(' · ') || 'no other node owns anything here');
+};
+
+const underWayOf = ({ peer, differing, left }: ExchangeProgress): string =>
+  `${peer}: ${differing - left} of ${differing} differing partitions settled`;
+
+const tableOf = (now: RepairStatus): string => {
+  const { node, incomplete, damaged, peers, underWay, readRepairs, run: newest } = now;
+  const head = ['PEER', 'COMPARED', 'ABANDONED', 'EQUAL', 'LOOKING AGAIN', 'TAKEN', 'GIVEN'];
+  const rows = peers.map((report) => [
+    report.peer,
+    String(report.exchanges),
+    String(report.abandoned),
+    report.equalSinceMs === undefined ? 'never' : `${ageText(report.equalSinceMs)} ago`,
+    String(report.pending),
+    String(report.pulled),
+    String(report.pushed),
+  ]);
+  return [
+    `${node}: ${incomplete} partitions being refilled, ${damaged} damaged rows found`,
+    tableText(head, byName(rows)).trimEnd(),
+    ...(underWay === undefined ? [] : [`comparing with ${underWayOf(underWay)}`]),
+    ...(newest === undefined
+      ? []
+      : [`repair ${newest.run} ${newest.state}: ${progressOf(newest)}`]),
+    `reads brought ${readRepairs.sent} records up to date, and skipped ${readRepairs.skipped}`,
+    scrubOf(now),
+    '',
+  ].join('\n');
+};
+
+const scrubOf = ({ scrub: now }: RepairStatus): string => {
+  const { state, left, rounds, rows, damaged, misplaced, miscounted, roundEndedMs } = now;
+  const { logged, hints } = now;
+  const found = `${rows} rows seen, ${damaged} damaged, ${misplaced} misplaced`;
+  const ended = roundEndedMs === undefined ? '' : `, the last ${ageText(roundEndedMs)} ago`;
+  return (
+    `scrub ${state}${state === 'checking' ? `, ${left} partitions left` : ''}: ${rounds} rounds${ended}; ` +
+    `${found}, ${miscounted} leaves of trees, ${logged} rows of the log and ${hints} hints wrong`
+  );
+};
+
+/** A bare number is refused: in ms it would skip nothing, and nobody would notice. */
+const durationMs = (text: string): number => {
+  const ms = parseCount(text) === undefined ? parseDuration(text) : undefined;
+  if (ms !== undefined) return ms;
+  throw usage(
+    `--since is a duration like 30s, 10m, 2h or 1d, found ${text}${ambiguityIn(text, 'ms')}`,
+  );
+};

@@ -1,0 +1,77 @@
+/** `coterie ring`: how much each node holds, and who owns a key. */
+import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import type { RingOwners, RingShown } from '../../node/admin/operator-commands.ts';
+import { integer, usage } from '../shared/exit.ts';
+import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { ask, showing, shows } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { byName, tableText } from '../shared/table.ts';
+
+type OwnersFlags = OperatorFlags &
+  KeyFlags & { readonly key?: string; readonly partition?: number };
+
+export const addRingCommand = (program: Command): void => {
+  const ring = program.command('ring').description('where data lives: shares, and owners');
+  shows(ring.command('show'), 'ring show')
+    .description('how many partitions each node owns, leads and should own')
+    .action((flags: OperatorFlags) =>
+      showing(flags, (client) => ask<RingShown>(client, 'ring.show'), ringText),
+    );
+  shows(ring.command('owners'), 'ring owners --key cart:alice')
+    .description('owners of a key, of a partition, or of all partitions')
+    .option('--key <key>', 'of this key')
+    .addOption(escapedOption())
+    .option('--partition <p>', 'of this partition', integer)
+    .action((flags: OwnersFlags) => {
+      const { partition } = flags;
+      const key = flags.key === undefined ? undefined : keyFrom(flags.key, flags);
+      if (key !== undefined && partition !== undefined)
+        throw usage('--key or --partition, not both');
+      return showing(flags, (client) => ownersOf(client, key, partition), ownersText);
+    });
+};
+
+/** The owners of a key, of a partition or, fetched by the page, of all partitions. */
+export const ownersOf = async (
+  client: Client,
+  key?: Uint8Array,
+  partition?: number,
+): Promise<RingOwners> => {
+  if (key !== undefined) return ask<RingOwners>(client, 'ring.owners', { key });
+  const one = { from: partition ?? 0, ...(partition === undefined ? {} : { many: 1 }) };
+  let found = await ask<RingOwners>(client, 'ring.owners', one);
+  while (partition === undefined && found.owners.length < found.partitions) {
+    const page = await ask<RingOwners>(client, 'ring.owners', { from: found.owners.length });
+    if (page.owners.length === 0) break;
+    found = { ...page, owners: [...found.owners, ...page.owners] };
+  }
+  return found;
+};
+
+const ringText = ({ node, partitions, n, moving, nodes }: RingShown): string => {
+  const head = ['NODE', 'HEALTH', 'ZONE', 'WEIGHT', 'OWNS', 'LEADS', 'TARGET'];
+  const rows = nodes.map(({ id, health, zone, weight, owns, leads, target }) => [
+    id + (id === node ? ' *' : ''),
+    health,
+    zone,
+    String(weight),
+    String(owns),
+    String(leads),
+    String(target),
+  ]);
+  const facts = `${partitions} partitions, N = ${n}, ${moving} on the move`;
+  return `${facts}\n${tableText(head, byName(rows))}`;
+};
+
+const ownersText = ({ owners }: RingOwners): string =>
+  tableText(
+    ['PARTITION', 'OWNERS', 'ARRIVING', 'VERSION'],
+    owners.map(({ partition, owners: names, newcomers, version }) => [
+      String(partition),
+      names.join(' '),
+      newcomers.join(' ') || '-',
+      String(version),
+    ]),
+  );

@@ -1,0 +1,97 @@
+/** `coterie transfers`: shows, pauses and resumes the moves of partitions. */
+import type { Command } from 'commander';
+import type { TransferStatus } from '../../node/membership/membership-commands.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { tableText } from '../shared/table.ts';
+
+/** Rows of partitions shown; the others are counted. */
+const ROWS_MAX = 20;
+
+export const addTransfersCommand = (program: Command): void => {
+  const example = 'transfers --watch';
+  const transfers = shows(program.command('transfers'), example, 'until nothing moves')
+    .description('partitions that are moving from owner to owner')
+    .action(show);
+  for (const verb of ['pause', 'resume'] as const) {
+    withConnection(transfers.command(verb), `transfers ${verb}`)
+      .description(
+        verb === 'pause'
+          ? 'pause the moves of every node, until resume or its next start'
+          : 'resume the moves of every node',
+      )
+      .action((_: OperatorFlags, command: Command) => everywhere(command.optsWithGlobals(), verb));
+  }
+};
+
+const show = (flags: OperatorFlags): Promise<void> => {
+  let first: { readonly atMs: number; readonly left: number } | undefined;
+  return showing(
+    flags,
+    (client) => ask<TransferStatus>(client, 'transfers.status'),
+    (now) => {
+      const left = now.moving.length;
+      first ??= { atMs: Date.now(), left };
+      return textOf(now, paceOf(first, left));
+    },
+    // Whoever waits for this may switch a leaver off.
+    (now) => now.moving.length === 0 && now.departing === 0 && leaversOf(now).length === 0,
+  );
+};
+
+/** Nodes of an earlier release do not say. */
+const leaversOf = ({ leavers }: Partial<TransferStatus>): readonly string[] => leavers ?? [];
+
+/** How fast partitions have arrived since the first look, and how long the rest may take. */
+const paceOf = (first: { readonly atMs: number; readonly left: number }, left: number): string => {
+  const seconds = (Date.now() - first.atMs) / 1000;
+  const done = first.left - left;
+  if (done <= 0 || seconds < 1) return '';
+  const rate = done / seconds;
+  return `, ${rate.toFixed(1)} a second, about ${Math.ceil(left / rate)} s left`;
+};
+
+const textOf = (now: TransferStatus, pace: string): string => {
+  const { node, moving, filling, departing, given, paused } = now;
+  // Nodes of an earlier release do not say.
+  const waitsFor = now.waitsFor ?? [];
+  const own =
+    `${node}: fills ${filling}, keeps something of ${departing} for others, ` +
+    `gave ${given} records${paused ? '; paused' : ''}`;
+  const leavers = leaversOf(now).join(', ');
+  if (moving.length === 0) {
+    const still = `no partition moves, but ${leavers} may still hold something: see coterie status`;
+    return `${leavers === '' ? 'nothing moves' : still}\n${own}\n`;
+  }
+  const rows = moving
+    .slice(0, ROWS_MAX)
+    .map(({ partition, version, owners, arriving, leaving }) => [
+      String(partition),
+      String(version),
+      owners.join(','),
+      arriving.join(',') || '-',
+      leaving.join(',') || '-',
+    ]);
+  const more = moving.length - rows.length;
+  return [
+    `${moving.length} partitions are moving${pace}`,
+    own,
+    ...waitsFor.map((each) => `${each.partitions} wait for ${each.node}: see coterie status`),
+    tableText(['PARTITION', 'REGISTER', 'OWNERS', 'ARRIVING', 'LEAVING'], rows).trimEnd(),
+    ...(more > 0 ? [`and ${more} more`] : []),
+    '',
+  ].join('\n');
+};
+
+/** Tells every node of the cluster. The command fails and names those it cannot reach. */
+const everywhere = (flags: OperatorFlags, verb: 'pause' | 'resume'): Promise<void> =>
+  withClient(flags, async (client) => {
+    const told = await askEveryNode(client, flags, (one) =>
+      ask<TransferStatus>(one, `transfers.${verb}`),
+    );
+    const done = answered(told);
+    if (flags.json === true) print(done);
+    else for (const { node } of done) process.stdout.write(`${node}: ${verb}d\n`);
+    refuseSilence(told);
+  });

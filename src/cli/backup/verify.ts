@@ -1,0 +1,200 @@
+/** `coterie verify` and `compact`: check and shrink files that no node is using. */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import { MANIFEST } from '../../core/backup/backup.ts';
+import type { BackupFile } from '../../core/backup/backup.ts';
+import { compareBytes } from '../../core/quorum/key-page.ts';
+import { bytesOfKey, partitionId } from '../../core/base/ids.ts';
+import { decodeRecord } from '../../core/record/record-bytes.ts';
+import { partitionOf } from '../../core/ring/ring.ts';
+import { DataDirectoryError } from '../../adapters/data-lock.ts';
+import { nodeDigest } from '../../adapters/node-digest.ts';
+import { recordKey } from '../../node/storage/stored.ts';
+import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.ts';
+import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
+import { manifestOf, readRecordsFile, refuseUnfinished } from './backup-files.ts';
+import { print } from '../data/data.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { bytesText } from '../shared/table.ts';
+import { printable } from '../shared/terminal.ts';
+import { Progress } from '../shared/progress.ts';
+
+type Flags = { readonly json?: boolean };
+
+export const addVerifyCommands = (program: Command): void => {
+  program
+    .command('verify')
+    .argument('<dir>', 'a backup, or the data directory of a node that is stopped')
+    .description('read all of it and report damage; exit 1 if there is any')
+    .option('--json', 'print JSON')
+    .addHelpText('after', '\nExample:\n  coterie verify /backups/monday\n')
+    .action(async (dir: string, flags: Flags) => {
+      await refuseUnfinished(dir);
+      if (existsSync(join(dir, MANIFEST))) await verifyBackup(dir, flags);
+      else await offline(dir, flags, EXIT.notFound, () => verifyData(dir, flags));
+    });
+  program
+    .command('compact')
+    .argument('<dir>', 'the data directory of a node that is stopped')
+    .description('write the data file anew without free pages and deleted or expired values')
+    .option('--json', 'print JSON')
+    .addHelpText('after', '\nExample:\n  coterie compact ./data/n1\n')
+    .action((dir: string, flags: Flags) =>
+      offline(dir, flags, EXIT.refused, () => compactData(dir, flags)),
+    );
+};
+
+/** Set in the process that reads the data, not in the one that watches it. */
+const READER = 'COTERIE_READER';
+const ENDS_OF_LMDB = ['SIGABRT', 'SIGBUS', 'SIGSEGV'];
+
+/**
+ * Runs `task`, which reads the data of a stopped node, in a process of its own: a damaged page
+ * makes LMDB kill its reader, and the parent has to report that, with exit code `damaged`.
+ */
+const offline = async (
+  dir: string,
+  { json }: Flags,
+  damaged: number,
+  task: () => Promise<void>,
+): Promise<void> => {
+  try {
+    await (process.env[READER] === undefined ? inReader(dir) : task());
+  } catch (error) {
+    if (!(error instanceof DataDirectoryError)) throw error;
+    const { problem } = error;
+    if (problem.type !== 'corrupt') throw new CommandFailure(error.message, EXIT.refused);
+    if (json === true) print({ dir, kind: 'data', damaged: 1, findings: [problem.found] });
+    throw new CommandFailure(error.message, damaged);
+  }
+};
+
+/** Runs this same command in a child process, and ends as it does. */
+const inReader = async (dir: string): Promise<void> => {
+  const reader = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
+    env: { ...process.env, [READER]: 'yes' },
+    stdio: 'inherit',
+  });
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.on(signal, () => reader.kill(signal));
+  const [code, signal] = (await once(reader, 'exit')) as [number | null, string | null];
+  if (signal !== null && ENDS_OF_LMDB.includes(signal)) {
+    const found = `LMDB crashes when reading it (${signal})`;
+    throw new DataDirectoryError({ type: 'corrupt', path: dir, found });
+  }
+  if (signal !== null) throw new CommandFailure(`ended by ${signal}`, EXIT.unknown);
+  process.exitCode = code ?? EXIT.unknown;
+};
+
+/** Shows how far `task` is, which may take minutes. */
+const withProgress = async <T>(
+  json: boolean | undefined,
+  task: (seen: PartitionSeen) => Promise<T>,
+): Promise<T> => {
+  let progress: Progress | undefined;
+  const result = await task((partitions, bytes) => {
+    progress ??= new Progress('partitions', partitions, json !== true);
+    progress.moved(bytes);
+    progress.step();
+  });
+  progress?.end();
+  return result;
+};
+
+const compactData = async (dir: string, { json }: Flags): Promise<void> => {
+  const sizes = await withProgress(json, (seen) => compactDataDirectory(dir, seen));
+  const { bytesBefore, bytesAfter } = sizes;
+  if (json === true) print({ dir, ...sizes });
+  else process.stdout.write(`${dir}: ${bytesText(bytesBefore)} → ${bytesText(bytesAfter)}\n`);
+};
+
+const verifyData = async (dir: string, { json }: Flags): Promise<void> => {
+  const report = await withProgress(json, (seen) => verifyDataDirectory(dir, seen));
+  if (json === true) print({ dir, kind: 'data', ...report });
+  else process.stdout.write(dataText(dir, report));
+  if (report.damaged > 0) throw new CommandFailure('', EXIT.notFound);
+};
+
+const dataText = (dir: string, report: StorageReport): string => {
+  const { node, format, incarnation, end, members, records, siblings, tombstones, hints } = report;
+  const unsaid = report.damaged - report.findings.length;
+  return [
+    `${dir}: node ${node}, life ${incarnation}, ended ${end === 'clean' ? 'cleanly' : 'by a crash'}, data format ${format}`,
+    `cluster of ${members.join(', ')}; ${report.partitions} partitions`,
+    `${records} records with ${siblings} siblings (${tombstones} tombstones), ${hints} hints`,
+    ...report.findings.map((finding) => `damaged: ${finding}`),
+    ...(unsaid > 0 ? [`… and ${unsaid} more`] : []),
+    report.damaged === 0 ? 'sound' : `${report.damaged} things are damaged`,
+    '',
+  ].join('\n');
+};
+
+const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
+  const manifest = await manifestOf(dir);
+  const { files, partitions } = manifest;
+  const progress = new Progress('files', files.length, json !== true);
+  const findings: string[] = [];
+  let records = 0;
+  let bytes = 0;
+  for (const file of files) {
+    try {
+      await verifyFile(dir, file, partitions);
+      records += file.records;
+      bytes += file.bytes;
+    } catch (error) {
+      if (!(error instanceof CommandFailure)) throw error;
+      findings.push(error.message);
+    }
+    progress.moved(file.bytes);
+    progress.step();
+  }
+  progress.end();
+  const incomplete = files.filter(({ complete }) => !complete).map(({ partition }) => partition);
+  if (json === true) {
+    const damaged = findings.length;
+    print({ dir, kind: 'backup', records, bytes, incomplete, damaged, findings });
+  } else {
+    const { nodes, finishedAt, cluster } = manifest;
+    const lines = [
+      `${dir}: cluster ${cluster}, from ${[nodes].flat().join(', ')}, finished ${finishedAt}`,
+      `${records} records, ${bytesText(bytes)} in ${files.length} of ${partitions} partitions`,
+      ...(incomplete.length === 0
+        ? []
+        : [`${incomplete.length} partitions may lack writes: too few of their owners were read`]),
+      ...findings.map((finding) => `damaged: ${finding}`),
+      findings.length === 0 ? 'sound' : `${findings.length} files are damaged`,
+    ];
+    process.stdout.write(printable(`${lines.join('\n')}\n`));
+  }
+  if (findings.length > 0) throw new CommandFailure('', EXIT.notFound);
+};
+
+/** Throws a failure that says what is wrong with a file. */
+const verifyFile = async (dir: string, file: BackupFile, partitions: number): Promise<void> => {
+  const path = join(dir, file.file);
+  const wrong = (what: string) => new CommandFailure(`${path}: ${what}`, EXIT.notFound);
+  const sha256 = createHash('sha256');
+  let records = 0;
+  let before: Uint8Array = new Uint8Array(0);
+  for await (const { key, record } of readRecordsFile(path, (bytes) => sha256.update(bytes))) {
+    const position = nodeDigest.md5(bytesOfKey(key));
+    const partition = partitionOf(position, partitions);
+    if (partition !== file.partition) throw wrong(`a key of partition ${partition}`);
+    const name = recordKey(partitionId(partition), position, key);
+    if (compareBytes(before, name) >= 0) throw wrong('keys out of order');
+    before = name;
+    try {
+      decodeRecord(record);
+    } catch (error) {
+      throw wrong(`a record that cannot be read: ${(error as Error).message}`);
+    }
+    records += 1;
+  }
+  if (records !== file.records)
+    throw wrong(`${records} records, the manifest says ${file.records}`);
+  if (sha256.digest('hex') !== file.sha256) throw wrong('its SHA-256 differs from the manifest');
+};

@@ -1,0 +1,322 @@
+/** `coterie get`, `put`, `delete` and `scan`. */
+import { fstatSync } from 'node:fs';
+import type { Command } from 'commander';
+import { textOfFile } from '../../adapters/text-file.ts';
+import { CoterieError, connect } from '../../client/index.ts';
+import type { Applied, Client, ConnectOptions, Values } from '../../client/index.ts';
+import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../../core/base/ids.ts';
+import { parseNodeAddress } from '../../core/input/addresses.ts';
+import { parseList } from '../../core/input/words.ts';
+import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { escapedOption, keyFrom, keyPrintedAs } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { Progress } from '../shared/progress.ts';
+import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
+
+type DataFlags = KeyFlags & {
+  readonly url?: string;
+  readonly tokenFile?: string;
+  readonly json?: boolean;
+  readonly r?: number;
+  readonly w?: number;
+  readonly dw?: number;
+  readonly timeout?: number;
+  readonly strict?: boolean;
+  readonly degraded?: boolean;
+  readonly context?: string;
+  readonly ifAbsent?: boolean;
+  readonly ifContext?: boolean;
+  readonly lww?: boolean;
+  readonly ttl?: number;
+  readonly file?: string;
+  readonly raw?: boolean;
+};
+
+type ScanFlags = DataFlags & { readonly partition?: number; readonly limit?: number };
+
+const DEFAULT_URL = 'ws://127.0.0.1:7400';
+
+export const addDataCommands = (program: Command): void => {
+  withConnection(program.command('get').argument('<key>'), 'get cart:alice --json')
+    .description('print all concurrent values of a key; exit 1 if there is none')
+    .option('--r <r>', 'replicas that must answer', integer)
+    .option('--strict', 'count real owners only')
+    .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
+    .option(
+      '--raw',
+      'print the bytes of the one value and no newline; exit 3 if there are siblings',
+    )
+    .addOption(escapedOption())
+    .action((key: string, flags: DataFlags) =>
+      withClient(flags, (client) => get(client, key, flags)),
+    );
+
+  const put = writeOptions(program.command('put').argument('<key>').argument('[value]'));
+  withConnection(put, 'put cart:alice milk --w 2 --dw 1', 'put logo --file - < logo.png')
+    .description('write a value; without --context it overwrites nothing, it adds a sibling')
+    .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
+    .option('--ttl <duration>', 'how long the value lives: 30m, 2h, or ms', durationIn('ms'))
+    .option('--if-absent', 'refuse if a value is there')
+    .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
+      const key = keyFrom(text, flags);
+      const { valueFrom } = await import('./value-input.ts');
+      const value = await valueFrom(argument, flags.file);
+      await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
+      if (argument === '-') note('the value "-" was stored as it is; --file - reads stdin');
+    });
+
+  withConnection(writeOptions(program.command('delete').argument('<key>')), 'delete cart:alice')
+    .description('delete what --context has seen; without it, what a read sees now')
+    .action(async (text: string, flags: DataFlags) => {
+      const key = keyFrom(text, flags);
+      await withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags))));
+      if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
+    });
+
+  withConnection(program.command('scan').argument('[prefix]'), 'scan cart: --json')
+    .description('print the keys, in no order; with a prefix only those that begin with it')
+    .option('--partition <p>', 'only this partition', integer)
+    .option('--limit <n>', 'stop after this many', integer)
+    .addOption(escapedOption())
+    .action((prefix: string | undefined, flags: ScanFlags) =>
+      withClient(flags, (client) => scan(client, prefix, flags)),
+    );
+};
+
+/** Adds the flags of a command that connects to a node, and examples, which omit the program. */
+export const withConnection = (command: Command, ...examples: readonly string[]): Command =>
+  command
+    .addHelpText(
+      'after',
+      `\nExample${examples.length > 1 ? 's' : ''}:\n  coterie ${examples.join('\n  coterie ')}\n`,
+    )
+    .option(
+      '--url <url>',
+      'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)',
+    )
+    .option('--token-file <file>', 'file with the token (or the token itself in COTERIE_TOKEN)')
+    .option('--timeout <duration>', 'deadline of the whole operation: 5s, or ms', durationIn('ms'))
+    .option('--json', 'print JSON');
+
+export type ConnectionFlags = Pick<DataFlags, 'url' | 'tokenFile' | 'timeout' | 'json'>;
+
+/** Runs `task` with a connected client; failures of the store become exit codes. */
+export const withClient = async (
+  flags: ConnectionFlags,
+  task: (client: Client) => Promise<void>,
+): Promise<void> => {
+  const client = openClient(flags);
+  try {
+    await task(client);
+  } catch (error) {
+    if (!(error instanceof CoterieError)) throw error;
+    throw failure(error, flags.json === true);
+  } finally {
+    await client.close('now');
+  }
+};
+
+/** The addresses that the flags or the environment name. */
+export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
+  const text = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
+  const typed = parseList(text) ?? [];
+  return (typed.length === 0 ? [text] : typed).map((each) => {
+    const url = parseNodeAddress(each);
+    if (url === undefined) throw usage(`expected ws://host:port, found ${each}`);
+    return url;
+  });
+};
+
+/**
+ * A client of the node that the flags or the environment name; `meant` says who must answer there.
+ * Throws a usage failure.
+ */
+export const openClient = (
+  flags: ConnectionFlags,
+  meant: Pick<ConnectOptions, 'cluster' | 'node'> = {},
+): Client => {
+  const urls = urlsOf(flags);
+  if (flags.timeout !== undefined && (flags.timeout < 1 || flags.timeout > 600_000)) {
+    throw usage(`--timeout is 1-600000 ms, found ${flags.timeout}`);
+  }
+  return connect(urls, {
+    ...meant,
+    name: 'coterie-cli',
+    token: tokenOf(flags),
+    timeoutMs: flags.timeout,
+    // The command is for the node it names.
+    addresses: 'given',
+    // A person is waiting: report too few nodes after one more try, not after seconds.
+    quorumRetriesMax: 1,
+  });
+};
+
+/** The token itself is never a flag: a list of processes would show it. */
+const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
+  if (tokenFile === undefined) return process.env['COTERIE_TOKEN'];
+  try {
+    return textOfFile(tokenFile).trim();
+  } catch (error) {
+    throw usage(`--token-file: ${(error as Error).message}`);
+  }
+};
+
+const writeOptions = (command: Command): Command =>
+  command
+    .addOption(escapedOption())
+    .option('--w <w>', 'replicas that must have it', integer)
+    .option('--dw <dw>', 'replicas that must have it on disk', integer)
+    .option('--strict', 'count real owners only')
+    .option('--lww', 'replace what is older by the clocks, instead of keeping siblings')
+    .option('--if-context', 'refuse if something is there that --context has not seen')
+    .option('--context <base64>', 'context of an earlier get of this key');
+
+const putOptions = ({ w, dw, strict, lww, ttl, ifAbsent, ifContext, context }: DataFlags) => ({
+  ...{ w, dw, strict, ifAbsent, ifContext, lastWriteWins: lww, ttlMs: ttl },
+  context: context === undefined ? undefined : contextFrom(context),
+});
+
+/** Node.js skips what is not base64, and what remained could pass for no context at all. */
+const contextFrom = (text: string): Uint8Array => {
+  const bytes = new Uint8Array(Buffer.from(text, 'base64'));
+  if (bytes.length > 0 || /^[\s"']*$/.test(text)) return bytes;
+  throw usage(`--context: expected the context that get --json prints, found ${text}`);
+};
+
+const takenAsTyped = (text: string): string =>
+  `${text} was taken as typed; for the key that scan prints like this, add --escaped`;
+
+/** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
+const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
+  const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded };
+  const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
+  if (printed === undefined) return client.get(typed, options);
+  if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
+  const read = await client.get(typed, options);
+  const other = await client.get(printed, options).catch((error: unknown) => {
+    if (read.values.length > 0 || (error as CoterieError).code === 'FORBIDDEN') return undefined;
+    throw error;
+  });
+  if (other === undefined || other.values.length === 0) return read;
+  if (read.values.length > 0) {
+    note(takenAsTyped(text));
+    return read;
+  }
+  note(`this is the key that scan prints as ${text}; put and delete need --escaped for it`);
+  return other;
+};
+
+const get = async (client: Client, key: string, flags: DataFlags): Promise<void> => {
+  if (flags.raw === true && flags.json === true) throw usage('--raw or --json, not both');
+  const read = await readKey(client, key, flags);
+  if (read.degraded)
+    note('degraded: too few owners of this key answered, so newer writes may be missing');
+  if (flags.raw === true && read.values.length > 1) {
+    throw new CommandFailure(
+      `${key} has ${read.values.length} siblings, and --raw prints one value: ` +
+        'get them with --json, and put the one to keep with --context',
+      EXIT.refused,
+    );
+  }
+  if (flags.json === true) {
+    const texts = read.values.map(utf8Of);
+    const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
+    const values = encoding === undefined ? texts : read.values.map(base64);
+    const degraded = read.degraded ? true : undefined;
+    print({ values, encoding, state: read.state, context: base64(read.context), degraded });
+  } else {
+    for (const value of read.values) {
+      writeValue(value);
+      if (flags.raw !== true) process.stdout.write('\n');
+    }
+    if (read.values.length > 1) {
+      process.stderr.write(`${read.values.length} siblings: merge them and put with --context\n`);
+    }
+  }
+  if (read.values.length === 0) throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
+};
+
+/** One line per key: its printable form, or a JSON object. */
+const scan = async (client: Client, typed: string | undefined, flags: ScanFlags): Promise<void> => {
+  const { partition, limit = Infinity, json } = flags;
+  if (limit < 0) throw usage(`--limit is at least 0, found ${limit}`);
+  const prefix = typed === undefined ? undefined : keyFrom(typed, flags);
+  let isEmpty = true;
+  let left = limit;
+  const count = partition === undefined ? (await client.ring()).partitions : 1;
+  // In a pipe, the line would run into what the next program prints.
+  const isShown = process.stderr.isTTY && !fstatSync(process.stdout.fd).isFIFO();
+  const progress = new Progress('partitions', count, isShown);
+  try {
+    for (let each = 0; each < count && left > 0; each++) {
+      for await (const key of client.scan({ prefix, partition: partition ?? each })) {
+        progress.clear();
+        isEmpty = false;
+        const text = utf8Of(key);
+        if (json !== true) process.stdout.write(`${showKey(keyOfBytes(key))}\n`);
+        else print(text === undefined ? { key: base64(key), encoding: 'base64' } : { key: text });
+        if (--left === 0) return;
+      }
+      progress.step();
+    }
+  } finally {
+    progress.clear();
+  }
+  if (isEmpty && typed?.includes('*') === true) {
+    note(`no key begins with ${typed}: a prefix is no pattern, so leave out the *`);
+  }
+};
+
+const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void> => {
+  const { outcome, acks, durable, context } = await applying;
+  if (flags.json === true) print({ outcome, acks, durable, context: base64(context) });
+  else
+    process.stdout.write(
+      `${outcome}: on ${acks.join(', ')}; on disk ${durable.join(', ') || '-'}\n`,
+    );
+};
+
+const failure = (error: CoterieError, json: boolean): CommandFailure => {
+  const { code, message, outcome, retryable, details } = error;
+  const list = (name: string) => (Array.isArray(details[name]) ? details[name] : []);
+  const missing = list('missing');
+  if (json) {
+    const [acks, durable] = [list('acks'), list('durable')];
+    print({ outcome, acks, durable, missing, context: '', code, message, retryable });
+  }
+  const refused = usageCodes.has(code) ? EXIT.usage : EXIT.refused;
+  const more =
+    missing.length > 0
+      ? `missing: ${missing.join(', ')}`
+      : TLS_ADVICE.find(([sign]) => sign.test(message))?.[1];
+  return new CommandFailure(
+    `${code} (${outcome}): ${message}${more === undefined ? '' : `; ${more}`}`,
+    outcome === 'unknown' ? EXIT.unknown : refused,
+  );
+};
+
+/** What ends a connection that one side expects to be encrypted, in the words of the system. */
+const TLS_ADVICE = [
+  [/ws:\S+ socket hang up/, 'if the node serves with TLS, say wss: instead of ws:'],
+  [/wrong version number/, 'the node serves without TLS: say ws: instead of wss:'],
+  [/verify the first certificate/, 'name the file with its CA in NODE_EXTRA_CA_CERTS'],
+] as const;
+
+/** Mistakes in the command itself. */
+const usageCodes = new Set<string>([
+  'KEY_EMPTY',
+  'KEY_TOO_LONG',
+  'VALUE_TOO_LARGE',
+  'BAD_ARGUMENT',
+  'BAD_QUORUM',
+  'BAD_TIMEOUT',
+  'BAD_CONTEXT',
+  'CONTEXT_KEY_MISMATCH',
+]);
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+
+export const print = (value: unknown): void => {
+  process.stdout.write(`${printable(JSON.stringify(value))}\n`);
+};

@@ -1,0 +1,294 @@
+/**
+ * Runs the processes of `coterie cluster`: starts and watches them and, if faults are allowed,
+ * kills, pauses, wipes and restarts them at a node's request.
+ */
+import { fork } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { holderOfDataDirectory, lockDataDirectory } from '../../adapters/data-lock.ts';
+import type { ProcessFault, ProcessState } from '../../inspector/data/records.ts';
+import { freePorts } from './free-ports.ts';
+import { NODE_FLAGS } from './node-flags.ts';
+
+export type LocalClusterOptions = {
+  /** Number of founders: n1, n2, … */
+  readonly founders: number;
+  readonly data: string;
+  /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher. */
+  readonly port: number;
+  readonly logLevel: string;
+  readonly faults: 'allowed' | 'refused';
+  readonly values: 'shown' | 'hidden';
+  readonly log: (node: string, line: string) => void;
+};
+
+export type Seat = {
+  readonly id: string;
+  readonly url: string;
+  readonly admin: number;
+  process: ChildProcess | undefined;
+  state: ProcessState['state'];
+  /** The address of its inspector, once it listens. */
+  inspector: string | undefined;
+  /** Set when it is killed on purpose: what to do once the process is gone. */
+  next: 'nothing' | 'start' | undefined;
+  /** Its last line of text for people: if it ended, why. */
+  said: string;
+};
+
+const HOST = '127.0.0.1';
+const NODES_MAX = 64;
+/** How often the directories of dead nodes are checked for a node that was started by hand. */
+const LOOK_MS = 250;
+
+export class LocalCluster {
+  readonly #options: LocalClusterOptions;
+  readonly #seats: Seat[] = [];
+  readonly #gone: (() => void)[] = [];
+  #leaving = false;
+  /** Faults are applied one by one: nodes expect the answers in order. */
+  #applying = Promise.resolve();
+
+  private constructor(options: LocalClusterOptions) {
+    this.#options = options;
+  }
+
+  /** Starts the founders, and the nodes that joined them in an earlier run. */
+  static async start(options: LocalClusterOptions): Promise<LocalCluster> {
+    const cluster = new LocalCluster(options);
+    for (let i = 1; i <= options.founders; i++) await cluster.#addSeat(`n${i}`);
+    for (const id of joinedBefore(options)) await cluster.#addSeat(id);
+    for (const seat of cluster.#seats) cluster.#spawn(seat);
+    if (options.faults === 'allowed') setInterval(() => cluster.#findExternal(), LOOK_MS).unref();
+    return cluster;
+  }
+
+  get seats(): readonly Seat[] {
+    return this.#seats;
+  }
+
+  get isLeaving(): boolean {
+    return this.#leaving;
+  }
+
+  /** Whether all these processes listen themselves: others may hold their addresses. */
+  get isListening(): boolean {
+    return this.#seats.every(({ state }) => state === 'running');
+  }
+
+  /** Drains every node; called again, kills those left. */
+  leave(): void {
+    const signal = this.#leaving ? 'SIGKILL' : 'SIGTERM';
+    this.#leaving = true;
+    for (const { process: child, state } of this.#seats) {
+      // A paused process heeds SIGTERM only once it goes on.
+      if (state === 'paused') child?.kill('SIGCONT');
+      child?.kill(signal);
+    }
+    this.#tellIfGone();
+  }
+
+  /** Resolves when no process is left and none is down on purpose. */
+  ended(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#gone.push(resolve);
+      this.#tellIfGone();
+    });
+  }
+
+  /** Rejects as soon as a node ends unasked, with the last thing it said. */
+  failure(): Promise<never> {
+    return new Promise((_, reject) => {
+      for (const seat of this.#seats) {
+        // Not 'exit': its last words may still be unread then.
+        seat.process!.once('close', (code, signal) => {
+          if (this.#leaving) return;
+          const end = code === null ? `was ended by ${signal}` : `ended with exit code ${code}`;
+          const said = seat.said === '' ? '' : `: ${seat.said}`;
+          reject(new Error(`node ${seat.id} ${end}${said}`));
+        });
+      }
+    });
+  }
+
+  async #addSeat(id: string): Promise<Seat> {
+    const index = this.#seats.length;
+    const { port } = this.#options;
+    const own = port === 0 ? (await freePorts(1))[0]! : port + index;
+    // Fixed, so that a restarted node is found where it was.
+    const admin = port === 0 || own + 100 > 65535 ? (await freePorts(1))[0]! : own + 100;
+    const rest = { process: undefined, inspector: undefined, next: undefined, said: '' };
+    const seat: Seat = { id, url: `ws://${HOST}:${own}`, admin, state: 'dead', ...rest };
+    this.#seats.push(seat);
+    return seat;
+  }
+
+  #spawn(seat: Seat): void {
+    const { data, logLevel, founders, faults, values, log } = this.#options;
+    const { id, url, admin } = seat;
+    const args = ['start', '--id', id, '--data', join(data, id), '--listen', url.slice(5)];
+    args.push('--log-level', logLevel, '--admin', `${HOST}:${admin}`);
+    const ids = this.#seats.slice(0, founders).map((each) => each.id);
+    if (ids.includes(id)) args.push('--bootstrap', ids.join(','));
+    for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
+    if (faults === 'allowed') args.push('--allow-faults');
+    if (values === 'shown') args.push('--show-values');
+    const child = fork(fileURLToPath(new URL('../main.js', import.meta.url)), args, {
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      execArgv: [...process.execArgv, ...NODE_FLAGS],
+      // In a process group of its own: Ctrl-C reaches only us, and we drain the nodes.
+      detached: true,
+    });
+    seat.process = child;
+    seat.next = undefined;
+    this.#say(seat, 'starting');
+    child.on('message', (message: Message) => {
+      const { fault } = message;
+      if (fault !== undefined) {
+        this.#applying = this.#applying.then(() => this.#applyFor(child, fault));
+      } else {
+        seat.inspector = message.inspector;
+        this.#say(seat, 'running');
+      }
+    });
+    child.once('exit', () => {
+      seat.process = undefined;
+      this.#say(seat, 'dead');
+      if (seat.next === 'start' && !this.#leaving) this.#spawn(seat);
+      else this.#tellIfGone();
+    });
+    createInterface({ input: child.stderr! }).on('line', (line) => {
+      if (!line.startsWith('{')) seat.said = line.replace(/^coterie: /, '');
+      log(id, line);
+    });
+  }
+
+  async #applyFor(asker: ChildProcess, fault: ProcessFault): Promise<void> {
+    const refused = await this.#apply(fault).then(
+      () => ({}),
+      (error: Error) => ({ refusal: error.message }),
+    );
+    this.#send(asker, { processes: this.#states(), applied: true, ...refused });
+  }
+
+  /** Notices nodes that were started by hand in place of dead ones, and that they have ended. */
+  #findExternal(): void {
+    for (const seat of this.#seats) {
+      if (seat.process !== undefined) continue;
+      const state = this.#holderOf(seat) === undefined ? 'dead' : 'external';
+      if (state !== seat.state) this.#say(seat, state);
+    }
+  }
+
+  #holderOf({ id }: Seat): number | undefined {
+    return holderOfDataDirectory(join(this.#options.data, id));
+  }
+
+  /** Applies a fault that a node's inspector asks for; ignores pointless ones. Rejects with why not. */
+  async #apply({ type, node }: ProcessFault): Promise<void> {
+    if (this.#leaving || this.#options.faults === 'refused') return;
+    const seat = this.#seats.find(({ id }) => id === node);
+    const holder = seat && seat.process === undefined ? this.#holderOf(seat) : undefined;
+    if (holder !== undefined) {
+      throw new Error(
+        `${node} was not started by coterie cluster: its directory is in use by process ${holder}. ` +
+          'Stop that one first',
+      );
+    }
+    if (type === 'add') return this.#add(node, seat);
+    if (seat === undefined) return;
+    switch (type) {
+      case 'kill':
+        return this.#end(seat, 'nothing');
+      case 'restart':
+        return this.#end(seat, 'start');
+      case 'wipe':
+        await this.#end(seat, 'nothing');
+        wipe(join(this.#options.data, seat.id));
+        return this.#end(seat, 'start');
+      case 'pause':
+        if (seat.state === 'running' && seat.process?.kill('SIGSTOP')) this.#say(seat, 'paused');
+        return;
+      case 'resume':
+        if (seat.state === 'paused' && seat.process?.kill('SIGCONT')) this.#say(seat, 'running');
+        return;
+    }
+  }
+
+  async #add(id: string, known: Seat | undefined): Promise<void> {
+    if (known?.process !== undefined || !/^n\d{1,3}$/.test(id)) return;
+    if (known === undefined && this.#seats.length >= NODES_MAX) return;
+    this.#spawn(known ?? (await this.#addSeat(id)));
+  }
+
+  async #end(seat: Seat, next: 'nothing' | 'start'): Promise<void> {
+    if (seat.process === undefined) {
+      if (next === 'start' && !this.#leaving) this.#spawn(seat);
+      return;
+    }
+    const gone = once(seat.process, 'exit');
+    seat.next = next;
+    seat.process.kill('SIGKILL');
+    await gone;
+  }
+
+  #say(seat: Seat, state: ProcessState['state']): void {
+    seat.state = state;
+    const processes = this.#states();
+    for (const { process: child } of this.#seats) this.#send(child, { processes });
+  }
+
+  #states(): readonly ProcessState[] {
+    return this.#seats.map(({ id, state }) => ({ id, state }));
+  }
+
+  #send(child: ChildProcess | undefined, message: ClusterMessage): void {
+    if (child?.connected === true) child.send(message, () => undefined);
+  }
+
+  #tellIfGone(): void {
+    const alive = this.#seats.some(({ process: child }) => child !== undefined);
+    const killed = this.#seats.some(({ next }) => next !== undefined);
+    if (alive || (killed && !this.#leaving)) return;
+    for (const tell of this.#gone) tell();
+  }
+}
+
+/**
+ * What a node is told of the processes. `applied`: the fault it asked for is in force, unless there
+ * is a `refusal`.
+ */
+export type ClusterMessage = {
+  readonly processes?: readonly ProcessState[];
+  readonly applied?: true;
+  readonly refusal?: string;
+};
+
+type Message = { readonly inspector?: string; readonly fault?: ProcessFault };
+
+/** Empties a data directory under its lock. Throws DataDirectoryError if it is in use. */
+const wipe = (dataDir: string): void => {
+  const unlock = lockDataDirectory(dataDir);
+  try {
+    for (const name of readdirSync(dataDir)) {
+      if (name !== 'LOCK') rmSync(join(dataDir, name), { recursive: true, force: true });
+    }
+  } finally {
+    unlock();
+  }
+};
+
+/** Nodes that joined in an earlier run: they have folders, but are no founders. */
+const joinedBefore = ({ data, founders }: LocalClusterOptions): readonly string[] => {
+  if (!existsSync(data)) return [];
+  const numbers = readdirSync(data).flatMap((name) => /^n(\d{1,3})$/.exec(name)?.[1] ?? []);
+  return numbers
+    .map(Number)
+    .filter((number) => number > founders)
+    .sort((a, b) => a - b)
+    .map((number) => `n${number}`);
+};

@@ -1,0 +1,280 @@
+/** `coterie simulate`: whole clusters in one process, under faults, one seed each. */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type { Command } from 'commander';
+import { nodeDigest } from '../../adapters/node-digest.ts';
+import type { Basket } from '../../sim/checkers/baskets.ts';
+import { RunRecorder } from '../../inspector/recorder/recording.ts';
+import { FAULT_NAMES } from '../../sim/world/faults.ts';
+import { parseChoice, parseList as parseWords } from '../../core/input/words.ts';
+import { flagsOf, parseList, reportOf } from '../../sim/runner/report.ts';
+import { runSeed } from '../../sim/runner/run.ts';
+import type { RunOptions, RunResult } from '../../sim/runner/run.ts';
+import { checkWishes } from '../../sim/world/scenario.ts';
+import type { ScenarioOptions } from '../../sim/world/scenario.ts';
+import { shrink } from '../../sim/runner/shrink.ts';
+import { basketOf } from '../../sim/merger-on-trial.ts';
+import type { MergerOnTrial } from '../../sim/merger-on-trial.ts';
+import { CommandFailure, integer, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { asUsage } from '../shared/settings.ts';
+
+type SimulateFlags = {
+  readonly seed?: number;
+  readonly runs: number;
+  readonly minutes?: number;
+  readonly from?: number;
+  readonly nodes?: number;
+  readonly n?: number;
+  readonly keys?: number;
+  readonly clients?: number;
+  readonly operations?: number;
+  readonly faults: string;
+  readonly limits?: string;
+  readonly onlyStrikes?: string;
+  readonly onlyOperations?: string;
+  readonly jobs?: number;
+  readonly shrink: boolean;
+  readonly trace?: boolean;
+  /** A file, or `true` for one named after the seed. */
+  readonly inspect?: string | true;
+  readonly json?: boolean;
+  /** A module whose merger is tried. */
+  readonly merge?: string;
+};
+
+/** The options of every run, except its seed. */
+type Wishes = Omit<RunOptions, 'seed'>;
+
+type Totals = {
+  runs: number;
+  readonly first: number;
+  readonly failed: number[];
+  operations: number;
+  virtualMs: number;
+  readonly paths: Record<string, number>;
+  /** For one seed: SHA-256 of its transcript, equal on every run and machine, and its recording. */
+  transcript?: string;
+  recording?: string;
+};
+
+/** How long a failing story is shortened. */
+const SHRINK_MS = 60_000;
+const SHRINK_RUNS = 300;
+/** Fewer seeds than this are not worth another process. */
+const SEEDS_PER_JOB = 10;
+/** With `--minutes`, as many seeds as there is time for. */
+const ENDLESS = 100_000_000;
+
+export const addSimulateCommand = (program: Command): void => {
+  program
+    .command('simulate')
+    .description('run simulated clusters under faults and check that no promise is broken')
+    .option('--seed <seed>', 'one seed', integer)
+    .option('--runs <count>', 'how many seeds', integer, 100)
+    .option('--minutes <minutes>', 'as many seeds as fit into this time', durationIn('minutes'))
+    .option('--from <seed>', 'the first seed (default: random)', integer)
+    .option('--nodes <count>', 'nodes that found the cluster (default: 3 to 7, by seed)', integer)
+    .option('--n <count>', 'copies of each key at first (default: 1 to 5, by seed)', integer)
+    .option('--keys <count>', 'keys (default: 4 to 11, by seed)', integer)
+    .option('--clients <count>', 'clients at once (default: 6 to 14, by seed)', integer)
+    .option('--operations <count>', 'operations of a run', integer)
+    .option('--faults <mix>', 'all, none, or kinds separated by commas', 'all')
+    .option('--limits <which>', 'roomy or tiny: how soon records are truncated')
+    .option('--only-strikes <numbers>', 'only these faults, numbered as in a shrunk story')
+    .option('--only-operations <numbers>', 'only these operations')
+    .option('--jobs <count>', 'processes to share the seeds (default: one per core)', integer)
+    .option('--no-shrink', 'do not shorten failing stories')
+    .option('--trace', 'print what happened, line by line')
+    .option('--inspect [file]', "record the run of one seed for the inspector's page")
+    .option('--json', 'print the totals as JSON')
+    .option('--merge <file>', 'test whether the merger that an ES module exports loses items')
+    .addHelpText(
+      'after',
+      `\nKinds of faults: ${[...FAULT_NAMES, 'network'].join(', ')}\n` +
+        '\nExamples:\n  coterie simulate --seed 42 --trace\n' +
+        '  coterie simulate --minutes 5 --faults kill,cut,network\n' +
+        '  coterie simulate --merge ./merge-carts.mjs --runs 20\n',
+    )
+    .action(simulate);
+};
+
+const simulate = async (flags: SimulateFlags): Promise<void> => {
+  const wishes: Wishes = {
+    ...wishesOf(flags),
+    digest: nodeDigest,
+    basket: flags.merge === undefined ? undefined : await basketIn(flags.merge),
+  };
+  if (flags.inspect !== undefined && flags.seed === undefined) {
+    throw usage('--inspect records one run: give --seed');
+  }
+  if (flags.runs < 1) throw usage(`--runs is at least 1, found ${flags.runs}`);
+  const first = flags.seed ?? flags.from ?? Math.floor(Math.random() * 1_000_000_000);
+  const runs = flags.seed !== undefined ? 1 : flags.minutes === undefined ? flags.runs : ENDLESS;
+  const jobs = Math.min(flags.jobs ?? availableParallelism(), Math.ceil(runs / SEEDS_PER_JOB));
+  const startedMs = performance.now();
+  const totals =
+    jobs > 1 && flags.trace !== true
+      ? await runShared(first, runs, jobs, flags, wishes)
+      : runBatch(first, runs, flags, wishes);
+  print(totals, performance.now() - startedMs, flags);
+  if (totals.failed.length > 0) throw new CommandFailure('a promise was broken', 1);
+};
+
+const wishesOf = (flags: SimulateFlags): ScenarioOptions => {
+  const { nodes, n, keys, clients, operations, limits, onlyStrikes, onlyOperations, faults } =
+    flags;
+  return asUsage(() => {
+    const wishes = {
+      ...{ nodes, n, keys, clients, operations },
+      limits: parseChoice(limits, ['roomy', 'tiny']) ?? limits,
+      faults: parseChoice(faults, ['all', 'none']) ?? kindsIn(faults),
+      onlyStrikes: onlyStrikes === undefined ? undefined : parseList(onlyStrikes),
+      onlyOperations: onlyOperations === undefined ? undefined : parseList(onlyOperations),
+    } as ScenarioOptions;
+    checkWishes(wishes);
+    return wishes;
+  });
+};
+
+/** An unknown or empty list is kept for `checkWishes` to refuse. */
+const kindsIn = (list: string): readonly string[] => {
+  const kinds = parseWords(list)!.map(
+    (kind) => parseChoice(kind, [...FAULT_NAMES, 'network']) ?? kind,
+  );
+  return kinds.length === 0 ? [list] : kinds;
+};
+
+/** The basket of the merger that a module exports, by default or as `merge`. */
+const basketIn = async (file: string): Promise<Basket> => {
+  try {
+    const module = (await import(pathToFileURL(resolve(file)).href)) as Record<string, unknown>;
+    return basketOf((module['default'] ?? module['merge']) as MergerOnTrial);
+  } catch (error) {
+    throw usage(`--merge ${file}: ${error instanceof Error ? error.message : String(error)}`);
+  }
+};
+
+/** Runs the seeds one after another, in this process. */
+const runBatch = (first: number, runs: number, flags: SimulateFlags, wishes: Wishes): Totals => {
+  const totals: Totals = { runs: 0, first, failed: [], operations: 0, virtualMs: 0, paths: {} };
+  const endMs = performance.now() + (flags.minutes ?? Infinity) * 60_000;
+  const recorder = flags.inspect === undefined ? undefined : new RunRecorder();
+  for (let seed = first; seed < first + runs && performance.now() < endMs; seed++) {
+    const options = { seed, ...wishes };
+    const result = runSeed({ ...options, watch: recorder?.watch });
+    const { operations, virtualMs, counters, broken } = result;
+    const failed = broken === undefined ? [] : [seed];
+    count(totals, { runs: 1, failed, operations, virtualMs, paths: Object.fromEntries(counters) });
+    if (flags.trace === true) process.stdout.write(`${result.transcript.join('\n')}\n`);
+    if (broken !== undefined && flags.json !== true) {
+      process.stdout.write(tell(result, options, flags));
+    }
+    if (recorder !== undefined) totals.recording = recordingOf(recorder, result, flags.inspect!);
+    if (flags.seed !== undefined) totals.transcript = digestOf(result);
+  }
+  return totals;
+};
+
+/** Shares the seeds among `jobs` processes, and tells their failures here. */
+const runShared = async (
+  first: number,
+  runs: number,
+  jobs: number,
+  flags: SimulateFlags,
+  wishes: Wishes,
+): Promise<Totals> => {
+  const share = Math.ceil(runs / jobs);
+  const same = [...flagsOf(wishes), ...(flags.merge === undefined ? [] : ['--merge', flags.merge])];
+  const parts = await Promise.all(
+    // Rounded up, the shares may be fewer than the jobs.
+    Array.from({ length: Math.ceil(runs / share) }, (_, job) => {
+      const from = first + job * share;
+      const count = Math.min(share, first + runs - from);
+      const minutes =
+        flags.minutes === undefined ? [] : ['--minutes', `${Math.round(flags.minutes * 60_000)}ms`];
+      return runElsewhere(['--from', `${from}`, '--runs', `${count}`, ...minutes, ...same]);
+    }),
+  );
+  const totals: Totals = { runs: 0, first, failed: [], operations: 0, virtualMs: 0, paths: {} };
+  for (const part of parts) count(totals, part);
+  for (const seed of flags.json === true ? [] : totals.failed) {
+    const options = { seed, ...wishes };
+    process.stdout.write(tell(runSeed(options), options, flags));
+  }
+  return totals;
+};
+
+const count = (totals: Totals, part: Omit<Totals, 'first'>): void => {
+  totals.runs += part.runs;
+  totals.operations += part.operations;
+  totals.virtualMs += part.virtualMs;
+  totals.failed.push(...part.failed);
+  for (const [path, times] of Object.entries(part.paths)) {
+    totals.paths[path] = (totals.paths[path] ?? 0) + times;
+  }
+};
+
+const runElsewhere = (args: readonly string[]): Promise<Totals> =>
+  new Promise((resolve, reject) => {
+    const main = fileURLToPath(new URL('../main.js', import.meta.url));
+    const child = spawn(process.execPath, [main, 'simulate', '--jobs', '1', '--json', ...args], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
+    const said = { stdout: '', stderr: '' };
+    child.stdout.on('data', (chunk) => (said.stdout += String(chunk)));
+    child.stderr.on('data', (chunk) => (said.stderr += String(chunk)));
+    child.on('error', reject);
+    child.on('close', (code) => {
+      try {
+        resolve(JSON.parse(said.stdout) as Totals);
+      } catch {
+        reject(new CommandFailure(`a simulating process ended with ${code}: ${said.stderr}`, 3));
+      }
+    });
+  });
+
+const print = (totals: Totals, tookMs: number, flags: SimulateFlags): void => {
+  const { runs, first, failed, operations, virtualMs, paths, transcript, recording } = totals;
+  const rate = {
+    seedsPerMinute: Math.round((runs / tookMs) * 60_000),
+    operationsPerRun: Math.round(operations / Math.max(1, runs)),
+    speed: Math.round(virtualMs / tookMs),
+  };
+  if (flags.json === true) {
+    process.stdout.write(`${JSON.stringify({ ...totals, ...rate })}\n`);
+    return;
+  }
+  if (recording !== undefined) process.stdout.write(`recorded: coterie inspect ${recording}\n`);
+  if (transcript !== undefined) process.stdout.write(`transcript ${transcript}\n`);
+  const visited = Object.entries(paths).map(([path, count]) => `${path} ${count}`);
+  process.stdout.write(
+    `${runs} runs from seed ${first}: ${failed.length} failed, ` +
+      `${rate.operationsPerRun} operations a run, ${rate.seedsPerMinute} seeds a minute, ` +
+      `${rate.speed} times real time\nvisited: ${visited.join(', ')}\n`,
+  );
+};
+
+/** The shortest story that breaks the same promise. */
+const tell = (result: RunResult, options: RunOptions, flags: SimulateFlags): string => {
+  const merge = flags.merge === undefined ? '' : ` --merge ${flags.merge}`;
+  if (!flags.shrink || flags.trace === true) return reportOf(result, options, merge);
+  const endMs = performance.now() + SHRINK_MS;
+  const goesOn = (): boolean => performance.now() < endMs;
+  const shrunk = shrink(result, options, { runsMax: SHRINK_RUNS, goesOn });
+  return reportOf(shrunk.result, shrunk.options, merge);
+};
+
+/** Writes the recording and returns its path. */
+const recordingOf = (recorder: RunRecorder, result: RunResult, file: string | true): string => {
+  const path = file === true ? `coterie-seed-${result.seed}.json` : file;
+  writeFileSync(path, JSON.stringify(recorder.recording(result)));
+  return path;
+};
+
+const digestOf = ({ transcript }: RunResult): string =>
+  createHash('sha256').update(transcript.join('\n')).digest('hex');

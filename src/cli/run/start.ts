@@ -1,0 +1,163 @@
+/** `coterie start`: one node in the foreground. */
+import type { Command } from 'commander';
+import { startNode } from '../../index.ts';
+import type { NodeOptions, RunningNode } from '../../index.ts';
+import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
+import { parseFounders } from '../../core/ring/members.ts';
+import type { LOG_LEVELS } from '../../node/config/options.ts';
+import { configFrom } from '../../node/config/settings.ts';
+import type { Effective } from '../../node/config/settings.ts';
+import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import type { ClusterMessage } from './local-cluster.ts';
+import { tuneCollector } from './node-flags.ts';
+import { parsePrefixDefaults } from '../../node/coordinator/prefix-defaults.ts';
+import { asUsage, settingsOf, withSettings } from '../shared/settings.ts';
+
+export const addStartCommand = (program: Command): void => {
+  withSettings(program.command('start'))
+    .description('run one node until SIGINT or SIGTERM')
+    .addHelpText('after', '\nExample:\n  coterie start --id a --data ./a --bootstrap a\n')
+    .action(async (_: unknown, command: Command) => {
+      tuneCollector();
+      const starting = start(optionsFrom(settingsOf(command)));
+      // Also while it starts: it may have read its files before they changed.
+      process.on('SIGHUP', () => void starting.then(reload, () => undefined));
+      await untilSignal(await starting);
+    });
+};
+
+const start = async (options: NodeOptions): Promise<RunningNode> => {
+  try {
+    const node = await startNode(options);
+    process.send?.({
+      id: node.id,
+      url: node.url,
+      pid: process.pid,
+      inspector: node.inspectorUrl,
+    });
+    return node;
+  } catch (error) {
+    if (error instanceof RangeError) throw usage(error.message);
+    if (error instanceof Error) throw new CommandFailure(error.message, EXIT.refused);
+    throw error;
+  }
+};
+
+const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
+  const values = new Map(settings.map(({ setting, value }) => [setting.name, value]));
+  const texts = Object.fromEntries(values) as { readonly [name: string]: string | undefined };
+  const lists = Object.fromEntries(values) as { readonly [name: string]: readonly string[] };
+  const numbers = Object.fromEntries(values) as { readonly [name: string]: number | undefined };
+  const { id, data, listen, admin, advertise, bootstrap, zone } = texts;
+  const weight = numbers['weight'];
+  if (data === undefined) throw usage('--data: a data directory is needed');
+  if (bootstrap !== undefined) checkOwnEntry(bootstrap, { id, zone, weight });
+  return {
+    dataDir: data,
+    seeds: lists['seed']!,
+    logLevel: texts['logLevel'] as (typeof LOG_LEVELS)[number],
+    config: asUsage(() => configFrom(settings)),
+    origins: lists['origins']!,
+    stopping: values.get('drain') === true ? 'hand-over' : 'at-once',
+    defaults: checkedDefaults(lists['defaults']!),
+    holdFeatures: values.get('holdFeatures') === true,
+    insecure: values.get('insecure') === true,
+    showValues: values.get('showValues') === true,
+    logKeys: texts['logKeys'] === 'hashed' ? 'hashed' : 'escaped',
+    coordinators: texts['coordinators'] === 'xstate' ? 'xstate' : 'compiled',
+    faults: values.get('allowFaults') === true ? parentAsHost() : undefined,
+    security: {
+      tlsCert: texts['tls.cert'],
+      tlsKey: texts['tls.key'],
+      tlsCa: texts['tls.ca'],
+      secretFile: texts['secretFile'],
+      tokensFile: texts['tokensFile'],
+    },
+    ...{ id, listen, admin, advertise, bootstrap, zone, weight },
+    clusterName: texts['cluster'],
+    n: numbers['n'],
+    partitions: numbers['partitions'],
+    hosts: lists['hosts']!.length === 0 ? undefined : lists['hosts'],
+  };
+};
+
+const checkedDefaults = (texts: readonly string[]): readonly string[] => {
+  try {
+    parsePrefixDefaults(texts);
+    return texts;
+  } catch (error) {
+    throw usage(`--${(error as Error).message}`);
+  }
+};
+
+/** The parent process, if there is one, kills and starts nodes for the inspector's page. */
+const parentAsHost = (): 'allowed' | ProcessHost => {
+  if (process.send === undefined) return 'allowed';
+  let states: readonly ProcessState[] = [];
+  /** Called in the order of the faults they wait for. */
+  const waiting: ((refusal?: string) => void)[] = [];
+  process.on('message', ({ processes, applied, refusal }: ClusterMessage) => {
+    states = processes ?? states;
+    if (applied === true) waiting.shift()?.(refusal);
+  });
+  // Or listening to the parent would keep this process alive, even if the node cannot start.
+  process.channel?.unref();
+  return {
+    apply: (fault, done) => {
+      process.send?.({ fault });
+      waiting.push(done);
+      return undefined;
+    },
+    states: () => states,
+  };
+};
+
+/** Zones and weights place data, so all founders must agree on them: they belong in the list. */
+const checkOwnEntry = (
+  bootstrap: string,
+  { id, zone, weight }: Pick<NodeOptions, 'id' | 'zone' | 'weight'>,
+): void => {
+  let own;
+  try {
+    own = parseFounders(bootstrap).find((founder) => founder.id === id);
+  } catch (error) {
+    throw usage(`--bootstrap: ${(error as Error).message}`);
+  }
+  if (id === undefined) throw usage('--bootstrap lists nodes by their ids: give --id');
+  if (own === undefined) return;
+  if ((zone ?? own.zone) !== own.zone || (weight ?? own.weight) !== own.weight) {
+    const wanted = `${own.id}@${zone ?? own.zone}*${weight ?? own.weight}`;
+    throw usage(
+      `--zone and --weight disagree with --bootstrap: list this node as ${wanted} on all founders ` +
+        'of a new cluster; in a running one leave both out, and change them by `coterie node`',
+    );
+  }
+};
+
+/** The first signal drains, the second quits; a vanished parent (coterie cluster) drains too. */
+const untilSignal = (node: RunningNode): Promise<void> =>
+  new Promise((resolve) => {
+    let signals = 0;
+    const leave = (): void => {
+      signals += 1;
+      if (signals > 1) process.exit(1);
+      void node.stop().then(() => {
+        if (process.connected) process.disconnect();
+        resolve();
+      });
+    };
+    process.on('SIGINT', leave);
+    process.on('SIGTERM', leave);
+    process.on('disconnect', () => {
+      if (signals === 0) leave();
+    });
+  });
+
+/** A bad file must not end a running node. */
+const reload = (node: RunningNode): void => {
+  try {
+    node.reload();
+  } catch {
+    // It has logged why.
+  }
+};

@@ -1,0 +1,77 @@
+/** Settings on the command line: every one is a flag, a variable and a key of the JSON file. */
+import { Option } from 'commander';
+import type { Command } from 'commander';
+import { textOfFile } from '../../adapters/text-file.ts';
+import { userPath } from '../../adapters/user-path.ts';
+import { parseJson } from '../../core/input/json.ts';
+import { SETTINGS, effectiveSettings, flagOf, isLimitSetting } from '../../node/config/settings.ts';
+import type { Effective, Setting } from '../../node/config/settings.ts';
+import { usage } from './exit.ts';
+
+/** Adds `--config` and a flag for each setting; the help hides limits and intervals. */
+export const withSettings = (command: Command): Command => {
+  command.option('--config <file>', 'JSON file of settings (or COTERIE_CONFIG)');
+  for (const setting of SETTINGS) command.addOption(optionOf(setting));
+  return command.addHelpText(
+    'after',
+    '\nEvery limit and interval is a flag too, and a variable and a key of the file: coterie config.',
+  );
+};
+
+const optionOf = (setting: Setting): Option => {
+  const { kind, about } = setting;
+  const option = new Option(`${flagOf(setting)}${kind === 'flag' ? '' : ` <${kind}>`}`, about);
+  if (kind === 'list') option.argParser(collect);
+  return isLimitSetting(setting) ? option.hideHelp() : option;
+};
+
+/** The settings in force for `command` as called. Throws a usage failure that names a bad one. */
+export const settingsOf = (command: Command): readonly Effective[] => {
+  const path = (command.opts()['config'] ?? process.env['COTERIE_CONFIG']) as string | undefined;
+  const flags = new Map<string, unknown>();
+  for (const setting of SETTINGS) {
+    const attribute = optionOf(setting).attributeName();
+    if (command.getOptionValueSource(attribute) === 'cli') {
+      flags.set(setting.name, command.getOptionValue(attribute));
+    }
+  }
+  return asUsage(() =>
+    effectiveSettings({
+      flags,
+      environment: process.env,
+      ...(path === undefined ? {} : { file: { path, content: jsonOf(path) } }),
+    }).map(withUserPath),
+  );
+};
+
+const withUserPath = (each: Effective): Effective => {
+  if (each.setting.kind !== 'path' || each.value === undefined) return each;
+  try {
+    return { ...each, value: userPath(each.value as string) };
+  } catch (error) {
+    throw new RangeError(`${each.setting.name} (${each.source}): ${(error as Error).message}`);
+  }
+};
+
+/** Runs `task`; a RangeError becomes a usage failure. */
+export const asUsage = <T>(task: () => T): T => {
+  try {
+    return task();
+  } catch (error) {
+    if (error instanceof RangeError) throw usage(error.message);
+    throw error;
+  }
+};
+
+const jsonOf = (path: string): unknown => {
+  try {
+    return parseJson(textOfFile(userPath(path)));
+  } catch (error) {
+    throw new RangeError(`--config ${path}: ${(error as Error).message}`);
+  }
+};
+
+const collect = (value: string, earlier: readonly string[] | undefined): readonly string[] => [
+  ...(earlier ?? []),
+  ...value.split(','),
+];

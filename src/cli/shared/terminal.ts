@@ -1,0 +1,30 @@
+/** Keeps users' text from acting on a terminal: escape codes are shown, never obeyed. */
+import { showBytes } from '../../core/base/ids.ts';
+
+/** Control characters but tabs and line ends, and the characters that reorder a line. */
+const ACTIVE = /(?![\t\n]|\r\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
+
+/** `text` with such characters as `\u001b`. JSON stays JSON with the same meaning. */
+export const printable = (text: string): string =>
+  text.replace(ACTIVE, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
+
+/** Undefined if `bytes` are not UTF-8. */
+export const utf8Of = (bytes: Uint8Array): string | undefined => {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+};
+
+/** Writes a value to stdout: unchanged to a file or a pipe, escaped to a terminal. */
+export const writeValue = (value: Uint8Array): void => {
+  if (!process.stdout.isTTY) return void process.stdout.write(value);
+  const text = utf8Of(value);
+  process.stdout.write(text === undefined ? showBytes(value) : printable(text));
+};
+
+/** A line on stderr for whoever typed the command. */
+export const note = (message: string): void => {
+  process.stderr.write(`coterie: ${printable(message)}\n`);
+};

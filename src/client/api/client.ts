@@ -1,0 +1,284 @@
+/**
+ * The client: get, put, delete and update over a transport. Each operation has one deadline and is
+ * retried within it (operation.ts).
+ *
+ *   const cart = await client.get('cart:alice');
+ *   await client.put('cart:alice', next, { context: cart.context });   // replaces what was read
+ *   await client.update('cart:alice', addBread, { merge });            // both, merging siblings
+ *
+ * Every failure is a CoterieError with `retryable` and, for writes, `outcome` (refused: nothing was
+ * written; unknown: it may have been) and the nodes that acknowledged in `details.acks`.
+ */
+// For `await using`: the user's tsconfig may lack this lib.
+/// <reference lib="esnext.disposable" preserve="true" />
+import { bytesOfKey } from '../../core/base/ids.ts';
+import type { RingReply } from '../../wire/client-messages.ts';
+import { json } from '../datatypes/codecs.ts';
+import type { Codec } from '../datatypes/codecs.ts';
+import type { ClientEvent } from '../transport/events.ts';
+import { Executor } from './executor.ts';
+import type { BuildRequest, ClientParts } from './executor.ts';
+import { bytesToSend, keyOf } from './inputs.ts';
+import type { KeyInput, ValueInput } from './inputs.ts';
+import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
+import { runMany } from './many.ts';
+import type { GotOne, PutOne } from './many.ts';
+import { planOfGets, planOfPuts } from './many-plans.ts';
+import type {
+  Applied,
+  Change,
+  ClientOptions,
+  GetOptions,
+  Merge,
+  OperationOptions,
+  PutOptions,
+  ScanOptions,
+  UpdateOptions,
+  WriteOptions,
+} from './options.ts';
+import { checkEntry, checkOperationOptions } from './option-checks.ts';
+import { ORDERED_WRITES, OrderedWrites } from './ordered-writes.ts';
+import { Reader } from './reader.ts';
+import { expected } from './requests.ts';
+import { Session } from './session.ts';
+import { repeated } from './repeated.ts';
+import type { Transport } from '../transport/transport.ts';
+import { TypedClient } from './typed.ts';
+import type { TypedValues } from './typed.ts';
+import { Updater } from './updater.ts';
+import type { Values } from './values.ts';
+import { Writer } from './writer.ts';
+
+export type { ClientParts } from './executor.ts';
+export type { KeyInput, ValueInput } from './inputs.ts';
+export type * from './options.ts';
+
+const STATUS_EVERY_MS = 1000;
+
+/** A client of a cluster, or of a node in this process. One handles many requests at once. */
+export class Client {
+  readonly #executor: Executor;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+  readonly #updater: Updater;
+  /** For the stores of Keyv and express-session. */
+  readonly [ORDERED_WRITES]: OrderedWrites;
+
+  /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
+  constructor(transport: Transport, parts: ClientParts, options: ClientOptions = {}) {
+    const session = options.session === true ? new Session() : undefined;
+    this.#executor = new Executor(transport, parts, options);
+    this.#reader = new Reader(this.#executor, session);
+    this.#writer = new Writer(this.#executor, session);
+    this[ORDERED_WRITES] = new OrderedWrites(this.#executor, this.#reader, this.#writer);
+    this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
+  }
+
+  /**
+   * Calls `listener` with each event until the returned function is called. An error it throws
+   * disturbs no operation; it becomes an unhandled rejection.
+   */
+  on(listener: (event: ClientEvent) => void): () => void {
+    return this.#executor.events.on(listener);
+  }
+
+  /** Events from now on, until the client is closed. */
+  events(): AsyncIterableIterator<ClientEvent> {
+    return this.#executor.events.iterate();
+  }
+
+  /** This client, with values encoded and decoded by `codec`. */
+  as<T>(codec: Codec<T>): TypedClient<T> {
+    return new TypedClient(this, codec);
+  }
+
+  /**
+   * What time it is, ms since 1970, by this machine's clock, or the nodes' if that is far off: what
+   * puts are dated by. Only a connected client can know the nodes' time.
+   */
+  nowMs(): number {
+    return this.#writer.nowMs();
+  }
+
+  /**
+   * All concurrent values of `key`. While all but one of its owners are down, the result is that
+   * owner's and says `degraded`, unless the options forbid it.
+   */
+  async get(key: KeyInput, options: GetOptions = {}): Promise<Values> {
+    const name = keyOf(key);
+    return this.#executor.whole(options, (timed) =>
+      this.#reader.read(this.#reader.newGet(name, timed, 'one-owner'), timed),
+    );
+  }
+
+  /** Like `get`, with each sibling parsed as JSON. */
+  async getJson<T = unknown>(key: KeyInput, options: GetOptions = {}): Promise<TypedValues<T>> {
+    return this.as(json<T>()).get(key, options);
+  }
+
+  /** Writes one value, replacing exactly what `context` has seen. */
+  async put(key: KeyInput, value: ValueInput, options: WriteOptions = {}): Promise<Applied> {
+    const [name, bytes] = [keyOf(key), bytesToSend(value)];
+    return this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed));
+  }
+
+  /** Like `put`, with the value written as JSON. */
+  async putJson(key: KeyInput, value: unknown, options: WriteOptions = {}): Promise<Applied> {
+    return this.put(key, JSON.stringify(value), options);
+  }
+
+  /** Deletes what `context` has seen; without one it reads first. */
+  async delete(key: KeyInput, options: WriteOptions = {}): Promise<Applied> {
+    const name = keyOf(key);
+    return this.#executor.whole(options, (timed) =>
+      timed.context === undefined
+        ? this.#updater.delete({ key: name, options: timed })
+        : this.#writer.write(name, 'tombstone', timed),
+    );
+  }
+
+  /**
+   * Reads, lets `change` make the next value, and writes it with the context of the read, all
+   * within one deadline. If `merge` is a mergeable, `change` edits its face. If it is a function,
+   * `change` gets the one merged value, or undefined if there is none. Without `merge`, `change`
+   * gets all siblings and merges them itself. What others write meanwhile stays as a sibling.
+   * `change` runs again only if nothing was written. With the library's mergers, except
+   * `lastWriteWins`, it goes through while the key's owners are down, and then says `degraded`.
+   */
+  update<State, Face, Made>(
+    key: KeyInput,
+    change: (face: Face) => Made | Promise<Made>,
+    options: UpdateOptions & { readonly merge: Mergeable<State, Face, Made> },
+  ): Promise<Applied>;
+  update(
+    key: KeyInput,
+    change: Change<Uint8Array | undefined>,
+    options: UpdateOptions & { readonly merge: Merge },
+  ): Promise<Applied>;
+  update(
+    key: KeyInput,
+    change: Change<readonly Uint8Array[]>,
+    options?: UpdateOptions,
+  ): Promise<Applied>;
+  async update(
+    key: KeyInput,
+    change: (seen: never) => unknown,
+    options: UpdateOptions & { readonly merge?: unknown } = {},
+  ): Promise<Applied> {
+    const name = keyOf(key);
+    const merge = options.merge as Merge | AnyMergeable | undefined;
+    return this.#executor.whole(options, (timed) =>
+      this.#updater.run({ key: name, change, merge, options: timed }),
+    );
+  }
+
+  /**
+   * Gets many keys in few messages, each key by its own coordinator. Results come as they arrive,
+   * each with the index of its key; a key that failed gives an `error`. The requests start with
+   * this call, not with the iteration.
+   */
+  getMany(keys: readonly KeyInput[], options: GetOptions = {}): AsyncIterableIterator<GotOne> {
+    const timed = this.#executor.timed(options);
+    const gets = keys.map((key) => this.#reader.newGet(keyOf(key), timed, 'one-owner'));
+    return runMany(planOfGets(gets, this.#reader, timed), this.#executor, timed);
+  }
+
+  /**
+   * Puts many values, as `getMany` gets them; `options` are those of each. This is no transaction:
+   * each put succeeds or fails by itself, and you must iterate to the end to know.
+   */
+  putMany(
+    entries: readonly {
+      readonly key: KeyInput;
+      readonly value: ValueInput;
+      readonly context?: Uint8Array | undefined;
+    }[],
+    options: PutOptions = {},
+  ): AsyncIterableIterator<PutOne> {
+    const timed = this.#executor.timed(options);
+    for (const entry of entries) checkEntry(entry);
+    const puts = entries.map(({ key, value, context }) =>
+      this.#writer.newPut(keyOf(key), bytesToSend(value), { ...timed, context }),
+    );
+    return runMany(planOfPuts(puts, this.#writer, timed), this.#executor, timed);
+  }
+
+  /**
+   * The keys of the store, in no order, a page at a time; each page has its own deadline. A key
+   * deleted a moment ago may appear, one written meanwhile may not. To stop scanning, stop
+   * iterating.
+   */
+  async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
+    checkOperationOptions(options);
+    const { partition: only, pageSize: limit = 1000 } = options;
+    const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
+    const length = only === undefined ? (await this.ring(options)).partitions : 1;
+    for (const partition of Array.from({ length }, (_, each) => only ?? each)) {
+      let after: Uint8Array | undefined;
+      do {
+        const page = { type: 'scan', partition, limit, after, prefix } as const;
+        const reply = await this.#executor.one((timeoutMs) => ({ ...page, timeoutMs }), options);
+        const { keys, next } = expected(reply, 'keys');
+        // Older nodes list all keys.
+        for (const key of keys) if (key.startsWith(prefix ?? '')) yield bytesOfKey(key);
+        after = next;
+      } while (after !== undefined);
+    }
+  }
+
+  /** Who owns which partition, as the connected node knows it. */
+  async ring(options: OperationOptions = {}): Promise<RingReply> {
+    return expected(await this.#executor.one(() => ({ type: 'ring' }), options), 'ring-is');
+  }
+
+  /** Brings all reachable owners of `key` to the same record. */
+  async repair(key: KeyInput, options: OperationOptions = {}): Promise<void> {
+    const name = keyOf(key);
+    const build: BuildRequest = (timeoutMs) => ({ type: 'repair', key: name, timeoutMs });
+    expected(await this.#executor.one(build, options), 'done');
+  }
+
+  /** The cluster as the connected node sees it: the `Status` type of that node's `coterie`. */
+  async status(options: OperationOptions = {}): Promise<Readonly<Record<string, unknown>>> {
+    const reply = await this.#executor.one(() => ({ type: 'status' }), options);
+    return expected(reply, 'status-is').status;
+  }
+
+  /**
+   * Yields the status every `everyMs` (default: one second) until the client is closed or `signal`
+   * aborts. Throws if a status cannot be had.
+   */
+  statuses(
+    options: OperationOptions & { readonly everyMs?: number | undefined } = {},
+  ): AsyncIterableIterator<Readonly<Record<string, unknown>>> {
+    const { everyMs = STATUS_EVERY_MS, signal } = options;
+    const ask = (over: AbortSignal) => this.status({ ...options, signal: over });
+    return repeated(ask, this.#executor, everyMs, signal);
+  }
+
+  /**
+   * Sends an operator's command to the connected node and returns its answer. Like every operation
+   * it is retried within its deadline; repeating a command does no harm.
+   */
+  async admin(
+    command: string,
+    args: Readonly<Record<string, unknown>> = {},
+    options: OperationOptions = {},
+  ): Promise<Readonly<Record<string, unknown>>> {
+    const build: BuildRequest = (timeoutMs) => ({ type: 'admin', command, args, timeoutMs });
+    const reply = await this.#executor.one(build, options);
+    return expected(reply, 'admin-is').result;
+  }
+
+  /**
+   * Takes no new operations, waits up to `drainMs` for those under way, ends the rest with
+   * CANCELLED and disconnects. `now` does not wait.
+   */
+  close(when: 'drained' | 'now' = 'drained'): Promise<void> {
+    return this.#executor.close(when);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}

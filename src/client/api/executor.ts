@@ -1,0 +1,152 @@
+/**
+ * Runs the operations of a client: gives each its deadline and its share of the retry budget, and
+ * counts them, so that a drained close can wait for them.
+ *
+ *   open ── close('drained') ─▶ closing ── nothing under way, or time is over ─▶ closed
+ *     └────────────────────── close('now') ───────────────────────────────────────▲
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import { checkedTimeoutMs } from '../../wire/fields.ts';
+import type { HandledRequest } from '../../wire/client-messages.ts';
+import { Events } from '../transport/events.ts';
+import { runOperation } from '../transport/operation.ts';
+import type { Answered, OperationPlan } from '../transport/operation.ts';
+import { checkOperationOptions } from './option-checks.ts';
+import type { ClientOptions, OperationOptions } from './options.ts';
+import { RetryBudget } from '../transport/restraint.ts';
+import type { Transport } from '../transport/transport.ts';
+
+export type ClientParts = {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Where the transport reports its events, if it does. */
+  readonly events?: Events;
+  /** Gets the signal of each operation before anything listens to it. */
+  readonly heed?: ((signal: AbortSignal) => void) | undefined;
+};
+
+/** Makes the request of one try: `timeoutMs` is the time the node may take. */
+export type BuildRequest = (timeoutMs: number, attempt: number) => HandledRequest;
+/** Options of an operation under way, and when it ends, on the monotonic clock. */
+export type Timed<Options extends OperationOptions = OperationOptions> = Options & {
+  readonly deadlineMs: number;
+};
+export type RunMore = Pick<OperationPlan, 'part' | 'earlier' | 'tries' | 'key'>;
+
+const TIMEOUT_MS = 5000;
+/** About 3 s with doubling, jittered pauses: longer than it takes to notice a failed node. */
+const RETRIES_MAX = 10;
+const DRAIN_MS = 2000;
+
+export class Executor {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly events: Events;
+  readonly #transport: Transport;
+  readonly #timeoutMs: number;
+  readonly #retriesMax: number;
+  readonly #quorumRetriesMax: number;
+  readonly #drainMs: number;
+  readonly #budget: RetryBudget;
+  readonly #heed: ClientParts['heed'];
+  #state: 'open' | 'closing' | 'closed' = 'open';
+  #underWay = 0;
+  #drained = (): void => undefined;
+  #drain: Promise<void> | undefined;
+
+  /** Throws CoterieError BAD_TIMEOUT. */
+  constructor(transport: Transport, parts: ClientParts, options: ClientOptions) {
+    this.clock = parts.clock;
+    this.random = parts.random;
+    this.events = parts.events ?? new Events();
+    this.#transport = transport;
+    this.#timeoutMs = checkedTimeoutMs(options.timeoutMs ?? TIMEOUT_MS);
+    this.#retriesMax = options.retriesMax ?? RETRIES_MAX;
+    this.#quorumRetriesMax = options.quorumRetriesMax ?? this.#retriesMax;
+    this.#drainMs = options.drainMs ?? DRAIN_MS;
+    this.#budget = new RetryBudget(parts.clock.monotonicMs());
+    this.#heed = parts.heed;
+  }
+
+  /** Checks and copies the options of an operation that begins now. */
+  timed<Options extends OperationOptions>(options: Options): Timed<Options> {
+    checkOperationOptions(options);
+    const { timeoutMs, signal } = options;
+    if (signal) this.#heed?.(signal);
+    const ms = timeoutMs === undefined ? this.#timeoutMs : checkedTimeoutMs(timeoutMs);
+    return { deadlineMs: this.clock.monotonicMs() + ms, ...options };
+  }
+
+  /** Runs one operation, of one or more requests. */
+  whole<Options extends OperationOptions, T>(
+    options: Options,
+    task: (timed: Timed<Options>) => Promise<T>,
+  ): Promise<T> {
+    return this.counted(() => task(this.timed(options)));
+  }
+
+  /** Runs `task`, for all of which a drained close waits. */
+  async counted<T>(task: () => Promise<T>): Promise<T> {
+    if (this.#state !== 'open') {
+      throw new CoterieError('CANCELLED', 'the client was closed', { outcome: 'refused' });
+    }
+    this.#underWay += 1;
+    try {
+      return await task();
+    } finally {
+      this.#underWay -= 1;
+      if (this.#underWay === 0) this.#drained();
+    }
+  }
+
+  /** Runs an operation of one request and returns its successful answer. */
+  one(build: BuildRequest, options: OperationOptions): Promise<Answered> {
+    return this.whole(options, (timed) => this.run(build, timed));
+  }
+
+  /**
+   * Sends one request of an operation and returns its successful answer. Rejects with CoterieError.
+   * A closed client is left to its transport to refuse: only the operation knows what became of
+   * earlier tries.
+   */
+  run(build: BuildRequest, { deadlineMs, signal }: Timed, more: RunMore = {}): Promise<Answered> {
+    const plan = {
+      build,
+      deadlineMs,
+      retriesMax: more.tries === 'one' ? 0 : this.#retriesMax,
+      quorumRetriesMax: more.tries === 'one' ? 0 : this.#quorumRetriesMax,
+      signal,
+      ...more,
+    };
+    const { clock, random, events } = this;
+    const [transport, budget] = [this.#transport, this.#budget];
+    // A request that continues an earlier try has earned already.
+    if (more.earlier === undefined) budget.earn();
+    return runOperation({ transport, clock, random, budget, events }, plan);
+  }
+
+  async close(when: 'drained' | 'now' = 'drained'): Promise<void> {
+    if (when === 'drained' && this.#underWay > 0 && this.#state !== 'closed') {
+      this.#state = 'closing';
+      await (this.#drain ??= this.#drainBegun());
+    }
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#drained();
+    this.#transport.close();
+    this.events.emit({ type: 'closed' });
+  }
+
+  #drainBegun(): Promise<void> {
+    const { clock } = this;
+    return new Promise((resolve) => {
+      const timer: Timer = clock.setTimeout(resolve, this.#drainMs);
+      this.#drained = () => {
+        clock.clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Checks the options of clients, for programs without types: a misspelt `ttlMs` would keep a value
+ * for ever, and `lastWriteWins: 'false'` counts as true.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import { badArgument } from '../../wire/fields.ts';
+import type { ConnectOptions } from './connect.ts';
+import type { PutOptions, ScanOptions, UpdateOptions, WriteOptions } from './options.ts';
+
+type Expected = readonly [what: string, isFine: (value: unknown) => boolean];
+
+/** Timers with a longer delay end at once. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
+
+const CHECKED_WHERE_USED: Expected = ['a value or undefined', (value) => value !== null];
+const FLAG: Expected = ['true or false', (value) => typeof value === 'boolean'];
+const TEXT: Expected = ['text', (value) => typeof value === 'string'];
+/** Not the controller, as is easily passed by mistake. Any library's signal will do, or null. */
+const SIGNAL: Expected = [
+  'an AbortSignal',
+  (value) => value === null || typeof (value as AbortSignal).addEventListener === 'function',
+];
+const number = (least: number, most = Infinity): Expected => [
+  most === Infinity ? `a number from ${least}` : `a number from ${least} to ${most}`,
+  (value) => typeof value === 'number' && value >= least && value <= most,
+];
+
+const oneOf = (...words: readonly string[]): Expected => [
+  `${words.slice(0, -1).join(', ')} or ${words.at(-1)}`,
+  (value) => words.includes(value as string),
+];
+
+const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
+  name: TEXT,
+  token: TEXT,
+  queueMax: number(1),
+  coordination: oneOf('server', 'owner', 'client'),
+  addresses: oneOf('learnt', 'given'),
+  cluster: TEXT,
+  node: TEXT,
+  timeoutMs: CHECKED_WHERE_USED,
+  retriesMax: number(0),
+  quorumRetriesMax: number(0),
+  session: FLAG,
+  drainMs: number(0, DELAY_MS_MAX),
+};
+
+/** Of all operations: one that an operation does not use does no harm. */
+const OF_OPERATIONS: Readonly<
+  Record<keyof (UpdateOptions & WriteOptions & ScanOptions) | 'merge' | 'everyMs', Expected>
+> = {
+  timeoutMs: CHECKED_WHERE_USED,
+  strict: FLAG,
+  signal: SIGNAL,
+  traceparent: TEXT,
+  lastWriteWins: FLAG,
+  r: CHECKED_WHERE_USED,
+  degraded: FLAG,
+  w: CHECKED_WHERE_USED,
+  dw: CHECKED_WHERE_USED,
+  writtenAtMs: CHECKED_WHERE_USED,
+  ttlMs: CHECKED_WHERE_USED,
+  ifAbsent: FLAG,
+  ifContext: FLAG,
+  context: CHECKED_WHERE_USED,
+  merge: CHECKED_WHERE_USED,
+  prefix: ['text or bytes', (value) => typeof value === 'string' || value instanceof Uint8Array],
+  partition: CHECKED_WHERE_USED,
+  pageSize: CHECKED_WHERE_USED,
+  everyMs: number(1, DELAY_MS_MAX),
+};
+
+/** Throws CoterieError BAD_ARGUMENT for unknown options and invalid values. */
+const checkBy =
+  (all: Readonly<Record<string, Expected>>) =>
+  (options: object): void => {
+    for (const name of Object.keys(options)) {
+      const value = (options as Record<string, unknown>)[name];
+      if (!Object.hasOwn(all, name)) {
+        const names = Object.keys(all).join(', ');
+        throw new CoterieError('BAD_ARGUMENT', `${name} is no option; expected one of ${names}`);
+      }
+      const [what, isFine] = all[name]!;
+      if (value !== undefined && !isFine(value)) throw badArgument(name, what, value);
+    }
+  };
+
+export const checkConnectOptions = checkBy(OF_CONNECT);
+export const checkOperationOptions = checkBy(OF_OPERATIONS);
+
+const OF_ALL_PUTS = [
+  'ttlMs',
+  'writtenAtMs',
+  'w',
+  'dw',
+  'lastWriteWins',
+  'ifAbsent',
+  'ifContext',
+] as const satisfies readonly (keyof PutOptions)[];
+
+/** Throws CoterieError BAD_ARGUMENT for an option that stands beside one key of many. */
+export const checkEntry = (entry: WriteOptions): void => {
+  for (const name of OF_ALL_PUTS) {
+    if (entry[name] === undefined) continue;
+    const message = `${name} is no option of one entry: give it to putMany, for all of them`;
+    throw new CoterieError('BAD_ARGUMENT', message);
+  }
+};

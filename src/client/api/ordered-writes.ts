@@ -1,0 +1,120 @@
+/**
+ * Writes for stores with one value per key. Each comes after what is stored, whatever the clocks
+ * say: it reads first, replaces what it read (RULES A8), and is dated after that. Only writes of
+ * different clients that overlap are ordered by their clocks.
+ *
+ * The writes of one client to one key take effect in the order of the calls. Those that are called
+ * while others are under way wait for them, and then share one read.
+ */
+import { peekContext } from '../../core/record/context.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { unbundled } from '../transport/context-bundle.ts';
+import type { Executor, Timed } from './executor.ts';
+import { bytesToSend, keyOf } from './inputs.ts';
+import type { ValueInput } from './inputs.ts';
+import type { Reader } from './reader.ts';
+import type { Values } from './values.ts';
+import type { Writer } from './writer.ts';
+
+/** The property of a client that holds its `OrderedWrites`. It is no part of the public API. */
+export const ORDERED_WRITES: unique symbol = Symbol.for('coterie.orderedWrites');
+
+/** The options of every read of such a store. A degraded read could undo a logout. */
+export const READ_NEWEST = { lastWriteWins: true, degraded: false } as const;
+
+/**
+ * How far the clocks of writers may differ. A client takes the nodes' time if its own is seconds
+ * off, and nodes refuse to retry a write that is dated back by more than 10 minutes.
+ */
+export const CLOCK_SKEW_MS_MAX = 300_000;
+
+export type OrderedWrite =
+  | {
+      readonly type: 'put';
+      /** Makes the value, given the date of the write. */
+      readonly valueAt: (writtenAtMs: number) => ValueInput;
+      readonly ttlMs: number | undefined;
+    }
+  | { readonly type: 'delete' | 'delete-if-found' };
+
+type Waiting = {
+  readonly write: OrderedWrite;
+  readonly timed: Timed;
+  readonly resolve: (found: Promise<boolean>) => void;
+  readonly reject: (error: unknown) => void;
+};
+
+/**
+ * A time that no write in `read` is dated after (RULES A5), in ms since 1970. It is 0 if there is no
+ * write, or if a wrong clock has dated the key.
+ */
+export const lastWriteMs = ({ context }: Values, nowMs: number): number => {
+  const dots = unbundled(context).flatMap((each) => peekContext(each)?.vector ?? []);
+  const latestMs = Math.max(0, ...dots.map(({ time }) => time));
+  return latestMs > nowMs + CLOCK_SKEW_MS_MAX ? 0 : latestMs;
+};
+
+export class OrderedWrites {
+  readonly #executor: Executor;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+  /** The writes that wait, for each key that has writes under way. */
+  readonly #queues = new Map<Key, Waiting[]>();
+
+  constructor(executor: Executor, reader: Reader, writer: Writer) {
+    this.#executor = executor;
+    this.#reader = reader;
+    this.#writer = writer;
+  }
+
+  /**
+   * Reads and writes as one operation, and resolves to whether the key had a value. If the key
+   * cannot be read, the write is refused.
+   */
+  async write(text: string, write: OrderedWrite): Promise<boolean> {
+    const key = keyOf(text);
+    return this.#executor.whole({}, (timed: Timed) => {
+      return new Promise<boolean>((resolve, reject) => {
+        const queue = this.#queues.get(key) ?? [];
+        queue.push({ write, timed, resolve, reject });
+        if (!this.#queues.has(key)) void this.#drain(key, queue);
+      });
+    });
+  }
+
+  async #drain(key: Key, queue: Waiting[]): Promise<void> {
+    this.#queues.set(key, queue);
+    while (queue.length > 0) {
+      const batch = queue.splice(0);
+      try {
+        const read = await this.#reader.readFirst(key, { ...batch.at(-1)!.timed, ...READ_NEWEST });
+        await this.#writeAfter(read, key, batch);
+      } catch (error) {
+        for (const { reject } of batch) reject(error);
+      }
+    }
+    this.#queues.delete(key);
+  }
+
+  async #writeAfter(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {
+    const nowMs = this.#writer.nowMs();
+    const firstMs = lastWriteMs(read, nowMs) + 1;
+    let isFound = read.values.length > 0;
+    const results = batch.map(async ({ write, timed }, index) => {
+      const wasFound = isFound;
+      isFound = write.type === 'put';
+      // Unless the clock is behind, the writer picks the date: it can correct one that is refused.
+      const writtenAtMs = firstMs > nowMs ? firstMs + index : undefined;
+      const options = { ...timed, lastWriteWins: true, context: read.context, writtenAtMs };
+      if (write.type === 'put') {
+        const value = bytesToSend(write.valueAt(writtenAtMs ?? nowMs));
+        await this.#writer.write(key, value, { ...options, ttlMs: write.ttlMs });
+      } else if (wasFound || write.type === 'delete') {
+        await this.#writer.write(key, 'tombstone', options);
+      }
+      return wasFound;
+    });
+    batch.forEach(({ resolve }, index) => resolve(results[index]!));
+    await Promise.allSettled(results);
+  }
+}

@@ -1,0 +1,57 @@
+/** Turns the options of gets and puts into requests, and checks the kind of an answer. */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
+import { badArgument, uintOf } from '../../wire/fields.ts';
+import type { Answered } from '../transport/operation.ts';
+import type { GetOptions, PutOptions } from './options.ts';
+
+/** A put, without what differs from try to try. */
+export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
+
+/** `downTo`: how far the get may degrade, unless its options forbid it (RULES A13). */
+export const newGet = (
+  key: Key,
+  { r, strict = false, degraded, lastWriteWins, traceparent }: GetOptions,
+  downTo: GetRequest['degraded'],
+) => ({
+  type: 'get' as const,
+  key,
+  strict,
+  r,
+  degraded: degraded === false || strict || r !== undefined ? undefined : downTo,
+  mode: modeOf(lastWriteWins),
+  traceparent,
+});
+
+/** A get, without what differs from try to try. */
+export type NewGet = ReturnType<typeof newGet>;
+
+/** `reply` if it is of `type`; throws CoterieError INTERNAL. */
+export const expected = <T extends Answered['type']>(
+  reply: Answered,
+  type: T,
+): Extract<Answered, { readonly type: T }> => {
+  if (reply.type === type) return reply as Extract<Answered, { readonly type: T }>;
+  throw new CoterieError('INTERNAL', `the node answered with ${reply.type}`);
+};
+
+/** Undefined leaves it to the defaults of the key's prefix. */
+export const modeOf = (lastWriteWins: boolean | undefined): GetRequest['mode'] =>
+  lastWriteWins === undefined ? undefined : lastWriteWins ? 'last-write-wins' : 'causal';
+
+/** Ends before the last date that exists, in the year 275760. */
+const TTL_MS_MAX = 8e15;
+
+/** When a put counts as written, and when it expires. Nodes refuse fractions, as `mtimeMs` has. */
+export const timesOf = ({ writtenAtMs, ttlMs }: PutOptions, nowMs: number) => {
+  const writtenAt = uintOf(Math.floor(writtenAtMs ?? nowMs));
+  if (writtenAt === undefined) throw badArgument('writtenAtMs', 'ms since 1970', writtenAtMs);
+  if (ttlMs === undefined || ttlMs === Infinity) {
+    return { writtenAt, expiresAt: ttlMs && ('never' as const) };
+  }
+  if (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX) {
+    return { writtenAt, expiresAt: nowMs + ttlMs };
+  }
+  throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
+};

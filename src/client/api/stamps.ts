@@ -1,0 +1,61 @@
+/**
+ * The times of a client's writes, by its own clock, or by the nodes' if that is far off. Each write
+ * of a key gets a greater time than the one before, even within one millisecond; otherwise
+ * last-write-wins might keep the earlier (A8).
+ */
+import type { Key } from '../../core/base/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+
+/** Nodes refuse times further ahead than this: a wrong clock gave them, and was set since. */
+const AHEAD_MS_MAX = 3_600_000;
+/** A WELCOME may have been under way, or unread in a busy program, for this long. */
+const NEAR_MS = 5000;
+/** Ticks and a clock that is kept right drift apart by less, even in months. */
+const SET_BACK_MS = 300_000;
+
+export class Stamps {
+  readonly #clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+  /** How far the nodes' clock is ahead of ours (0 if near), and what ours then showed at tick 0. */
+  #aheadMs = 0;
+  #originMs = 0;
+  #nowMs = 0;
+  /** The last times of keys written in this millisecond or ahead of it. */
+  readonly #last = new Map<Key, number>();
+
+  constructor(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Takes the time that a node reports; undefined if it is not sure. */
+  heard(nowMs: number | undefined): void {
+    if (nowMs === undefined) return;
+    const [wallMs, usedMs] = [this.#clock.wallMs(), this.nowMs()];
+    // Nodes differ a little: to follow each would date later writes before earlier ones.
+    const aheadMs = (Math.abs(nowMs - usedMs) > NEAR_MS ? nowMs : usedMs) - wallMs;
+    this.#aheadMs = Math.abs(aheadMs) > NEAR_MS ? aheadMs : 0;
+    this.#originMs = wallMs - this.#clock.monotonicMs();
+  }
+
+  /** What time it is, ms since 1970. */
+  nowMs(): number {
+    const wallMs = this.#clock.wallMs();
+    const aheadMs = this.#aheadMs;
+    // How far our clock has jumped since. If by about what it was off, it was corrected. Otherwise
+    // back is wrong, while forward the machine may have slept.
+    const movedMs = wallMs - this.#clock.monotonicMs() - this.#originMs;
+    if (Math.round(movedMs / aheadMs) === 1) return Math.floor(wallMs);
+    return Math.floor(wallMs + aheadMs - (movedMs < -SET_BACK_MS ? movedMs : 0));
+  }
+
+  next(key: Key): number {
+    const nowMs = this.nowMs();
+    if (nowMs !== this.#nowMs) {
+      this.#nowMs = nowMs;
+      for (const [each, atMs] of this.#last) if (atMs < nowMs) this.#last.delete(each);
+    }
+    const last = this.#last.get(key) ?? 0;
+    const stamp = last < nowMs + AHEAD_MS_MAX ? Math.max(nowMs, 1 + last) : nowMs;
+    this.#last.set(key, stamp);
+    return stamp;
+  }
+}

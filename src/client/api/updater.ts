@@ -1,0 +1,190 @@
+/**
+ * Updates of one client: each reads, lets its caller change what it read, and writes that with the
+ * context of the read.
+ *
+ *   waiting ──turn──▶ reading ──▶ changing ──▶ writing ──applied──▶ done
+ *      ▲                                          │
+ *      └── pause ◀── nothing written, the context is old
+ *
+ * Those of one key take turns, a few at a time: each of many at once would leave a sibling, and each
+ * would have to merge those of all others.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import { hexOf } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { Executor, Timed } from './executor.ts';
+import { bytesOf } from './inputs.ts';
+import type { ValueInput } from './inputs.ts';
+import { isDegradable, mergedState } from '../datatypes/mergeable.ts';
+import type { AnyMergeable } from '../datatypes/mergeable.ts';
+import { jitteredMs } from '../transport/operation.ts';
+import type { Applied, Merge, UpdateOptions } from './options.ts';
+import { ownWriters } from '../datatypes/own-writers.ts';
+import { pause } from './pause.ts';
+import type { Reader } from './reader.ts';
+import type { Writer } from './writer.ts';
+
+export type Update = {
+  readonly key: Key;
+  /** What the caller does with the values read; the overloads of `update` pair it with `merge`. */
+  readonly change: (seen: never) => unknown;
+  readonly merge: Merge | AnyMergeable | undefined;
+  readonly options: Timed<UpdateOptions>;
+};
+
+/** A read of a key and a write that depends on it. */
+type Turn = Pick<Update, 'key' | 'options'>;
+
+/** As many requests for one key as a busy node lets wait. */
+const AT_ONCE = 8;
+/** Only a refused write starts another round. */
+const ROUNDS_MAX = 10;
+
+/** The updates of one key: how many are under way, and what lets the others begin. */
+type Line = { underWay: number; readonly waiting: Set<() => void> };
+
+export class Updater {
+  readonly #executor: Executor;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+  readonly #lines = new Map<Key, Line>();
+
+  constructor(executor: Executor, reader: Reader, writer: Writer) {
+    this.#executor = executor;
+    this.#reader = reader;
+    this.#writer = writer;
+  }
+
+  run(update: Update): Promise<Applied> {
+    return this.#inTurn(update, () => this.#once(update));
+  }
+
+  /** Deletes what it reads. Of many deletes at once each leaves a sibling, too, if only a tombstone. */
+  delete(turn: Turn): Promise<Applied> {
+    const { key, options } = turn;
+    return this.#inTurn(turn, async () => {
+      const { context } = await this.#reader.readFirst(key, options);
+      return this.#writer.write(key, 'tombstone', { ...options, context });
+    });
+  }
+
+  /** Does it `once` and, if nothing was written because the context was old, again. */
+  async #inTurn(turn: Turn, once: () => Promise<Applied>): Promise<Applied> {
+    const { key, options } = turn;
+    const { clock, random } = this.#executor;
+    for (let round = 1; ; round++) {
+      await this.#enter(turn);
+      try {
+        return await once();
+      } catch (error) {
+        if (round >= ROUNDS_MAX || !mayHelp(error, options)) throw error;
+      } finally {
+        this.#leave(key);
+      }
+      // Or clients that update one key would meet again and again.
+      await pause(clock, jitteredMs(random, round), options.signal);
+    }
+  }
+
+  async #once(update: Update): Promise<Applied> {
+    const { key, merge, options } = update;
+    // To merge siblings is to keep them, also where the key's prefix says that the last write wins.
+    const all = { ...options, lastWriteWins: options.lastWriteWins ?? (merge && false) };
+    const downTo = mayDegrade(update) ? 'no-owner' : undefined;
+    const { values, context, degraded } = await this.#reader.readFirst(key, all, downTo);
+    const taken = new Map<string, number>();
+    let value: Uint8Array | undefined;
+    try {
+      value = await this.#next(update, values, taken);
+      const applied = await this.#writer.write(key, value, { ...all, context });
+      return degraded ? { ...applied, degraded } : applied;
+    } catch (error) {
+      const refused = error instanceof CoterieError && error.outcome === 'refused';
+      // Without a value, it was the change that failed.
+      if (value === undefined || refused) ownWriters.giveBack(taken);
+      throw error;
+    }
+  }
+
+  /** The next value, by the caller's change. `taken` gets the writers that a mergeable one names. */
+  async #next(
+    update: Update,
+    siblings: readonly Uint8Array[],
+    taken: Map<string, number>,
+  ): Promise<Uint8Array> {
+    const { change, merge } = update;
+    const changed = (seen: unknown) => this.#changed(update, change(seen as never));
+    if (typeof merge !== 'object') {
+      const seen = merge === undefined ? siblings : mergedOf(siblings, merge);
+      return bytesOf((await changed(seen)) as ValueInput);
+    }
+    const tag = (): string => hexOf(this.#executor.random.bytes(8));
+    const { face, finish } = merge.edit(mergedState(merge, siblings) as never, {
+      nowMs: this.#writer.nowMs(),
+      tag,
+      writerAfter: (seen) => ownWriters.take(seen, taken, tag),
+    });
+    return merge.codec.encode(finish((await changed(face)) as never));
+  }
+
+  /** What the caller's change resolves to. It may take long, so others take their turns meanwhile. */
+  async #changed(update: Update, made: unknown): Promise<unknown> {
+    if (!(made instanceof Promise)) return made;
+    const { key, options } = update;
+    this.#leave(key);
+    const ends = new Set<() => void>();
+    const late = this.#untilLate(update, ends).then(() => {
+      const code = options.signal?.aborted === true ? 'CANCELLED' : 'TIMEOUT';
+      throw new CoterieError(code, 'the change was not ready in time', { outcome: 'refused' });
+    });
+    try {
+      return await Promise.race([made, late]);
+    } finally {
+      for (const end of ends) end();
+      this.#lineOf(key).underWay += 1;
+    }
+  }
+
+  /** Waits for a turn. One that comes too late is taken as well: then no time is left to read. */
+  async #enter(turn: Turn): Promise<void> {
+    const { underWay, waiting } = this.#lineOf(turn.key);
+    if (underWay >= AT_ONCE) await this.#untilLate(turn, waiting);
+    this.#lineOf(turn.key).underWay += 1;
+  }
+
+  #leave(key: Key): void {
+    const line = this.#lineOf(key);
+    line.underWay -= 1;
+    const [next] = line.waiting;
+    if (next !== undefined && line.underWay < AT_ONCE) next();
+    else if (line.underWay === 0) this.#lines.delete(key);
+  }
+
+  #lineOf(key: Key): Line {
+    const line = this.#lines.get(key) ?? { underWay: 0, waiting: new Set() };
+    this.#lines.set(key, line);
+    return line;
+  }
+
+  /** Until no time is left, or until it is ended. */
+  #untilLate({ options }: Turn, ends: Set<() => void>): Promise<void> {
+    const { clock } = this.#executor;
+    return pause(clock, options.deadlineMs - clock.monotonicMs(), options.signal, ends);
+  }
+}
+
+export const mergedOf = (siblings: readonly Uint8Array[], merge: Merge): Uint8Array | undefined =>
+  siblings.length < 2 ? siblings[0] : bytesOf(merge(siblings));
+
+/** Whether the write neither depends on what its read missed, nor replaces it (RULES A13). */
+const mayDegrade = ({ merge, options: { ifAbsent, ifContext, lastWriteWins } }: Update): boolean =>
+  isDegradable(merge) && !ifAbsent && !ifContext && !lastWriteWins;
+
+/** Whether nothing was written, and a fresh read may help. */
+const mayHelp = (error: unknown, { ifAbsent }: UpdateOptions): boolean =>
+  error instanceof CoterieError &&
+  error.outcome === 'refused' &&
+  // A value is there, whatever the next context has seen.
+  (error.code === 'CONDITION_NOT_MET' ? ifAbsent !== true : OLD.includes(error.code));
+
+const OLD: readonly string[] = ['BAD_CONTEXT', 'TOO_MANY_SIBLINGS'];

@@ -1,0 +1,64 @@
+/** What a get returns: the siblings of a key, and the context that lets a put replace them. */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { KeyState } from '../../core/record/record.ts';
+import type { ValueReply } from '../../wire/client-messages.ts';
+import { json, text } from '../datatypes/codecs.ts';
+import type { Codec } from '../datatypes/codecs.ts';
+import { seenIn } from '../datatypes/mergeable.ts';
+import type { Mergeable } from '../datatypes/mergeable.ts';
+
+/** What R replicas know of a key: no value, one, or several concurrent siblings. */
+export class Values {
+  readonly state: KeyState;
+  /** The siblings, in no particular order; empty unless the state is `found`. */
+  readonly values: readonly Uint8Array[];
+  /** Opaque; pass it to the put that replaces what was read here. */
+  readonly context: Uint8Array;
+  /** The node that answered, if it said so. */
+  readonly node: string | undefined;
+  /** Fewer than R owners answered, so this may lack writes that were applied earlier. */
+  readonly degraded: boolean;
+
+  constructor({ state, values, context, node, degraded }: ValueReply) {
+    this.state = state;
+    this.values = values;
+    this.context = context;
+    this.node = node;
+    this.degraded = degraded === true;
+  }
+
+  /** The one value, or undefined. Throws CoterieError BAD_ARGUMENT if there are siblings. */
+  bytes(): Uint8Array | undefined {
+    if (this.values.length > 1) {
+      const message = `this key has ${this.values.length} siblings: merge them, as update() does`;
+      throw new CoterieError('BAD_ARGUMENT', message, { siblings: this.values.length });
+    }
+    return this.values[0];
+  }
+
+  /** Like `bytes`, decoded. Throws CoterieError BAD_ARGUMENT if it is not UTF-8 as well. */
+  text(): string | undefined {
+    const bytes = this.bytes();
+    return bytes && text.decode(bytes);
+  }
+
+  /** Each sibling as text. Throws CoterieError BAD_ARGUMENT if one is not UTF-8. */
+  texts(): readonly string[] {
+    return this.decoded(text);
+  }
+
+  /** All siblings merged, as a reader of `type` sees them; an empty face if there are none. */
+  as<State, Face>(type: Mergeable<State, Face, never>): Face {
+    return seenIn(type, this.values);
+  }
+
+  /** Each sibling decoded. Throws CoterieError BAD_ARGUMENT. */
+  decoded<T>(codec: Codec<T>): readonly T[] {
+    return this.values.map((value) => codec.decode(value));
+  }
+
+  /** Each sibling parsed. Throws CoterieError BAD_ARGUMENT if one is not JSON. */
+  json<T = unknown>(): readonly T[] {
+    return this.decoded(json<T>());
+  }
+}

@@ -1,0 +1,107 @@
+/** Writes of one client: each put keeps its id and time through all tries (RULES A7, A8). */
+import { CoterieError } from '../../core/base/errors.ts';
+import { hexOf, putId } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { PutRequest } from '../../wire/client-messages.ts';
+import type { BuildRequest, Executor, Timed } from './executor.ts';
+import { contextsOf } from './inputs.ts';
+import type { Answered } from '../transport/operation.ts';
+import type { Applied, PutOptions, WriteOptions } from './options.ts';
+import { expected, modeOf, timesOf } from './requests.ts';
+import type { NewPut } from './requests.ts';
+import type { Session } from './session.ts';
+import { Stamps } from './stamps.ts';
+
+export class Writer {
+  readonly #executor: Executor;
+  readonly #session: Session | undefined;
+  readonly #stamps: Stamps;
+  /** Puts without a time yet, in the order they began. */
+  #untimed = new Map<NewPut, PutOptions>();
+
+  constructor(executor: Executor, session: Session | undefined) {
+    this.#executor = executor;
+    this.#session = session;
+    this.#stamps = new Stamps(executor.clock);
+    executor.events.on((event) => {
+      if (event.type === 'connected') this.#stamps.heard(event.nowMs);
+    });
+  }
+
+  nowMs(): number {
+    return this.#stamps.nowMs();
+  }
+
+  async write(
+    key: Key,
+    value: Uint8Array | 'tombstone',
+    options: Timed<WriteOptions>,
+  ): Promise<Applied> {
+    return this.put(this.newPut(key, value, options), options);
+  }
+
+  /** `earlier`: how a try before this one failed. */
+  async put(put: NewPut, options: Timed<PutOptions>, earlier?: CoterieError): Promise<Applied> {
+    try {
+      return await this.#send(put, options, earlier);
+    } catch (error) {
+      if (!(error instanceof CoterieError) || error.outcome !== 'refused') throw error;
+      const { now } = error.details;
+      if (typeof now !== 'number' || options.writtenAtMs !== undefined) throw error;
+      // Our clock was set since a node last told the time.
+      this.#stamps.heard(now);
+      const { key, value, contexts } = put;
+      return this.#send(this.newPut(key, value, { ...options, context: contexts }), options);
+    }
+  }
+
+  /** A put as all its tries repeat it: one id, one time. */
+  newPut(key: Key, value: Uint8Array | 'tombstone', options: WriteOptions): NewPut {
+    const { context, w, dw, strict = false, lastWriteWins, traceparent } = options;
+    const { ifAbsent, ifContext } = options;
+    const put: NewPut = {
+      type: 'put',
+      key,
+      value,
+      contexts: contextsOf(context),
+      putId: putId(hexOf(this.#executor.random.bytes(8))),
+      strict,
+      mode: modeOf(lastWriteWins),
+      onlyIf: ifAbsent ? 'absent' : ifContext ? 'seen' : undefined,
+      w,
+      dw,
+      traceparent,
+      ...timesOf(options, 0),
+    };
+    this.#untimed.set(put, options);
+    return put;
+  }
+
+  /** Makes one try of a put. Its time is set only now, when a node has told us what time it is. */
+  tryOf(put: NewPut, timeoutMs: number, attempt: number): PutRequest {
+    for (const [each, options] of this.#untimed) {
+      Object.assign(each, timesOf(options, this.#stamps.next(each.key)));
+    }
+    // Not cleared, which would keep old puts alive (core/number-map.ts).
+    this.#untimed = new Map();
+    return { timeoutMs, attempt, ...put };
+  }
+
+  async #send(put: NewPut, options: Timed, earlier?: CoterieError): Promise<Applied> {
+    const build: BuildRequest = (timeoutMs, attempt) => this.tryOf(put, timeoutMs, attempt);
+    try {
+      const more = { key: put.key, earlier };
+      return this.applied(put, await this.#executor.run(build, options, more));
+    } finally {
+      // It may never have been sent.
+      this.#untimed.delete(put);
+    }
+  }
+
+  /** The result of a put. The session remembers it, so that later reads include it. */
+  applied(put: NewPut, reply: Answered): Applied {
+    const { acks, durable, context } = expected(reply, 'applied');
+    this.#session?.wrote(put, context, this.#executor.clock.monotonicMs());
+    return { outcome: 'applied', acks, durable, context };
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * A read coordinated by the client (paper § 6.4): it runs the nodes' get machine over the client's
+ * own connections and returns the value a node would. Its context is that of a replica that holds
+ * the whole merged record or, if none does, those of all replicas that answered.
+ */
+import { getMachine } from '../../../actors/get.ts';
+import type { GetEvent, GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { startRead } from '../../core/quorum/read-tally.ts';
+import { decodeRecord } from '../../core/record/record-bytes.ts';
+import { UNLIMITED, keyStateOf, sameRecord, shownValues } from '../../core/record/record.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import { chartOf } from '../../host/chart.ts';
+import { LightLife } from '../../host/light-host.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type {
+  GetRequest,
+  HandledRequest,
+  ReplicaReplyToClient,
+  ValueReply,
+} from '../../wire/client-messages.ts';
+import { bundled } from './context-bundle.ts';
+import type { Answer } from './node-connection.ts';
+
+export type ClientReadParts = {
+  readonly clock: Pick<Clock, 'setTimeout' | 'clearTimeout'>;
+  /** Sends to one replica and calls `answered` once; undefined if the node cannot be asked. */
+  readonly ask: (
+    node: NodeId,
+    request: HandledRequest,
+    answered: (answer: Answer) => void,
+  ) => object | undefined;
+  /** Whether an extra replica, beyond R, may be asked just for speed. */
+  readonly mayHedge: () => boolean;
+  readonly patienceMs: number;
+};
+
+export type ClientRead = {
+  readonly value: ValueReply;
+  /** The owner that answered first; the next put goes there. */
+  readonly fastest: NodeId;
+};
+
+/** Reads from `candidates`, owners in the order to ask them; `done` gets undefined on failure. */
+export const readFromReplicas = (
+  parts: ClientReadParts,
+  get: GetRequest & { readonly r: number },
+  candidates: readonly NodeId[],
+  done: (read: ClientRead | undefined) => void,
+): { cancel(): void } => {
+  const answers = new Map<NodeId, { context: Uint8Array; record: RecordOfKey | undefined }>();
+  let [asked, state]: [number, 'reading' | 'done'] = [0, 'reading'];
+  const finish = (read: ClientRead | undefined): void => {
+    if (state === 'done') return;
+    state = 'done';
+    done(read);
+  };
+  const hear = (event: GetEvent): void => life.send(event);
+  const refused = (node: NodeId): void => hear({ type: 'replica.refused', node });
+  const ports: GetPorts = {
+    read: (_, key, node, want) => {
+      asked += answers.has(node) ? 0 : 1;
+      const hedges = asked > get.r && answers.size < get.r;
+      // Later, because the machine must record that it asked before it hears the refusal.
+      const later = (task: () => void): void => void parts.clock.setTimeout(task, 0);
+      if (hedges && !parts.mayHedge()) return later(() => refused(node));
+      const call = parts.ask(node, { type: 'replica-get', key, want }, (answer) => {
+        const reply = answer.type === 'replied' ? answer.reply : undefined;
+        if (reply?.type !== 'replica-is') return refused(node);
+        const record = recordOf(reply);
+        if (record === 'malformed') return refused(node);
+        answers.set(node, { context: reply.context, record });
+        hear({ type: 'replica.answered', node, role: reply.role, record });
+      });
+      if (call === undefined) later(() => refused(node));
+    },
+    // Clients never send records, so one owner is asked to read from all and repair.
+    repair: (key, _, to) => {
+      parts.ask(to, { type: 'repair', key, timeoutMs: get.timeoutMs }, () => undefined);
+    },
+    reply: (_, reply) => finish(reply.type === 'failed' ? undefined : readOf(reply, get, answers)),
+  };
+  const input: GetInput = {
+    request: 0,
+    key: get.key,
+    tally: startRead(candidates, get),
+    ports,
+    // The replicas' limits are unknown here, and a longer record is no reason to repair.
+    limits: UNLIMITED,
+    timeoutMs: get.timeoutMs,
+    patienceMs: parts.patienceMs,
+    lingerMs: LINGER_MS,
+  };
+  const life = new LightLife(GET_CHART, input, parts.clock, {
+    done: () => undefined,
+    crashed: () => finish(undefined),
+  });
+  life.start();
+  return {
+    cancel: () => {
+      state = 'done';
+      life.stop();
+    },
+  };
+};
+
+const GET_CHART = chartOf(getMachine)!;
+
+/** How long to wait for late answers, which only show who needs repair. */
+const LINGER_MS = 500;
+
+const readOf = (
+  { record, fastest }: Exclude<GetReply, { type: 'failed' }>,
+  get: GetRequest,
+  answers: ReadonlyMap<NodeId, { context: Uint8Array; record: RecordOfKey | undefined }>,
+): ClientRead => {
+  const values = shownValues(record, get.mode ?? 'causal');
+  const all = [...answers.values()];
+  const whole = all.find((answer) => answer.record && sameRecord(answer.record, record));
+  const contexts = whole === undefined ? all.map(({ context }) => context) : [whole.context];
+  const state = keyStateOf(record, values);
+  const context = bundled(contexts);
+  return { fastest, value: { type: 'value', state, values, context, node: fastest } };
+};
+
+const recordOf = ({ record }: ReplicaReplyToClient): RecordOfKey | undefined | 'malformed' => {
+  if (record === undefined) return undefined;
+  try {
+    return decodeRecord(record);
+  } catch {
+    return 'malformed';
+  }
+};

@@ -1,0 +1,351 @@
+/**
+ * One connection to one node: HELLO and WELCOME, then many requests in flight, matched by id.
+ *
+ *   opening ──opened, WELCOME──▶ ready ──GOING_AWAY──▶ leaving ──last answer──▶ closed
+ *      └── failed, refused, silent ──▶ closed ◀── lost ──┘
+ */
+import { parseNodeAddress } from '../../core/input/addresses.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { NumberMap } from '../../core/collections/number-map.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Connection, ConnectionEvents } from '../../ports/links.ts';
+import { PROTOCOL_VERSION, PUSH_ID, REQUEST_ID_MAX } from '../../wire/client-messages.ts';
+import type {
+  FinalReply,
+  HandledReply,
+  HandledRequest,
+  PartReply,
+  ServerReply,
+  WelcomeReply,
+} from '../../wire/client-messages.ts';
+import { decodeServerReply } from '../../wire/reply-codec.ts';
+import { encodeClientRequest } from '../../wire/request-encoder.ts';
+import type { Events } from './events.ts';
+import type { KnownCluster, Mismatch } from './known-cluster.ts';
+
+/** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */
+export type Socket = Pick<Connection, 'send' | 'close'>;
+/**
+ * Opens sockets. `opened` or `closed` follows, never within the call, as in the port Links. Throws
+ * on addresses that the platform refuses to dial.
+ */
+export type Sockets = { dial(address: string, events: ConnectionEvents): Socket };
+
+export type ConnectionOptions = {
+  readonly sockets: Sockets;
+  readonly clock: Clock;
+  /** The program's name, for the node's logs. */
+  readonly name?: string | undefined;
+  readonly token?: string | undefined;
+  /** 0: each refusal is final, and the sooner it is heard the better. */
+  readonly retriesMax?: number | undefined;
+  /** Receives what the node pushes. */
+  readonly events?: Events | undefined;
+  /**
+   * How often to ping the node by message, ms. A node still silent at the next ping is given up,
+   * unless large messages on a slow wire explain it. Absent: the sockets do the pinging.
+   */
+  readonly pingEveryMs?: number | undefined;
+};
+
+export type ConnectionParts = ConnectionOptions & {
+  readonly address: string;
+  readonly knownCluster: KnownCluster;
+  /** The node that must answer, if any one will not do. */
+  readonly node?: string | undefined;
+  readonly ready: (welcome: WelcomeReply) => void;
+  /** Gets the nodes' new addresses. */
+  readonly moved?: (addresses: readonly string[]) => void;
+  /** The node may still answer what it has, but takes no more. */
+  readonly leaving: () => void;
+  /** Called once, last but for the `lost` answers; `code` is the socket's, if it closed. */
+  readonly closed: (reason: string, code?: number) => void;
+};
+
+/** A node that accepts the connection but stays silent must not use up the whole deadline. */
+const WELCOME_TIMEOUT_MS = 2000;
+/** A wire of about one megabit a second is not taken for dead, for up to this many heartbeats. */
+const SLOW_BYTES_PER_MS = 128;
+const SILENT_BEATS_MAX = 10;
+/** Requests at once to a node that names no limit. */
+const IN_FLIGHT_MAX = 128;
+const HELLO_ID = 1;
+const NORMAL_CLOSE = 1000;
+
+export type Answer =
+  | { readonly type: 'replied'; readonly reply: FinalReply }
+  /** One of several answers; the last is still to come. */
+  | { readonly type: 'part'; readonly part: PartReply }
+  | { readonly type: 'lost'; readonly reason: string };
+
+export type Asked = {
+  /** Whether the node has answered nothing since, not even other requests. */
+  cancel(): boolean;
+};
+
+export class NodeConnection {
+  readonly #parts: ConnectionParts;
+  /** Undefined if the platform refused to dial. */
+  readonly #socket: Socket | undefined;
+  readonly #waiting = new NumberMap<(answer: Answer) => void>();
+  #lastId = HELLO_ID;
+  #answers = 0;
+  #inFlightMax = IN_FLIGHT_MAX;
+  /** Requests at once that the node seems to keep up with, at most `#inFlightMax`. */
+  #room = IN_FLIGHT_MAX;
+  #frameBytesMax = Infinity;
+  #node: NodeId | undefined;
+  #mismatch: Mismatch | undefined;
+  /** Whether the node named no cluster in its WELCOME. */
+  #isJoining = false;
+  /** Heartbeats since the node was last heard. */
+  #silentBeats = 0;
+  /** Bytes, either way, that may not have arrived yet; and how many the next pong confirms. */
+  #onTheWay = 0;
+  #pinged: number | undefined;
+  /** The time limit of WELCOME, then the next heartbeat. */
+  #timer: Timer | undefined;
+  #state: 'opening' | 'ready' | 'leaving' | 'closed' = 'opening';
+
+  constructor(parts: ConnectionParts) {
+    this.#parts = parts;
+    const { sockets, clock, address } = parts;
+    try {
+      this.#socket = sockets.dial(address, {
+        opened: () => this.#hello(),
+        received: (frame) => this.#received(frame),
+        closed: (code, reason) => this.#end(reason === '' ? `closed with ${code}` : reason, code),
+      });
+    } catch (error) {
+      // Another node may have told us a wrong address: it fails like an unreachable one.
+      clock.endOfTurn(() => this.#end(String(error)));
+    }
+  }
+
+  get address(): string {
+    return this.#parts.address;
+  }
+
+  /** Whether the node ever sent WELCOME. */
+  get wasReady(): boolean {
+    return this.#node !== undefined;
+  }
+
+  /** The node that sent WELCOME. */
+  get node(): NodeId | undefined {
+    return this.#node;
+  }
+
+  /** Set if the connection was closed because the wrong node answered. */
+  get mismatch(): Mismatch | undefined {
+    return this.#mismatch;
+  }
+
+  /** Whether the node can take one more request now. */
+  get hasRoom(): boolean {
+    return this.#state === 'ready' && this.#waiting.size + 1 <= this.#room;
+  }
+
+  /** Sends `request`; needs room. Any parts are answered first, then the end, unless cancelled. */
+  ask(request: HandledRequest, answered: (answer: Answer) => void): Asked {
+    const id = this.#freeId();
+    const answers = this.#answers;
+    this.#waiting.set(id, answered);
+    const frameBytesMax = this.#frameBytesMax;
+    try {
+      const frame = encodeClientRequest(id, request);
+      const { length } = frame;
+      if (length > frameBytesMax) {
+        // The node would close the connection, and all other requests on it would be lost.
+        const message = `a message is at most ${frameBytesMax} bytes, found ${length}`;
+        this.#refuse(id, 'VALUE_TOO_LARGE', message, { frameBytesMax });
+      } else {
+        this.#onTheWay += length;
+        this.#socket?.send(frame);
+      }
+    } catch (error) {
+      // A wrong option in a program without types, for example.
+      this.#refuse(id, 'BAD_ARGUMENT', `the request cannot be encoded: ${String(error)}`);
+    }
+    return {
+      cancel: () => {
+        if (!this.#waiting.delete(id)) return false;
+        this.#socket?.send(encodeClientRequest(id, { type: 'cancel' }));
+        this.#closeIfDone();
+        return answers === this.#answers;
+      },
+    };
+  }
+
+  /** Takes no more requests, and closes after the last answer. */
+  leave(): void {
+    if (this.#state !== 'ready') return;
+    this.#state = 'leaving';
+    this.#parts.leaving();
+    this.#closeIfDone();
+  }
+
+  close(): void {
+    this.#abandon('closed by the client');
+  }
+
+  #hello(): void {
+    if (this.#state !== 'opening') return;
+    const { clock, name = 'coterie.js', token } = this.#parts;
+    this.#timer = clock.setTimeout(() => this.#abandon('no WELCOME in time'), WELCOME_TIMEOUT_MS);
+    const versions = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
+    const hello = { type: 'hello', ...versions, client: name, token } as const;
+    this.#socket?.send(encodeClientRequest(HELLO_ID, hello));
+  }
+
+  #received(frame: Uint8Array): void {
+    if (this.#state === 'closed') return;
+    this.#silentBeats = 0;
+    const decoded = decodeServerReply(frame);
+    if (decoded.type === 'bad') return this.#abandon(`a malformed answer: ${decoded.reason}`);
+    if (decoded.type === 'reply') return this.#take(decoded.id, decoded.reply);
+    // Unknown pushes are for newer clients; an answer must be understood.
+    if (decoded.id !== PUSH_ID) this.#abandon('an answer of an unknown kind');
+  }
+
+  #take(id: number, reply: ServerReply): void {
+    switch (reply.type) {
+      case 'going-away':
+        this.#parts.events?.emit({ ...reply, address: this.address });
+        return this.leave();
+      case 'ring-changed': {
+        const { type, ringVersion, addresses } = reply;
+        // It may be in a cluster now, and only a new WELCOME tells in which.
+        if (this.#isJoining) return this.leave();
+        this.#parts.moved?.(addresses);
+        return this.#parts.events?.emit({ type, ringVersion });
+      }
+      case 'pong':
+        this.#onTheWay -= this.#pinged ?? 0;
+        this.#pinged = undefined;
+        return;
+      case 'coming':
+        this.#onTheWay += reply.bytes;
+        return;
+      case 'welcome':
+        return this.#welcomed(reply);
+      case 'failed':
+        // Before WELCOME it refuses our HELLO; with id 0, some message of ours, it cannot say
+        // which.
+        if (this.#state === 'opening' || id === PUSH_ID) {
+          return this.#abandon(`${reply.code}: ${reply.message}`);
+        }
+        return this.#answered(id, reply);
+      default:
+        return this.#answered(id, reply);
+    }
+  }
+
+  #welcomed(welcome: WelcomeReply): void {
+    if (this.#state !== 'opening') return;
+    this.#mismatch = this.#parts.knownCluster.check(welcome, this.#parts.node);
+    if (this.#mismatch !== undefined) return this.#abandon(this.#mismatch.reason);
+    this.#endTimer();
+    this.#state = 'ready';
+    this.#isJoining = welcome.cluster === '';
+    this.#node = welcome.node;
+    const { inFlightMax = IN_FLIGHT_MAX, frameBytesMax = Infinity } = welcome.limits;
+    this.#inFlightMax = this.#room = Math.max(1, inFlightMax);
+    this.#frameBytesMax = frameBytesMax;
+    this.#pingLater();
+    this.#parts.ready(welcome);
+  }
+
+  #pingLater(): void {
+    const { clock, pingEveryMs } = this.#parts;
+    if (pingEveryMs === undefined || this.#state === 'closed') return;
+    this.#timer = clock.setTimeout(() => {
+      // On a slow wire, the answer to a ping queues behind large messages.
+      const slowBeats = this.#onTheWay / (pingEveryMs * SLOW_BYTES_PER_MS);
+      if (this.#silentBeats > Math.min(SILENT_BEATS_MAX, slowBeats)) {
+        return this.#abandon('it is silent');
+      }
+      this.#silentBeats += 1;
+      if (this.#pinged === undefined) {
+        this.#pinged = this.#onTheWay;
+        this.#socket?.send(encodeClientRequest(this.#freeId(), { type: 'ping' }));
+      }
+      this.#pingLater();
+    }, pingEveryMs);
+  }
+
+  #answered(id: number, reply: HandledReply): void {
+    this.#answers += 1;
+    const answered = this.#waiting.get(id);
+    // The request was cancelled.
+    if (answered === undefined) return;
+    if (reply.type === 'part') return answered({ type: 'part', part: reply });
+    this.#waiting.delete(id);
+    // The others wait here, rather than be refused: as many as it took, then one more each round.
+    const isBusy =
+      reply.type === 'failed' && reply.code === 'OVERLOADED' && !reply.details['sameKey'];
+    this.#room =
+      isBusy && this.#parts.retriesMax !== 0
+        ? Math.max(1, this.#waiting.size)
+        : Math.min(this.#inFlightMax, this.#room + 1 / this.#room);
+    // This node may serve later, but others can serve now.
+    if (reply.type === 'failed' && (reply.code === 'GOING_AWAY' || reply.code === 'NOT_READY')) {
+      this.leave();
+    }
+    answered({ type: 'replied', reply });
+    this.#closeIfDone();
+  }
+
+  /** Answers a request that was not sent, after `ask` has returned. */
+  #refuse(id: number, code: ErrorCode, message: string, details: ErrorDetails = {}): void {
+    const reply = { type: 'failed', code, message, details } as const;
+    this.#parts.clock.endOfTurn(() => this.#answered(id, reply));
+  }
+
+  #freeId(): number {
+    do {
+      this.#lastId = (this.#lastId % REQUEST_ID_MAX) + 1;
+    } while (this.#waiting.has(this.#lastId));
+    return this.#lastId;
+  }
+
+  #closeIfDone(): void {
+    if (this.#state === 'leaving' && this.#waiting.size === 0) this.#abandon('it went away');
+  }
+
+  #abandon(reason: string): void {
+    if (this.#state === 'closed') return;
+    this.#socket?.close(NORMAL_CLOSE, '');
+    this.#end(reason);
+  }
+
+  #endTimer(): void {
+    if (this.#timer !== undefined) this.#parts.clock.clearTimeout(this.#timer);
+  }
+
+  #end(reason: string, code?: number): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#endTimer();
+    const left = [...this.#waiting.values()];
+    this.#waiting.clear();
+    this.#parts.closed(reason, code);
+    for (const answered of left) answered({ type: 'lost', reason });
+  }
+}
+
+/** Throws CoterieError BAD_ARGUMENT unless every address is `ws://host:port` or `wss://…`. */
+export const checkedAddresses = (addresses: readonly string[]): readonly string[] => {
+  const wrong = addresses.find((address) => !isAddress(address));
+  if (wrong !== undefined || addresses.length === 0) {
+    const found = wrong === undefined ? 'none' : JSON.stringify(wrong);
+    throw new CoterieError('BAD_ARGUMENT', `expected ws://host:port of a node, found ${found}`);
+  }
+  return [...new Set(addresses.map((address) => address.replace(/\/$/, '')))];
+};
+
+/** Whether `address` can be dialled as it is. */
+export const isAddress = (address: string): boolean =>
+  parseNodeAddress(address) === address.replace(/\/$/, '');

@@ -1,0 +1,364 @@
+/**
+ * One operation of a client: tries a request until it gets a final answer or the deadline passes,
+ * and always knows what became of the write.
+ *
+ *   trying ──answer──▶ done         (after silence another node is tried as well)
+ *    │  ▲ └─ lost, or a failure that may pass ─▶ resting (full jitter)
+ *    │  └────────────────────────────────────────┘
+ *    └─ deadline, signal, close ─▶ failed: refused if nothing was sent or every node that answered
+ *                                  wrote nothing, else unknown
+ *
+ * A retry repeats the put id and the time of writing, so it never makes a sibling (A7). After one
+ * try of unknown outcome the operation ends applied or unknown, never refused. While a try is still
+ * open, the failure of another ends nothing.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ErrorDetails } from '../../core/base/errors.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { FinalReply, HandledRequest, PartReply } from '../../wire/client-messages.ts';
+import type { Events } from './events.ts';
+import type { RetryBudget } from './restraint.ts';
+import type { Call, Ending, Transport } from './transport.ts';
+
+export type OperationParts = {
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly budget: RetryBudget;
+  readonly events: Events;
+};
+
+export type OperationPlan = {
+  /** Makes the request of one try. The node gives up after `timeoutMs`; puts carry `attempt`. */
+  readonly build: (timeoutMs: number, attempt: number) => HandledRequest;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+  /** How often to retry after a node answered with a failure, unless it says when to come back. */
+  readonly retriesMax: number;
+  /** The same for a quorum refused because too few nodes can be reached. */
+  readonly quorumRetriesMax: number;
+  /** Never retry after a try that was sent has ended, even by a broken connection. */
+  readonly tries?: 'one';
+  readonly signal?: AbortSignal | undefined;
+  /** How a try before this operation failed. */
+  readonly earlier?: CoterieError | undefined;
+  /** Set for a get or put of one key, so that an owner of it can be asked. */
+  readonly key?: Key;
+  /** Gets each answer to a request for many keys. */
+  readonly part?: (part: PartReply) => void;
+};
+
+/** Any final answer but a failure. */
+export type Answered = Exclude<FinalReply, FailedReply>;
+
+/** Rejects with CoterieError. */
+export const runOperation = (parts: OperationParts, plan: OperationPlan): Promise<Answered> =>
+  new Promise((resolve, reject) => new Operation(parts, plan, resolve, reject).start());
+
+const PAUSE_MS = 50;
+const PAUSE_MS_MAX = 1000;
+/** The node's deadline is this much before ours, so that its answer (who acked) still arrives. */
+const MARGIN_MS_MAX = 50;
+
+/**
+ * A request that waits for its turn longer than this share of its time is not sent any more. Else,
+ * under steady overload, each would be sent just too late, and nodes would work in vain.
+ */
+const WORTHWHILE = 0.9;
+
+/**
+ * A try that is silent for this share of the time gets a speculative retry at another node, since
+ * its node may be cut off from the others. Each further one waits twice as long.
+ */
+const SILENCE = 1 / 4;
+const SILENCE_MS_MIN = 50;
+/** The requests that any node answers alike. */
+const FOR_ANY_NODE: readonly string[] = ['get', 'put', 'get-many', 'put-many', 'scan'];
+
+type Try = {
+  call: Call | undefined;
+  isSent: boolean;
+  /** Whether it began while another was open. */
+  readonly isSpeculative: boolean;
+};
+
+/** How a try fails that got no answer. */
+const UNANSWERED: readonly string[] = ['CONNECTION_LOST', 'CANCELLED'];
+
+const tooLate = (): CoterieError =>
+  new CoterieError('TIMEOUT', 'no time was left to ask a node', { outcome: 'refused' });
+
+/** Full jitter: uniform below a ceiling that doubles with each failure, ms. `failures` is from 1. */
+export const jitteredMs = (random: Random, failures: number): number =>
+  random.fraction() * Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** Math.min(failures - 1, 10));
+
+/** How a try failed; undefined if it never left this process. */
+const errorOf = ({ isSent }: Try, ending: Ending): CoterieError | undefined => {
+  if (ending.type === 'replied' && ending.reply.type === 'failed') {
+    const { code, message, details } = ending.reply;
+    return new CoterieError(code, message, details);
+  }
+  if (ending.type !== 'lost' || !isSent) return undefined;
+  return new CoterieError('CONNECTION_LOST', `no answer: ${ending.reason}`);
+};
+
+class Operation {
+  readonly #parts: OperationParts;
+  readonly #plan: OperationPlan;
+  readonly #resolve: (reply: Answered) => void;
+  readonly #reject: (error: CoterieError) => void;
+  readonly #onAbort = (): void => this.#cancelled('cancelled by its caller');
+  #state: 'trying' | 'resting' | 'done' = 'resting';
+  /** Oldest first. */
+  #open: readonly Try[] = [];
+  #deadline: Timer | undefined;
+  #pause: Timer | undefined;
+  #silence: Timer | undefined;
+  #silenceMs = 0;
+  /** Tries that left this process. */
+  #sent = 0;
+  #failures = 0;
+  /** Whether a retry was taken from the budget. */
+  #budgeted = false;
+  #last: CoterieError | undefined;
+  /** The newest failure after which the write may have happened. */
+  #unknown: CoterieError | undefined;
+
+  constructor(
+    parts: OperationParts,
+    plan: OperationPlan,
+    resolve: (reply: Answered) => void,
+    reject: (error: CoterieError) => void,
+  ) {
+    this.#parts = parts;
+    this.#plan = plan;
+    if (plan.earlier?.outcome === 'unknown') this.#unknown = plan.earlier;
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  start(): void {
+    const { signal, earlier } = this.#plan;
+    if (signal?.aborted === true) return this.#onAbort();
+    const leftMs = this.#leftMs();
+    if (leftMs <= 0) return this.#fail(earlier ?? tooLate());
+    signal?.addEventListener('abort', this.#onAbort, { once: true });
+    this.#deadline = this.#parts.clock.setTimeout(() => this.#late(), leftMs * WORTHWHILE);
+    this.#silenceMs = Math.max(SILENCE_MS_MIN, Math.floor(leftMs * SILENCE));
+    // If no node answered the earlier try, ask another at once.
+    if (earlier === undefined || UNANSWERED.includes(earlier.code)) this.#try();
+    else this.#failed(earlier);
+  }
+
+  #leftMs(): number {
+    return this.#plan.deadlineMs - this.#parts.clock.monotonicMs();
+  }
+
+  /** Whether a node may still answer. */
+  get #isAwaited(): boolean {
+    return this.#open.some(({ isSent }) => isSent);
+  }
+
+  /** `silent`: the nodes of the tries that stay open. */
+  #try(silent?: readonly NodeId[]): void {
+    this.#state = 'trying';
+    const { transport } = this.#parts;
+    const { part, key } = this.#plan;
+    const one: Try = { call: undefined, isSent: false, isSpeculative: silent !== undefined };
+    this.#open = [...this.#open, one];
+    one.call = transport.request(
+      () => this.#build(one),
+      (ending) => this.#ended(one, ending),
+      part &&
+        ((answer) => {
+          if (this.#state !== 'done') this.#awaitSilence();
+          part(answer);
+        }),
+      key,
+      silent,
+    );
+  }
+
+  #build(one: Try): HandledRequest {
+    const leftMs = this.#leftMs();
+    const timeoutMs = Math.floor(leftMs - Math.min(MARGIN_MS_MAX, leftMs / 10));
+    this.#sent += 1;
+    // If all earlier tries were refused, nothing is written: this still counts as the first try,
+    // which may replace (A8).
+    const isFirst = this.#unknown === undefined && !this.#isAwaited;
+    one.isSent = true;
+    const request = this.#plan.build(Math.max(1, timeoutMs), isFirst ? 1 : Math.max(2, this.#sent));
+    if (FOR_ANY_NODE.includes(request.type)) this.#awaitSilence();
+    return request;
+  }
+
+  #awaitSilence(ms = this.#silenceMs): void {
+    this.#endSilence();
+    this.#silence = this.#parts.clock.setTimeout(() => this.#speculate(), ms);
+  }
+
+  #endSilence(): void {
+    if (this.#silence !== undefined) this.#parts.clock.clearTimeout(this.#silence);
+    this.#silence = undefined;
+  }
+
+  /** Asks another node as well, within the retry budget. */
+  #speculate(): void {
+    const { clock, random, budget, events } = this.#parts;
+    const silent = this.#open.flatMap(({ call }) => call?.asked?.() ?? []);
+    if (silent.length === 0 || this.#open.some(({ isSent }) => !isSent)) return;
+    if (budget.spend(clock.monotonicMs()) === 'denied') {
+      events.emit({ type: 'retry-held-back', attempt: this.#sent });
+      return this.#awaitSilence(PAUSE_MS + jitteredMs(random, 3));
+    }
+    this.#silenceMs *= 2;
+    this.#try(silent);
+  }
+
+  #ended(one: Try, ending: Ending): void {
+    if (!this.#open.includes(one)) return;
+    if (ending.type === 'closed') return this.#cancelled('the client was closed');
+    this.#open = this.#open.filter((other) => other !== one);
+    if (ending.type === 'replied' && ending.reply.type !== 'failed') {
+      if (this.#budgeted || one.isSpeculative) this.#parts.budget.giveBack();
+      // The nodes of tries that began later than the one that was served are not to blame.
+      this.#stop(one.isSpeculative ? undefined : 'unwanted');
+      return this.#resolve(ending.reply);
+    }
+    const error = errorOf(one, ending);
+    if (error !== undefined) this.#last = error;
+    if (error?.outcome === 'unknown') this.#unknown = error;
+    if (this.#isAwaited) {
+      if (error?.retryable === false) this.#endSilence();
+      else
+        this.#awaitSilence(
+          Number(error?.details['retryAfterMs'] ?? 0) + jitteredMs(this.#parts.random, this.#sent),
+        );
+      return;
+    }
+    this.#endTries('unwanted');
+    if (ending.type === 'full') return this.#crowded(ending.waiting);
+    if (ending.type === 'replied') return this.#failed(error!);
+    if (error !== undefined && this.#plan.tries === 'one') return this.#fail(error);
+    this.#rest(0, 'free');
+  }
+
+  #failed(error: CoterieError): void {
+    const { code, details } = error;
+    this.#last = error;
+    if (error.outcome === 'unknown') this.#unknown = error;
+    // A newer node may use codes unknown here, so its own `retryable` goes first.
+    const { retryable = error.retryable, retryAfterMs } = details;
+    const refusedQuorum = code === 'QUORUM_NOT_MET' && error.outcome === 'refused';
+    const { retriesMax, quorumRetriesMax } = this.#plan;
+    // A node that says when to come back is asked until the deadline, however often.
+    const isAskedBack = typeof retryAfterMs === 'number' && retriesMax > 0;
+    if (!isAskedBack) this.#failures += 1;
+    if (retryable !== true || this.#failures > (refusedQuorum ? quorumRetriesMax : retriesMax)) {
+      return this.#fail(this.#withEarlier(error));
+    }
+    this.#parts.events.emit({ type: 'retrying', attempt: this.#sent, code });
+    this.#rest(isAskedBack ? retryAfterMs : 0, 'budgeted');
+  }
+
+  /** A retry after a lost connection is free: that try cost no node a request. */
+  #rest(leastMs: number, retry: 'free' | 'budgeted', failures = Math.max(1, this.#sent)): void {
+    this.#state = 'resting';
+    const { clock, random, budget } = this.#parts;
+    const pauseMs = leastMs + jitteredMs(random, failures);
+    // After a pause beyond the deadline we would know no more than now.
+    if (pauseMs >= this.#leftMs() && this.#last !== undefined) return this.#expired();
+    this.#pause = clock.setTimeout(() => {
+      if (retry === 'free') return this.#try();
+      if (budget.spend(clock.monotonicMs()) === 'granted') {
+        this.#budgeted = true;
+        return this.#try();
+      }
+      this.#parts.events.emit({ type: 'retry-held-back', attempt: this.#sent });
+      this.#rest(0, retry, Infinity);
+    }, pauseMs);
+  }
+
+  #late(): void {
+    const { transport, clock } = this.#parts;
+    const isQueued = this.#state === 'trying' && !this.#isAwaited;
+    if (isQueued && transport.problem() === undefined) return this.#expired();
+    this.#deadline = clock.setTimeout(() => this.#expired(), this.#leftMs());
+  }
+
+  #expired(): void {
+    const waited = 'before the deadline';
+    if (this.#sent === 0 && this.#last === undefined) {
+      const problem = this.#parts.transport.problem();
+      if (problem === undefined) return this.#crowded('too many');
+      const message = `no node could be asked ${waited} (${problem})`;
+      return this.#fail(this.#withEarlier(new CoterieError('UNREACHABLE', message)));
+    }
+    const last = this.#last;
+    // A node's own error says more than a timeout.
+    const said = last !== undefined && last.code !== 'CONNECTION_LOST';
+    if (!this.#isAwaited && said && (this.#unknown === undefined || last.outcome === 'unknown')) {
+      return this.#fail(last);
+    }
+    const lastCode = last === undefined ? {} : { lastCode: last.code };
+    const timeout = new CoterieError('TIMEOUT', `no answer ${waited}`, {
+      ...lastCode,
+      attempts: this.#sent,
+      outcome: 'unknown',
+    });
+    this.#fail(this.#withEarlier(timeout));
+  }
+
+  #crowded(waiting: number | 'too many'): void {
+    const message = `${waiting} requests already wait for a node: send fewer at once`;
+    this.#fail(this.#withEarlier(new CoterieError('OVERLOADED', message)));
+  }
+
+  #cancelled(message: string): void {
+    const mayBeWritten = this.#unknown !== undefined || this.#isAwaited;
+    const outcome = mayBeWritten ? 'unknown' : 'refused';
+    this.#endTries('unwanted');
+    this.#fail(this.#withEarlier(new CoterieError('CANCELLED', message, { outcome })));
+  }
+
+  /** `error`, with what earlier tries left open: the unknown outcome, and who acked. */
+  #withEarlier(error: CoterieError): CoterieError {
+    const earlier = this.#unknown;
+    if (earlier === undefined || earlier === error) return error;
+    const acks = error.details['acks'] ?? earlier.details['acks'];
+    const details: ErrorDetails = {
+      ...error.details,
+      outcome: 'unknown',
+      ...(acks === undefined ? {} : { acks }),
+    };
+    return new CoterieError(error.code, error.message, details);
+  }
+
+  #fail(error: CoterieError): void {
+    if (this.#state === 'done') return;
+    this.#stop();
+    this.#reject(error);
+  }
+
+  #stop(why?: 'unwanted'): void {
+    this.#state = 'done';
+    const { clock } = this.#parts;
+    if (this.#deadline !== undefined) clock.clearTimeout(this.#deadline);
+    if (this.#pause !== undefined) clock.clearTimeout(this.#pause);
+    this.#plan.signal?.removeEventListener('abort', this.#onAbort);
+    this.#endTries(why);
+  }
+
+  #endTries(why: 'unwanted' | undefined): void {
+    const open = this.#open;
+    this.#open = [];
+    this.#endSilence();
+    for (const { call, isSent, isSpeculative } of open) {
+      if (isSpeculative && !isSent) this.#parts.budget.giveBack();
+      call?.cancel(why);
+    }
+  }
+}

@@ -1,0 +1,329 @@
+/**
+ * A transport that knows the owners of a key (paper § 6.4). It keeps the ring and a connection to
+ * each node, and sends puts to the owner that answered the last read of the key, or to any other.
+ * Gets go to an owner, which coordinates them; or this transport coordinates them itself and reads
+ * from R owners, with a budgeted hedge. Everything else goes through one node, over the socket
+ * transport.
+ *
+ *   get ─▶ ring known, owners connected? ─▶ an owner, or R replicas ─▶ value
+ *   put ─▶ an owner connected? ───────────▶ that owner
+ *          otherwise, or when R did not answer ─▶ the socket transport, any node coordinates
+ */
+import { bytesOfKey } from '../../core/base/ids.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { Line } from '../../core/collections/line.ts';
+import { partitionOf } from '../../core/ring/ring.ts';
+import { Timers } from '../../host/timers.ts';
+import type {
+  FinalReply,
+  GetRequest,
+  HandledRequest,
+  PartReply,
+  PutRequest,
+  RingReply,
+} from '../../wire/client-messages.ts';
+import { readFromReplicas } from './client-read.ts';
+import { Newest } from '../datatypes/newest.ts';
+import { NodeConnection } from './node-connection.ts';
+import type { Answer, Asked } from './node-connection.ts';
+import { Breakers } from './restraint.ts';
+import { SocketTransport, verdictOn } from './socket-transport.ts';
+import type { SocketTransportOptions } from './socket-transport.ts';
+import type { Call, Ending, Transport } from './transport.ts';
+
+export type RingTransportOptions = SocketTransportOptions & {
+  /** The position of a key on the ring: MD5, 16 bytes. */
+  readonly md5: (bytes: Uint8Array) => Uint8Array;
+  /** Who coordinates gets: an owner of the key, or this client. */
+  readonly gets: 'owner' | 'client';
+};
+
+/** Age at which the ring is fetched again: nodes announce changes (paper § 6.4: every 10 s). */
+const RING_MAX_AGE_MS = 60_000;
+/** Pause before asking again, if no ring came. */
+const RING_PAUSE_MS = 10_000;
+const RING_TIMEOUT_MS = 2000;
+/** Pause before one more replica is asked: the minimum, and the first value. */
+const PATIENCE_MS_MIN = 2;
+const PATIENCE_MS_FIRST = 50;
+/** At most one read in twenty is hedged, and this many at once. */
+const HEDGES_MAX = 20;
+const HEDGE_EARNED = 0.05;
+/** Keys whose fastest owner is remembered. */
+const FASTEST_MAX = 10_000;
+
+type Peer = { readonly connection: NodeConnection; readonly address: string; meanMs: number };
+
+/** A request that did not go through the socket transport. */
+type Open = {
+  readonly ended: (ending: Ending) => void;
+  before: Open | undefined;
+  after: Open | undefined;
+};
+
+export class RingTransport implements Transport {
+  readonly #options: RingTransportOptions;
+  readonly #servers: SocketTransport;
+  readonly #peers = new Map<NodeId, Peer>();
+  /** All open connections, including those that only finish their answers. */
+  readonly #connections = new Set<NodeConnection>();
+  /** Timers of the reads coordinated here. */
+  readonly #timers: Timers;
+  readonly #breakers: Breakers<NodeId>;
+  readonly #fastest = new Newest<Key, NodeId>(FASTEST_MAX);
+  readonly #open = new Line<Open>();
+  #ring: RingReply | undefined;
+  /** When to ask for the ring next, unless a change is announced first, on the monotonic clock. */
+  #askAtMs = -Infinity;
+  #asking: 'ring' | 'nothing' = 'nothing';
+  #hedges = HEDGES_MAX;
+  #state: 'open' | 'closed' = 'open';
+
+  constructor(seeds: readonly string[], options: RingTransportOptions) {
+    this.#options = options;
+    this.#servers = new SocketTransport(seeds, options);
+    this.#timers = new Timers(options.clock);
+    this.#breakers = new Breakers(options.clock, options.events);
+    options.events?.on((event) => {
+      if (event.type === 'ring-changed' && event.ringVersion > (this.#ring?.ringVersion ?? 0)) {
+        this.#askForRing();
+      }
+    });
+  }
+
+  request(
+    build: () => HandledRequest,
+    ended: (ending: Ending) => void,
+    part?: (part: PartReply) => void,
+    key?: Key,
+    silent?: readonly NodeId[],
+  ): Call {
+    if (this.#state === 'open' && this.#options.clock.monotonicMs() > this.#askAtMs) {
+      this.#askForRing();
+    }
+    const owners =
+      key === undefined
+        ? []
+        : this.#ownersOf(key).filter((node) => this.#canAsk(node) && !silent?.includes(node));
+    // The request may have to wait there, so it is not built yet: it counts as sent once it is.
+    if (owners.length === 0) return this.#servers.request(build, ended, part, key, silent);
+    const request = build() as GetRequest | PutRequest;
+    return request.type === 'get' && this.#options.gets === 'client' && silent === undefined
+      ? this.#get(request, owners, ended)
+      : this.#toOwner(request, owners, ended);
+  }
+
+  problem(): string | undefined {
+    return this.#servers.problem();
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    // First, because requests lost by a closing connection would be retried.
+    for (const { ended } of this.#open.takeAll()) ended({ type: 'closed' });
+    for (const connection of this.#connections) connection.close();
+    this.#peers.clear();
+    this.#servers.close();
+  }
+
+  #get(get: GetRequest, owners: readonly NodeId[], ended: (ending: Ending) => void): Call {
+    const n = this.#ownersOf(get.key).length;
+    const r = get.r ?? Math.min(this.#ring!.r ?? n, n);
+    const ready = this.#rotated(owners);
+    const again = (): Call => this.#servers.request(() => get, ended);
+    const isServable = Number.isInteger(r) && r >= 1 && r <= ready.length;
+    if (!isServable || this.#hasOwnDefaults(get)) return again();
+    this.#hedges = Math.min(HEDGES_MAX, this.#hedges + HEDGE_EARNED);
+    const open = this.#opened(ended);
+    let call: Call | undefined;
+    const read = readFromReplicas(
+      {
+        clock: this.#timers,
+        ask: (node, request, answered) => this.#ask(node, request, answered),
+        mayHedge: () => this.#hedges >= 1 && this.#hedges-- > 0,
+        patienceMs: this.#patienceOf(ready.slice(0, r)),
+      },
+      { ...get, r },
+      ready,
+      (result) => {
+        if (!this.#open.delete(open)) return;
+        if (result === undefined) {
+          call = again();
+          return;
+        }
+        this.#fastest.set(get.key, result.fastest);
+        ended({ type: 'replied', reply: result.value });
+      },
+    );
+    return {
+      cancel: (why) => {
+        this.#open.delete(open);
+        read.cancel();
+        call?.cancel(why);
+      },
+      asked: () => (call === undefined ? ready : (call.asked?.() ?? [])),
+    };
+  }
+
+  #toOwner(
+    request: GetRequest | PutRequest,
+    owners: readonly NodeId[],
+    ended: (ending: Ending) => void,
+  ): Call {
+    const { key, type } = request;
+    // Puts go where the key was last read; reads of a key spread over its owners.
+    const fastest = type === 'put' ? this.#fastest.get(key) : undefined;
+    const chosen =
+      fastest !== undefined && owners.includes(fastest) ? fastest : this.#rotated(owners)[0]!;
+    const { address } = this.#peers.get(chosen)!;
+    const open = this.#opened(ended);
+    const call = this.#ask(chosen, request, (answer) => {
+      if (answer.type === 'part' || !this.#open.delete(open)) return;
+      // An owner that failed is no longer preferred.
+      if (answer.type === 'lost' || answer.reply.type === 'failed') this.#forget(key, chosen);
+      // It takes owners for down that this client reaches, so it may be the one that is cut off.
+      else if (verdictOn(answer.reply) === 'degraded' && owners.length > 1)
+        this.#breakers.failed(chosen, address);
+      else if (type === 'get') this.#fastest.set(key, chosen);
+      ended(answer);
+    });
+    return {
+      cancel: (why) => {
+        if (!this.#open.delete(open)) return;
+        this.#forget(key, chosen);
+        // The deadline passed while the node was silent.
+        if (call?.cancel() === true && why !== 'unwanted') this.#breakers.failed(chosen, address);
+      },
+      asked: () => [chosen],
+    };
+  }
+
+  #opened(ended: Open['ended']): Open {
+    const open = { ended, before: undefined, after: undefined };
+    this.#open.add(open);
+    return open;
+  }
+
+  #forget(key: Key, node: NodeId): void {
+    if (this.#fastest.get(key) === node) this.#fastest.delete(key);
+  }
+
+  #ask(
+    node: NodeId,
+    request: HandledRequest,
+    answered: (answer: Answer) => void,
+  ): Asked | undefined {
+    const peer = this.#peers.get(node);
+    if (peer === undefined || !peer.connection.hasRoom) return undefined;
+    const { clock } = this.#options;
+    const fromMs = clock.monotonicMs();
+    return peer.connection.ask(request, (answer) => {
+      if (answer.type === 'replied') {
+        const tookMs = clock.monotonicMs() - fromMs;
+        peer.meanMs += (tookMs - peer.meanMs) / 8;
+        const verdict = verdictOn(answer.reply);
+        if (verdict === 'served') this.#breakers.served(node);
+        if (verdict === 'failed') this.#breakers.failed(node, peer.address);
+      }
+      answered(answer);
+    });
+  }
+
+  #canAsk(node: NodeId): boolean {
+    return this.#peers.get(node)?.connection.hasRoom === true && !this.#breakers.isOpen(node);
+  }
+
+  /** Starts anywhere, so that reads spread over the replicas. */
+  #rotated(nodes: readonly NodeId[]): readonly NodeId[] {
+    if (nodes.length < 2) return nodes;
+    const first = this.#options.random.integer(nodes.length);
+    return [...nodes.slice(first), ...nodes.slice(0, first)];
+  }
+
+  /** Three times what the slowest of them usually takes. */
+  #patienceOf(nodes: readonly NodeId[]): number {
+    const means = nodes.map((node) => this.#peers.get(node)?.meanMs ?? PATIENCE_MS_FIRST);
+    // Rounded, because equal waits share a timer.
+    return Math.max(PATIENCE_MS_MIN, Math.ceil(3 * Math.max(...means)));
+  }
+
+  /** Empty while no ring is known or no owner is connected: then there is no choice. */
+  #ownersOf(key: Key): readonly NodeId[] {
+    if (this.#ring === undefined || this.#peers.size === 0) return [];
+    const { partitions, owners, nodes } = this.#ring;
+    const partition = partitionOf(this.#options.md5(bytesOfKey(key)), partitions);
+    return (owners[partition] ?? []).map((place) => nodes[place]!.id);
+  }
+
+  /** Some prefixes have defaults that only the nodes know. */
+  #hasOwnDefaults({ key }: GetRequest): boolean {
+    return this.#ring!.prefixes.some((prefix) => key.startsWith(prefix));
+  }
+
+  #askForRing(): void {
+    if (this.#asking === 'ring' || this.#state === 'closed') return;
+    this.#asking = 'ring';
+    const { clock } = this.#options;
+    this.#askAtMs = clock.monotonicMs() + RING_PAUSE_MS;
+    const done = (reply?: FinalReply): void => {
+      clock.clearTimeout(timer);
+      this.#asking = 'nothing';
+      if (reply?.type === 'ring-is' && this.#state === 'open') this.#adopt(reply);
+    };
+    // First, because the request may end within its call.
+    const timer = clock.setTimeout(() => {
+      call.cancel();
+      done();
+    }, RING_TIMEOUT_MS);
+    const call = this.#servers.request(
+      () => ({ type: 'ring' }),
+      (ending) => done(ending.type === 'replied' ? ending.reply : undefined),
+    );
+  }
+
+  #adopt(ring: RingReply): void {
+    // A node that is behind may answer with an older ring.
+    if (ring.ringVersion < (this.#ring?.ringVersion ?? 0)) return;
+    this.#ring = ring;
+    this.#askAtMs = this.#options.clock.monotonicMs() + RING_MAX_AGE_MS;
+    const known = new Map(ring.nodes.map(({ id, address }) => [id, address]));
+    for (const [node, { connection, address }] of this.#peers) {
+      if (known.get(node) !== address) connection.close();
+    }
+    if (!this.#sparesHops(ring)) return;
+    for (const [node, address] of known) {
+      if (address !== '' && !this.#peers.has(node)) this.#connect(node, address);
+    }
+  }
+
+  /** If every node has a copy of every key, the one we talk to is always an owner. */
+  #sparesHops({ nodes, owners }: RingReply): boolean {
+    return this.#options.gets === 'client' || owners.some(({ length }) => length < nodes.length);
+  }
+
+  #connect(node: NodeId, address: string): void {
+    if (this.#breakers.isOpen(node)) return;
+    const gone = (): void => {
+      if (this.#peers.get(node)?.connection !== connection) return;
+      this.#peers.delete(node);
+      // All are gone: they may return founded anew, with the same id and ring versions that start over.
+      if (this.#peers.size === 0) this.#ring = undefined;
+      this.#askForRing();
+    };
+    const connection: NodeConnection = new NodeConnection({
+      ...this.#options,
+      address,
+      knownCluster: this.#servers.knownCluster,
+      node,
+      ready: () => undefined,
+      leaving: gone,
+      closed: () => {
+        this.#connections.delete(connection);
+        this.#breakers.failed(node, address);
+        gone();
+      },
+    });
+    this.#connections.add(connection);
+    this.#peers.set(node, { connection, address, meanMs: PATIENCE_MS_FIRST / 3 });
+  }
+}

@@ -1,0 +1,366 @@
+/**
+ * A transport over one connection at a time: it connects with the first request, and to the next
+ * known node when that one fails or goes away. If a node is slow to welcome, the next is dialled
+ * too, and the first to welcome is kept. Requests wait here until they can be sent. Those in flight
+ * on a connection that breaks are lost, and their operation decides what that means.
+ *
+ * A node that is silent, or answers degraded, may be cut off from the others. Then another is
+ * dialled; once that one welcomes, it takes all new requests, and the first only finishes its own.
+ */
+import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { Line } from '../../core/collections/line.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { FinalReply, HandledRequest, PartReply } from '../../wire/client-messages.ts';
+import { KnownCluster } from './known-cluster.ts';
+import { NodeConnection, checkedAddresses, isAddress } from './node-connection.ts';
+import type { ConnectionOptions } from './node-connection.ts';
+import { jitteredMs } from './operation.ts';
+import { Breakers } from './restraint.ts';
+import type { Call, Ending, Transport } from './transport.ts';
+
+export type SocketTransportOptions = ConnectionOptions & {
+  readonly random: Random;
+  /** Requests that may wait for a node or for room; further ones fail with OVERLOADED. */
+  readonly queueMax?: number | undefined;
+  /** `given`: only the seeds are ever asked. */
+  readonly addresses?: 'learnt' | 'given' | undefined;
+  /** The id of the cluster, and of the node, that must answer. */
+  readonly cluster?: string | undefined;
+  readonly node?: string | undefined;
+};
+
+const QUEUE_MAX = 10_000;
+/** How long before the next node is dialled too; distant ones take this long to welcome. */
+const BESIDE_MS = 500;
+/** How often a degraded answer makes the client try another node. */
+const DEGRADED_MOVE_EVERY_MS = 2000;
+/** Close code of a node that refuses our token, or wants one. */
+const UNAUTHORIZED = 4401;
+
+type Waiting = {
+  readonly build: () => HandledRequest;
+  readonly ended: (ending: Ending) => void;
+  readonly part: ((part: PartReply) => void) | undefined;
+  readonly sinceMs: number;
+  /** Where it waited last. */
+  line: Line<Waiting> | undefined;
+  call: Call | undefined;
+  before: Waiting | undefined;
+  after: Waiting | undefined;
+};
+
+export class SocketTransport implements Transport {
+  readonly knownCluster: KnownCluster;
+  readonly #options: SocketTransportOptions;
+  readonly #seeds: readonly string[];
+  /** The seeds, and the addresses the nodes told last. */
+  #addresses: readonly string[];
+  readonly #waiting = new Line<Waiting>();
+  /** Speculative retries that wait for another node than the current one. */
+  readonly #speculative = new Line<Waiting>();
+  /** All open ones: being dialled, current, or only finishing their answers. */
+  readonly #connections = new Set<NodeConnection>();
+  /** By address. */
+  readonly #breakers: Breakers<string>;
+  /**
+   * Addresses dialled in vain since one welcomed. The one that did counts only once it refuses the
+   * token: it may be restarting.
+   */
+  readonly #tried = new Set<string>();
+  /** The one that welcomed. */
+  #current: NodeConnection | undefined;
+  /** The address whose turn it was last. */
+  #last: string | undefined;
+  /** The address that welcomed last. */
+  #home: string | undefined;
+  #failures = 0;
+  /** Dials in a row that led to no other node than the current one. */
+  #vainMoves = 0;
+  #degradedMoveAtMs = -Infinity;
+  #pause: Timer | undefined;
+  /** Why nothing can be sent; undefined while connected. */
+  #problem: string | undefined = 'no connection was ready';
+  #state: 'open' | 'closed' = 'open';
+
+  /** `addresses` are `ws://host:port`, at least one. Throws CoterieError BAD_ARGUMENT. */
+  constructor(addresses: readonly string[], options: SocketTransportOptions) {
+    const seeds = checkedAddresses(addresses);
+    this.#options = options;
+    this.knownCluster = new KnownCluster(options.cluster);
+    this.#seeds = seeds;
+    this.#addresses = seeds;
+    this.#breakers = new Breakers(options.clock, options.events);
+    // Start anywhere, so that clients with equal seeds spread over the nodes.
+    this.#last = seeds.at(options.random.integer(seeds.length) - 1);
+  }
+
+  request(
+    build: () => HandledRequest,
+    ended: (ending: Ending) => void,
+    part?: (part: PartReply) => void,
+    _key?: Key,
+    silent?: readonly NodeId[],
+  ): Call {
+    if (this.#state === 'closed') {
+      ended({ type: 'closed' });
+      return { cancel: () => undefined };
+    }
+    if (this.#waiting.size >= (this.#options.queueMax ?? QUEUE_MAX)) {
+      ended({ type: 'full', waiting: this.#waiting.size });
+      return { cancel: () => undefined };
+    }
+    const waiting: Waiting = {
+      build,
+      ended,
+      part,
+      sinceMs: this.#options.clock.monotonicMs(),
+      line: undefined,
+      call: undefined,
+      before: undefined,
+      after: undefined,
+    };
+    const current = this.#current;
+    const isElsewhere = current !== undefined && silent?.includes(current.node!) === true;
+    if (!isElsewhere && this.#waiting.size === 0 && current?.hasRoom) this.#send(waiting, current);
+    else {
+      waiting.line = isElsewhere ? this.#speculative : this.#waiting;
+      waiting.line.add(waiting);
+      this.#sendWaiting();
+    }
+    return {
+      cancel: (why) => {
+        if (waiting.line?.delete(waiting) !== true) waiting.call?.cancel(why);
+      },
+      asked: () => waiting.call?.asked?.() ?? [],
+    };
+  }
+
+  problem(): string | undefined {
+    return this.#problem;
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    this.#endPause();
+    for (const connection of this.#connections) connection.close();
+    this.#endWaiting({ type: 'closed' });
+  }
+
+  #endWaiting(ending: Ending): void {
+    this.#releaseSpeculative();
+    for (const { ended } of this.#waiting.takeAll()) ended(ending);
+  }
+
+  /** Lets the speculative retries go to whichever node is current next. */
+  #releaseSpeculative(): void {
+    for (const waiting of this.#speculative.takeAll()) {
+      waiting.line = this.#waiting;
+      this.#waiting.add(waiting);
+    }
+  }
+
+  #sendWaiting(): void {
+    if (this.#state === 'closed') return;
+    if (this.#current === undefined) {
+      // Once connected, stay connected even when idle: only nodes tell where the others have moved.
+      const isWanted = this.#waiting.size > 0 || this.#home !== undefined;
+      if (isWanted && this.#pause === undefined) this.#dial();
+      return;
+    }
+    if (this.#speculative.size > 0 && this.#pause === undefined) this.#dial();
+    while (this.#waiting.size > 0 && this.#current.hasRoom) {
+      const waiting = this.#waiting.first!;
+      this.#waiting.delete(waiting);
+      this.#send(waiting, this.#current);
+    }
+  }
+
+  #send(waiting: Waiting, connection: NodeConnection): void {
+    const request = waiting.build();
+    // If it spent most of its time here, its failure says nothing about the node.
+    const waitedMs = this.#options.clock.monotonicMs() - waiting.sinceMs;
+    const isFair = !('timeoutMs' in request && waitedMs > request.timeoutMs);
+    const call = connection.ask(request, (answer) => {
+      if (answer.type === 'part') return waiting.part?.(answer.part);
+      const closed = this.#state === 'closed' && answer.type === 'lost';
+      if (answer.type === 'replied') this.#judge(connection, verdictOn(answer.reply), isFair);
+      waiting.ended(closed ? { type: 'closed' } : answer);
+      this.#sendWaiting();
+    });
+    waiting.call = {
+      asked: () => [connection.node!],
+      cancel: (why) => {
+        // If the node is silent until the deadline, and that repeats, we leave it.
+        if (call.cancel() && why !== 'unwanted') this.#judge(connection, 'failed', isFair);
+        // Later, since a signal or deadline may end those that wait as well.
+        if (this.#waiting.size > 0) this.#options.clock.endOfTurn(() => this.#sendWaiting());
+      },
+    };
+  }
+
+  /** Leaves a node that welcomes clients but keeps failing them. */
+  #judge(connection: NodeConnection, verdict: Verdict, isFair: boolean): void {
+    const { address } = connection;
+    if (verdict === 'degraded') return this.#moveIfDue(connection);
+    if (verdict === 'served') return this.#breakers.served(address);
+    if (!isFair) return;
+    this.#breakers.failed(address, address);
+    if (this.#breakers.isOpen(address) && this.#addresses.length > 1) connection.leave();
+  }
+
+  #moveIfDue(connection: NodeConnection): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (connection !== this.#current || nowMs < this.#degradedMoveAtMs) return;
+    this.#degradedMoveAtMs = nowMs + DEGRADED_MOVE_EVERY_MS;
+    this.#dial();
+  }
+
+  /**
+   * The next address in turn that is not being dialled and may be asked now; if none may, the one
+   * that may be asked soonest.
+   */
+  #choose(): string | undefined {
+    const nowMs = this.#options.clock.monotonicMs();
+    const all = this.#addresses;
+    const next = all.indexOf(this.#last!) + 1;
+    // While a node is current, only a node without any connection is another one.
+    const taken = this.#current === undefined ? this.#dialled : [...this.#connections];
+    const turn = [...all.slice(next), ...all.slice(0, next)].filter((address) =>
+      taken.every((each) => each.address !== address),
+    );
+    // Addresses told by nodes may be unreachable from here. So every other dial goes back to the
+    // one that welcomed last, and those between go to the others in turn.
+    const dials = this.#failures + this.#dialled.length;
+    const homeMs = nowMs + (dials % 2 === 0 ? -1 : 1);
+    const openUntil = (address: string): number =>
+      Math.max(address === this.#home ? homeMs : nowMs, this.#breakers.openUntilMs(address));
+    const [chosen] = turn.sort((a, b) => openUntil(a) - openUntil(b));
+    if (chosen !== undefined && chosen !== this.#home) this.#last = chosen;
+    return chosen;
+  }
+
+  get #dialled(): readonly NodeConnection[] {
+    return [...this.#connections].filter(({ wasReady }) => !wasReady);
+  }
+
+  #dial(): void {
+    const address = this.#choose();
+    if (address === undefined) return;
+    if (address !== this.#home && this.#current === undefined) this.#tried.add(address);
+    const connection: NodeConnection = new NodeConnection({
+      ...this.#options,
+      address,
+      knownCluster: this.knownCluster,
+      ready: (welcome) => {
+        const before = this.#current;
+        // One node may have several addresses.
+        if (before?.node === welcome.node) return connection.close();
+        this.#endPause();
+        this.#current = connection;
+        this.#releaseSpeculative();
+        before?.leave();
+        this.#vainMoves = 0;
+        this.#home = address;
+        for (const slower of this.#dialled) slower.close();
+        this.#failures = 0;
+        this.#problem = undefined;
+        this.#tried.clear();
+        const { node, nowMs } = welcome;
+        this.#options.events?.emit({ type: 'connected', address, node, nowMs });
+        this.#learn(welcome.addresses);
+        this.#sendWaiting();
+      },
+      moved: (addresses) => this.#learn(addresses),
+      leaving: () => {
+        if (this.#current !== connection) return;
+        this.#current = undefined;
+        this.#problem = `${address}: it is going away`;
+        this.#redialSoon();
+      },
+      closed: (reason, code) => {
+        this.#connections.delete(connection);
+        this.#options.events?.emit({ type: 'disconnected', address, reason });
+        const isNew = !connection.wasReady;
+        if (
+          this.#speculative.size > 0 &&
+          this.#current !== undefined &&
+          this.#current !== connection
+        ) {
+          return this.#sendLater(jitteredMs(this.#options.random, ++this.#vainMoves));
+        }
+        // Ignore a connection that we left, or that was too slow.
+        if (this.#current !== (isNew ? undefined : connection)) return;
+        if (isNew) this.#breakers.failed(address, address);
+        this.#current = undefined;
+        this.#problem = `${address}: ${reason}`;
+        if (code === UNAUTHORIZED && this.#tried.add(address).size >= this.#addresses.length) {
+          // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
+          const hasToken = this.#options.token !== undefined;
+          this.#giveUp(
+            'FORBIDDEN',
+            hasToken ? 'no node accepts this token' : 'the nodes require a token',
+          );
+        }
+        const found = connection.mismatch?.found;
+        // A node without a cluster may yet join ours; any other keeps the right one from its address.
+        const isForGood = found?.cluster !== '' || this.#options.node !== undefined;
+        if (found !== undefined && isForGood && this.#addresses.length === 1) {
+          this.#giveUp('UNREACHABLE', this.#problem, { ...found, retryable: false });
+        }
+        this.#redialSoon();
+      },
+    });
+    this.#connections.add(connection);
+    // A dial back to the last node must not delay the others.
+    this.#sendLater(address === this.#home ? 0 : BESIDE_MS);
+  }
+
+  /** Fails all requests that wait, and dials no more until the next one. */
+  #giveUp(code: ErrorCode, message: string, details: ErrorDetails = {}): void {
+    this.#tried.clear();
+    this.#home = undefined;
+    this.#endWaiting({ type: 'replied', reply: { type: 'failed', code, message, details } });
+  }
+
+  /** Jittered: clients that lost the same node must not all come to the next one at once. */
+  #redialSoon(): void {
+    this.#releaseSpeculative();
+    this.#failures += 1;
+    this.#sendLater(jitteredMs(this.#options.random, this.#failures));
+  }
+
+  #sendLater(delayMs: number): void {
+    if (this.#state === 'closed') return;
+    this.#endPause();
+    this.#pause = this.#options.clock.setTimeout(() => {
+      this.#endPause();
+      this.#sendWaiting();
+    }, delayMs);
+  }
+
+  #endPause(): void {
+    if (this.#pause !== undefined) this.#options.clock.clearTimeout(this.#pause);
+    this.#pause = undefined;
+  }
+
+  #learn(addresses: readonly string[]): void {
+    // Older nodes send no addresses with their pushes: keep those we know.
+    if (this.#options.addresses === 'given' || addresses.length === 0) return;
+    this.#addresses = [...new Set([...this.#seeds, ...addresses.filter(isAddress)])];
+  }
+}
+
+type Verdict = 'served' | 'degraded' | 'failed';
+
+/**
+ * Whether an answer shows that the node serves. QUORUM_NOT_MET does not, nor does a degraded
+ * answer: the node may be the one that is cut off.
+ */
+export const verdictOn = (reply: FinalReply): Verdict => {
+  if (reply.type === 'value' && reply.degraded === true) return 'degraded';
+  return reply.type === 'failed' && /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code)
+    ? 'failed'
+    : 'served';
+};

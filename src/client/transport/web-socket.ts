@@ -1,0 +1,63 @@
+/** Sockets, clock, randomness and MD5 for clients in a browser. */
+import { md5 } from '@noble/hashes/legacy.js';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import { SUBPROTOCOL } from '../../wire/client-messages.ts';
+import type { Sockets } from './node-connection.ts';
+
+/**
+ * Browsers try a silent host for minutes; but after many failures they delay new sockets by up to 5
+ * s, which must not count as silence.
+ */
+const HANDSHAKE_TIMEOUT_MS = 7000;
+const ABNORMAL = 1006;
+
+export const webSockets: Sockets = {
+  dial: (address, events) => {
+    const socket = new WebSocket(`${address}/v1`, SUBPROTOCOL);
+    socket.binaryType = 'arraybuffer';
+    let state: 'open' | 'ended' = 'open';
+    const end = (code: number, reason: string): void => {
+      if (state === 'ended') return;
+      state = 'ended';
+      clearTimeout(silence);
+      events.closed(code, reason);
+    };
+    const silence = setTimeout(() => {
+      socket.close();
+      end(ABNORMAL, 'no answer to the handshake');
+    }, HANDSHAKE_TIMEOUT_MS);
+    socket.onopen = () => {
+      clearTimeout(silence);
+      if (state === 'open') events.opened();
+    };
+    socket.onmessage = ({ data }: { readonly data: unknown }) => {
+      if (state === 'open' && data instanceof ArrayBuffer) events.received(new Uint8Array(data));
+    };
+    // A page is not told why a connection failed. One that its content policy forbids never closes.
+    socket.onerror = () => end(ABNORMAL, '');
+    socket.onclose = ({ code, reason }) => end(code, reason);
+    return {
+      send: (frame) => {
+        if (socket.readyState === WebSocket.OPEN) socket.send(frame as Uint8Array<ArrayBuffer>);
+      },
+      close: () => socket.close(),
+    };
+  },
+};
+
+export const webClock: Clock = {
+  wallMs: () => Date.now(),
+  monotonicMs: () => performance.now(),
+  setTimeout: (task, delayMs) => setTimeout(task, delayMs),
+  clearTimeout: (timer) => clearTimeout(timer as number),
+  endOfTurn: (task) => void setTimeout(task, 0),
+};
+
+export const webRandom: Random = {
+  integer: (below) => Math.floor(Math.random() * below),
+  fraction: () => Math.random(),
+  bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
+};
+
+export const webMd5 = (bytes: Uint8Array): Uint8Array => md5(bytes);

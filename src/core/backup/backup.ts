@@ -1,0 +1,170 @@
+/**
+ * The form of a backup: a folder with a manifest and one file for each partition of the ring it was
+ * taken from. Records are whole (vector, all siblings, tombstones, seen put ids) and merge into the
+ * cluster they are restored to. The local field `me` is left out, so that no restored node can mint
+ * an old dot again (RULES A4).
+ *
+ *   manifest.json      cluster, nodes, times, and for each file its records, bytes and SHA-256
+ *   p00042.records     "coterie records 1\n" │ entries, ascending by position, then key
+ *   entry              length of the rest (4) │ key length (2) │ key │ record │ CRC-32 of both (4)
+ */
+import { ByteWriter } from '../base/byte-writer.ts';
+import { uint32At } from '../base/bytes.ts';
+import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
+import { bytesOfKey, keyOfBytes } from '../base/ids.ts';
+import type { Key } from '../base/ids.ts';
+import { parseJson } from '../input/json.ts';
+
+/** Format 2 is format 1 plus whatever the cluster features in its manifest add (RULES B6). */
+const BACKUP_FORMATS: readonly number[] = [1, 2];
+
+/** The start of a manifest: a backup stays at format 1, which every release reads, if it can. */
+export const formatWith = (
+  features: readonly string[],
+): Pick<BackupManifest, 'format' | 'features'> =>
+  features.length === 0 ? { format: 1 } : { format: 2, features };
+
+export const MANIFEST = 'manifest.json';
+export const FILE_HEAD = new TextEncoder().encode('coterie records 1\n');
+
+export type BackupRow = { readonly key: Key; readonly record: Uint8Array };
+
+export type BackupFile = {
+  readonly partition: number;
+  readonly file: string;
+  readonly records: number;
+  /** Size of the file. */
+  readonly bytes: number;
+  readonly sha256: string;
+  /** Nodes whose rows of this partition were read to the end. */
+  readonly sources: readonly string[];
+  /** Whether these owners together hold every acknowledged write (RULES C4). */
+  readonly complete: boolean;
+};
+
+export type BackupManifest = {
+  readonly format: number;
+  /** The features that the cluster had enabled; absent in format 1. */
+  readonly features?: readonly string[];
+  readonly cluster: string;
+  readonly n: number;
+  readonly partitions: number;
+  /** ISO 8601. */
+  readonly startedAt: string;
+  readonly finishedAt: string;
+  readonly nodes: readonly string[];
+  readonly files: readonly BackupFile[];
+};
+
+export const fileNameOf = (partition: number): string =>
+  `p${String(partition).padStart(5, '0')}.records`;
+
+export const encodeEntry = (
+  { key, record }: BackupRow,
+  crc32: (bytes: Uint8Array) => number,
+): Uint8Array => {
+  const name = bytesOfKey(key);
+  const writer = new ByteWriter();
+  writer.uint32(2 + name.length + record.length + CHECKSUM_BYTES);
+  writer.uint16(name.length);
+  writer.raw(name);
+  writer.raw(record);
+  writer.uint32(crc32(writer.view().subarray(LENGTH_BYTES)));
+  return writer.take();
+};
+
+/** Each entry begins with its length, in this many bytes. */
+export const LENGTH_BYTES = 4;
+const CHECKSUM_BYTES = 4;
+/** No entry is longer; a larger length is damage. */
+export const ENTRY_BYTES_MAX = 256 * 1024 * 1024;
+
+export const lengthOfEntry = (bytes: Uint8Array): number => uint32At(bytes, 0);
+
+/** Decodes what follows the length; if it is damaged, returns the reason in words. */
+export const decodeEntry = (
+  bytes: Uint8Array,
+  crc32: (bytes: Uint8Array) => number,
+): BackupRow | string => {
+  const end = bytes.length - CHECKSUM_BYTES;
+  if (end < 3) return 'an entry too short to hold a key';
+  const body = bytes.subarray(0, end);
+  if (crc32(body) !== uint32At(bytes, end)) return 'an entry with a wrong checksum';
+  const keyEnd = 2 + ((body[0]! << 8) | body[1]!);
+  if (keyEnd > end || keyEnd === 2) return 'an entry without a key';
+  return { key: keyOfBytes(body.slice(2, keyEnd)), record: body.slice(keyEnd) };
+};
+
+/** Parses a manifest. Throws RangeError that names what is wrong. */
+export const parseManifest = (text: string): BackupManifest => {
+  let found: unknown;
+  try {
+    found = parseJson(text);
+  } catch (error) {
+    throw new RangeError(`${MANIFEST} is not JSON: ${(error as Error).message}`);
+  }
+  const manifest = (found ?? {}) as BackupManifest;
+  if (!BACKUP_FORMATS.includes(manifest.format)) {
+    const what = JSON.stringify(manifest.format);
+    throw new RangeError(
+      `${MANIFEST}: expected format ${BACKUP_FORMATS.join(' or ')}, found ${what}`,
+    );
+  }
+  const { features = [] } = manifest;
+  if (!Array.isArray(features) || !features.every(isFeatureName)) {
+    throw new RangeError(`${MANIFEST}: expected features to be a list of names`);
+  }
+  const unknown = unsupported(features, FEATURES);
+  if (unknown.length > 0) {
+    throw new RangeError(
+      `the backup needs ${unknown.join(', ')}, which only a newer version reads`,
+    );
+  }
+  const { files, partitions } = manifest;
+  if (!Number.isInteger(partitions) || !Array.isArray(files)) {
+    throw new RangeError(`${MANIFEST}: expected partitions and files`);
+  }
+  for (const [index, file] of files.entries()) {
+    const { partition, records, bytes, sha256, sources } = file ?? {};
+    const sound =
+      [partition, records, bytes].every((each) => Number.isInteger(each) && each >= 0) &&
+      /^[0-9a-f]{64}$/.test(sha256) &&
+      Array.isArray(sources) &&
+      // No other name, so that a restore cannot be led outside the backup's folder.
+      file.file === fileNameOf(partition);
+    if (!sound)
+      throw new RangeError(`${MANIFEST}: invalid entry for ${file?.file ?? `file ${index + 1}`}`);
+  }
+  return manifest;
+};
+
+/** What a node is to a partition while a page of it is read. */
+export type Standing = {
+  /** The version of the partition's register, and the number of owners it names. */
+  readonly register: number;
+  readonly owners: number;
+  /** Whether the node owns the partition and holds all of it. */
+  readonly isComplete: boolean;
+};
+
+/** How reading a partition from one node ended; `changed`: its standing differed at the end. */
+export type Reading = Standing | 'silent' | 'changed';
+
+/**
+ * C4, for a reader: whether enough complete owners were read to meet every write of `w` acks. All
+ * must be under one register, since a node that gave the partition away meanwhile answers with what
+ * is left. Where there are fewer owners than `n`, those that went may have been among the W that
+ * acknowledged.
+ */
+export const meetsEveryWrite = (
+  readings: readonly Reading[],
+  { n, w }: { readonly n: number; readonly w: number },
+): boolean => {
+  const whole = readings.filter(
+    (each): each is Standing => typeof each !== 'string' && each.isComplete,
+  );
+  return whole.some(({ register, owners }) => {
+    const alike = whole.filter((other) => other.register === register).length;
+    return alike >= Math.min(owners, Math.max(owners, n) - Math.min(w, n) + 1);
+  });
+};

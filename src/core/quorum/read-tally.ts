@@ -1,0 +1,190 @@
+/**
+ * The tally of one read as a value: which replicas were asked, what they answered, and whether R of
+ * the answers count (paper § 4.5). It is consulted several times for each answer, hence the plain
+ * loops and the objects built field by field.
+ */
+import type { NodeId } from '../base/ids.ts';
+import type { RecordOfKey } from '../record/record.ts';
+import { EMPTY_RECORD } from '../record/record.ts';
+import type { ReplicaAnswer } from './reconcile.ts';
+import type { Verdict } from './quorum.ts';
+
+export type ReadTally = {
+  /** Reachable nodes not asked yet, owners first. */
+  readonly candidates: readonly NodeId[];
+  readonly asked: readonly NodeId[];
+  readonly answers: readonly CountedAnswer[];
+  readonly refused: readonly NodeId[];
+  readonly r: number;
+  /** Only owners count. */
+  readonly strict: boolean;
+  /** Undefined if the read must have R answers that count. */
+  readonly degradable: Degradable | undefined;
+};
+
+/** The fewest owners that a degraded read may rest on (A13). */
+export type Degradation = 'one-owner' | 'no-owner';
+
+export type Degradable = {
+  readonly downTo: Degradation;
+  /** The owners that are not known to be down. */
+  readonly owners: readonly NodeId[];
+};
+
+/** A replica's answer; `counts` is false for a fallback that holds nothing (paper § 4.6). */
+export type CountedAnswer = ReplicaAnswer & {
+  readonly role: 'owner' | 'fallback';
+  readonly counts: boolean;
+};
+
+export const startRead = (
+  candidates: readonly NodeId[],
+  { r, strict }: Pick<ReadTally, 'r' | 'strict'>,
+  degradable?: Degradable,
+): ReadTally => ({
+  candidates,
+  asked: NOBODY,
+  answers: NO_ANSWERS,
+  refused: NOBODY,
+  r,
+  strict,
+  degradable,
+});
+
+/** Moves the next `count` candidates to the end of `asked`. */
+export const askNext = (tally: ReadTally, count: number): ReadTally => {
+  const next = tally.candidates.slice(0, count);
+  return {
+    candidates: tally.candidates.slice(count),
+    asked: tally.asked.length === 0 ? next : [...tally.asked, ...next],
+    answers: tally.answers,
+    refused: tally.refused,
+    r: tally.r,
+    strict: tally.strict,
+    degradable: tally.degradable,
+  };
+};
+
+/** Records an answer; it replaces an earlier one of the same node (values after a header). */
+export const recordAnswer = (
+  tally: ReadTally,
+  node: NodeId,
+  role: 'owner' | 'fallback',
+  record: RecordOfKey | undefined,
+): ReadTally => {
+  const counts = role === 'owner' || (record !== undefined && !tally.strict);
+  const answer = { node, role, counts, record: record ?? EMPTY_RECORD };
+  const others = hasAnswered(tally, node)
+    ? tally.answers.filter((earlier) => earlier.node !== node)
+    : tally.answers;
+  return {
+    candidates: tally.candidates,
+    asked: tally.asked,
+    answers: [...others, answer],
+    refused: tally.refused,
+    r: tally.r,
+    strict: tally.strict,
+    degradable: tally.degradable,
+  };
+};
+
+/** Neither waits for `node` nor asks it any more. */
+export const recordReadRefusal = (tally: ReadTally, node: NodeId): ReadTally => ({
+  ...tally,
+  candidates: tally.candidates.filter((candidate) => candidate !== node),
+  refused: tally.refused.includes(node) ? tally.refused : [...tally.refused, node],
+});
+
+/** Like a refusal, but `node` is known to be down, so that a read may degrade without it. */
+export const recordReadLoss = (tally: ReadTally, node: NodeId): ReadTally => {
+  const { degradable } = tally;
+  const refused = recordReadRefusal(tally, node);
+  if (degradable === undefined) return refused;
+  const owners = degradable.owners.filter((owner) => owner !== node);
+  return { ...refused, degradable: { ...degradable, owners } };
+};
+
+/** Waits for these nodes again. */
+export const withoutAnswers = (tally: ReadTally, nodes: readonly NodeId[]): ReadTally => ({
+  ...tally,
+  answers: tally.answers.filter(({ node }) => !nodes.includes(node)),
+});
+
+export const countedAnswers = ({ answers }: ReadTally): number => {
+  let counted = 0;
+  for (const { counts } of answers) if (counts) counted += 1;
+  return counted;
+};
+
+/** How many more nodes to ask to get R answers. */
+export const answersLacking = (tally: ReadTally): number =>
+  Math.max(0, tally.r - countedAnswers(tally) - outstanding(tally));
+
+export const readVerdict = (tally: ReadTally): Verdict => {
+  const counted = countedAnswers(tally);
+  if (counted >= tally.r) return 'won';
+  const toCome = outstanding(tally) + tally.candidates.length;
+  if (counted + toCome >= tally.r) return 'pending';
+  if (!mayDegrade(tally)) return 'lost';
+  // Any fallback may hold the newest write, so a degraded read hears all of them.
+  if (toCome > 0) return 'pending';
+  return tally.answers.length > 0 ? 'won' : 'lost';
+};
+
+/** Whether a read that was won must be marked as degraded (A13). */
+export const isDegraded = (tally: ReadTally): boolean =>
+  tally.degradable !== undefined && ownerAnswers(tally) < tally.r;
+
+/** Who was asked and may still answer. */
+export const readAwaited = (tally: ReadTally): readonly NodeId[] =>
+  tally.asked.filter((node) => isAwaited(tally, node));
+
+/** Who was asked and has not answered, or refused to. */
+export const readMissing = (tally: ReadTally): readonly NodeId[] =>
+  tally.asked.filter((node) => !hasAnswered(tally, node));
+
+export const allAnswered = (tally: ReadTally): boolean => outstanding(tally) === 0;
+
+/**
+ * Whether missing values may be on their way: R answers have not come yet, and the first replica,
+ * the one asked for values, has not answered. Headers often arrive earlier, and usually describe
+ * those values.
+ */
+export const valuesAwaited = (tally: ReadTally): boolean => {
+  const [first] = tally.asked;
+  return first !== undefined && countedAnswers(tally) < tally.r && isAwaited(tally, first);
+};
+
+/** Whether the owners that have answered, or still may, are enough for a degraded read. */
+const mayDegrade = (tally: ReadTally): boolean => {
+  const { degradable, refused } = tally;
+  if (degradable === undefined) return false;
+  if (degradable.downTo === 'no-owner') return true;
+  const silent = degradable.owners.filter((node) => !hasAnswered(tally, node));
+  // An owner that refuses is not down.
+  if (silent.some((node) => refused.includes(node))) return false;
+  return ownerAnswers(tally) + silent.length > 0;
+};
+
+const ownerAnswers = ({ answers }: ReadTally): number => {
+  let owners = 0;
+  for (const { role } of answers) if (role === 'owner') owners += 1;
+  return owners;
+};
+
+const outstanding = (tally: ReadTally): number => {
+  let waitedFor = 0;
+  for (const node of tally.asked) if (isAwaited(tally, node)) waitedFor += 1;
+  return waitedFor;
+};
+
+const isAwaited = (tally: ReadTally, node: NodeId): boolean =>
+  !tally.refused.includes(node) && !hasAnswered(tally, node);
+
+const hasAnswered = ({ answers }: ReadTally, node: NodeId): boolean => {
+  for (const answer of answers) if (answer.node === node) return true;
+  return false;
+};
+
+const NOBODY: readonly NodeId[] = [];
+const NO_ANSWERS: readonly CountedAnswer[] = [];

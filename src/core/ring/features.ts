@@ -1,0 +1,74 @@
+/**
+ * Cluster features (RULES B6). A feature names messages, events or kinds of record that an older
+ * release cannot read. Nodes announce the features they support, and a membership event enables
+ * one for good once all of them do.
+ */
+import type { NodeId } from '../base/ids.ts';
+import type { History } from './members.ts';
+
+/**
+ * The features that this release supports. A name is stored and sent, so it never changes and is
+ * never removed.
+ */
+export const FEATURES: readonly string[] = [];
+
+export const isFeatureName = (name: unknown): name is string =>
+  typeof name === 'string' && /^[a-z][a-z0-9-]{0,31}$/.test(name);
+
+/** The features that `history` has enabled, sorted. */
+export const enabledIn = (history: History): readonly string[] => {
+  const named = history.flatMap((event) => (event.type === 'enable' ? event.features : []));
+  return [...new Set(named)].sort();
+};
+
+/** Those of `needed` that are not in `supported`. */
+export const unsupported = (
+  needed: readonly string[],
+  supported: readonly string[],
+): readonly string[] => needed.filter((feature) => !supported.includes(feature));
+
+/** What a node says of features when it greets another. A release without features says nothing. */
+export type FeatureSupport = {
+  readonly features: readonly string[];
+  /** Whether the node was started with `--hold-features`. */
+  readonly holdsFeatures: boolean;
+};
+
+/** A node that keeps a feature from being enabled. */
+export type Behind = {
+  readonly node: NodeId;
+  /**
+   * `unsupported`: it runs a release without the feature. `held`: it supports the feature, but an
+   * operator holds features back there. `unreachable`: its release is not known.
+   */
+  readonly why: 'unsupported' | 'held' | 'unreachable';
+};
+
+/** Those of `nodes` that keep `feature` from being enabled. */
+export const behindOn = (
+  feature: string,
+  nodes: readonly NodeId[],
+  supportOf: (node: NodeId) => FeatureSupport | undefined,
+): readonly Behind[] =>
+  nodes.flatMap((node): readonly Behind[] => {
+    const support = supportOf(node);
+    if (support === undefined) return [{ node, why: 'unreachable' }];
+    if (!support.features.includes(feature)) return [{ node, why: 'unsupported' }];
+    return support.holdsFeatures ? [{ node, why: 'held' }] : [];
+  });
+
+const ADVICE: Readonly<Record<Behind['why'], (nodes: string) => string>> = {
+  unsupported: (nodes) => `upgrade ${nodes}`,
+  unreachable: (nodes) => `${nodes} cannot be reached`,
+  held: (nodes) => `it is held back at ${nodes} until \`coterie features enable\``,
+};
+
+/** Says for an operator why `feature` is not enabled yet. */
+export const pendingText = (feature: string, behind: readonly Behind[]): string => {
+  const reasons = Object.entries(ADVICE).flatMap(([why, advise]) => {
+    const nodes = behind.filter((each) => each.why === why).map(({ node }) => node);
+    return nodes.length === 0 ? [] : [advise(nodes.join(', '))];
+  });
+  const reason = reasons.length === 0 ? 'all nodes support it, ask again' : reasons.join('; ');
+  return `the cluster feature ${feature} is not enabled yet: ${reason}`;
+};

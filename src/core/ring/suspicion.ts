@@ -1,0 +1,103 @@
+/**
+ * What one node believes of its peers (paper § 4.8: failure detection is local). Pure. It judges by
+ * when a peer was last heard, how long it has left a question unanswered, how slow it is compared
+ * with the others, and how late this node's own event loop was: doubt yourself before your peers.
+ */
+import type { NodeId } from '../base/ids.ts';
+
+/** `suspect`: asked last, and not waited for if others will do. `down`: not asked at all. */
+export type Health = 'healthy' | 'suspect' | 'down';
+
+export type PeerSigns = {
+  readonly node: NodeId;
+  readonly linked: boolean;
+  /** Milliseconds since the last frame from this peer. */
+  readonly silentMs: number;
+  /** Milliseconds since the first question that was followed by silence; 0 if there is none. */
+  readonly askedMs: number;
+  /** The fastest of its last few answers to a ping, ms; undefined if not measured yet. */
+  readonly roundTripMs: number | undefined;
+  /** Milliseconds since it was last pinged. */
+  readonly pingedMs: number;
+};
+
+export type SuspicionLimits = {
+  /** A peer that is silent this long after a question becomes suspect, ms. */
+  readonly unansweredMs: number;
+  /** Silence after which a peer becomes suspect, ms. */
+  readonly suspectAfterMs: number;
+  /** Silence after which a peer is down, ms. */
+  readonly downAfterMs: number;
+  /** A peer is slow, and suspect, if its pings take this many times as long as usual … */
+  readonly slowFactor: number;
+  /** … and longer than this, ms. */
+  readonly slowAtLeastMs: number;
+};
+
+/** This node's own event loop was late for `ms`, until `agoMs` ago. */
+export type Lapse = { readonly ms: number; readonly agoMs: number };
+
+/**
+ * This node's lapses as of a look `sinceMs` after the last one, where `tickMs` was meant. A whole
+ * tick lies between two of them, so silence from before those kept here is long enough to be down.
+ */
+export const lapsesAt = (
+  earlier: readonly Lapse[],
+  sinceMs: number,
+  tickMs: number,
+  { downAfterMs }: SuspicionLimits,
+): readonly Lapse[] => {
+  const lapses = earlier.map(({ ms, agoMs }) => ({ ms, agoMs: agoMs + sinceMs }));
+  if (sinceMs > tickMs) lapses.push({ ms: sinceMs - tickMs, agoMs: 0 });
+  return lapses.slice(-Math.ceil(downAfterMs / tickMs));
+};
+
+/** How much of the last `ms` this node was on time for. */
+const attentiveMs = (ms: number, lapses: readonly Lapse[]): number =>
+  lapses.reduce((left, lapse) => left - clamp(ms - lapse.agoMs, lapse.ms), ms);
+
+const clamp = (ms: number, most: number): number => Math.min(most, Math.max(0, ms));
+
+/**
+ * A peer without a link is down at once: its host refused or closed it. Otherwise silence decides,
+ * and then slowness. A question and its answer take a few turns of the event loop, and each may be
+ * late, so all lapses within the silence are subtracted. A dead peer is then down after the same
+ * number of ticks, however late they are.
+ */
+export const healthOf = (
+  signs: PeerSigns,
+  ownLapses: readonly Lapse[],
+  limits: SuspicionLimits,
+  usualRoundTripMs: number | undefined,
+): Health => {
+  if (!signs.linked) return 'down';
+  const silentMs = attentiveMs(signs.silentMs, ownLapses);
+  if (silentMs >= limits.downAfterMs) return 'down';
+  if (silentMs >= limits.suspectAfterMs) return 'suspect';
+  if (attentiveMs(signs.askedMs, ownLapses) >= limits.unansweredMs) return 'suspect';
+  const { roundTripMs } = signs;
+  if (roundTripMs === undefined || usualRoundTripMs === undefined) return 'healthy';
+  const slowMs = Math.max(limits.slowAtLeastMs, limits.slowFactor * usualRoundTripMs);
+  return roundTripMs > slowMs ? 'suspect' : 'healthy';
+};
+
+/** What a ping usually takes: the lower median over the measured peers. */
+export const usualRoundTripMs = (signs: readonly PeerSigns[]): number | undefined => {
+  const measured = signs
+    .flatMap(({ roundTripMs }) => (roundTripMs === undefined ? [] : [roundTripMs]))
+    .sort((a, b) => a - b);
+  return measured[Math.floor((measured.length - 1) / 2)];
+};
+
+/** The peers that can never be slow: waiting for one costs no more than waiting for a disk. */
+export const nearAmong = (
+  signs: readonly PeerSigns[],
+  { slowAtLeastMs }: SuspicionLimits,
+): ReadonlySet<NodeId> =>
+  new Set(
+    signs
+      .filter(({ linked, roundTripMs = Infinity }) => linked && roundTripMs <= slowAtLeastMs)
+      .map(({ node }) => node),
+  );
+
+export type HealthTable = ReadonlyMap<NodeId, Health>;

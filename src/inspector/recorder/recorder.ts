@@ -1,0 +1,395 @@
+/**
+ * The recorder of one node: it turns what coordinators, long-lived actors, replica and log do into
+ * records in a ring of fixed size, and sends them to viewers.
+ *
+ *   nobody watches   each coordinator keeps its few events, and they outlive it if it was slow,
+ *                    failed or met siblings; nothing else is done
+ *   somebody does    a sample of requests is recorded on every node they touch, linked by the cause
+ *                    that travels with their messages; long-lived actors are observed
+ */
+import type { AnyActorRef } from 'xstate';
+import { bytesOfKey, hexOf, showKey } from '../../core/base/ids.ts';
+import { LatencyWindow } from '../../core/collections/latency-window.ts';
+import { Rate } from '../../core/load/rate.ts';
+import { TopK } from '../../core/collections/top-k.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { parseTraceparent } from '../../core/base/traceparent.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { RequestSeen } from '../../ports/request-seen.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { causeOf } from '../../ports/watch.ts';
+import type { CoordinatorWatch, Watch } from '../../ports/watch.ts';
+import type { PeerMessage, RequestId } from '../../wire/peer-messages.ts';
+import { ActorObserver } from './actor-observer.ts';
+import { Ear } from './ear.ts';
+import { messageFacts, shortFacts } from '../data/facts.ts';
+import type {
+  ActorGauge,
+  HotKey,
+  InspectionRecord,
+  Percentiles,
+  StorySummary,
+} from '../data/records.ts';
+import { replay } from './replay.ts';
+import type { Story } from '../data/story.ts';
+import { replyFacts } from './translate.ts';
+import type { Happening } from './translate.ts';
+
+export type RecorderLimits = {
+  /** Records kept for viewers that come later. */
+  readonly recordsMax: number;
+  /** Stories kept to be replayed. */
+  readonly storiesMax: number;
+  /**
+   * Stories made in a second, not counting requests that were named or sampled. On an overloaded
+   * node every request is slow, and copying all the stories would cost more than the requests.
+   */
+  readonly storiesPerSecond: number;
+  /** A reply later than this makes a request slow. */
+  readonly slowMs: number;
+  /** Records that one long-lived actor may make in a second; further events are only counted. */
+  readonly actorRecordsPerSecond: number;
+};
+
+export const RECORDER_LIMITS: RecorderLimits = {
+  recordsMax: 4096,
+  storiesMax: 256,
+  storiesPerSecond: 20,
+  slowMs: 100,
+  actorRecordsPerSecond: 20,
+};
+
+/** Records follow the wall clock once it is further off than this, ms. */
+const NEAR_MS = 1000;
+
+/** Turns in one period of the hot keys, a minute, so that people have time to read the list. */
+const HOT_KEYS_TURNS = 12;
+
+export type RecorderParts = {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly limits?: Partial<RecorderLimits> | undefined;
+};
+
+export type Sink = {
+  record(record: InspectionRecord): void;
+  story(story: StorySummary): void;
+};
+
+/** Without it only the gets, or only the puts, of a client that alternates would be sampled. */
+const scattered = (request: RequestId): number => Math.imul(request, 0x9e3779b1) >>> 8;
+
+export class Recorder implements Watch {
+  readonly #self: NodeId;
+  readonly #clock: Clock;
+  readonly #limits: RecorderLimits;
+  readonly #sinks = new Set<Sink>();
+  readonly #records: InspectionRecord[] = [];
+  readonly #stories = new Map<string, Story>();
+  readonly #latencies = new Map<string, LatencyWindow>();
+  readonly #hotKeys = new TopK<Key>(256);
+  readonly #actors: ActorObserver;
+  readonly #alive: Record<string, number> = {};
+  /** Wall time at monotonic zero. Times of records go back only if the wall clock is set far back. */
+  #epochMs: number;
+  #turns = 0;
+  #seq = 0;
+  #sampleEvery = 0;
+  #siblingsSeen = 0;
+  readonly #storyRate: Rate;
+  /** Separate, or refusals under overload would leave no room for what is slow or fails. */
+  readonly #refusalRate: Rate;
+  readonly #named = new Set<RequestId>();
+  #lastNumber: number;
+  /** The cause of the current work, which is synchronous. */
+  #cause: string | undefined;
+  /** Takes what the inspectors of other nodes ask and tell; set by the feed of this one. */
+  receive: (from: NodeId, message: PeerMessage) => void = () => undefined;
+
+  constructor({ self, clock, limits }: RecorderParts) {
+    this.#self = self;
+    this.#clock = clock;
+    this.#limits = { ...RECORDER_LIMITS, ...limits };
+    this.#storyRate = new Rate(this.#limits.storiesPerSecond, clock.monotonicMs());
+    this.#refusalRate = new Rate(this.#limits.storiesPerSecond, clock.monotonicMs());
+    this.#epochMs = clock.wallMs() - clock.monotonicMs();
+    this.#lastNumber = Math.floor(clock.wallMs());
+    this.#actors = new ActorObserver({
+      clock,
+      nowMs: () => this.nowMs(),
+      recordsPerSecond: this.#limits.actorRecordsPerSecond,
+      tell: (actor, happening) => this.tell(actor, happening),
+    });
+  }
+
+  nowMs(): number {
+    return this.wallMs(this.#clock.monotonicMs());
+  }
+
+  /** A monotonic time as one since the epoch. */
+  wallMs(monotonicMs: number): number {
+    const epochMs = this.#clock.wallMs() - this.#clock.monotonicMs();
+    // The clock was set, or the machine slept and its ticks with it.
+    if (Math.abs(epochMs - this.#epochMs) > NEAR_MS) this.#epochMs = epochMs;
+    return this.#epochMs + monotonicMs;
+  }
+
+  monotonicMs(): number {
+    return this.#clock.monotonicMs();
+  }
+
+  /** One in `every` requests born here is recorded; 0: none. */
+  sample(every: number): void {
+    this.#sampleEvery = every;
+  }
+
+  /** Tells `sink` everything until the returned function is called. */
+  subscribe(sink: Sink): () => void {
+    this.#sinks.add(sink);
+    this.#actors.observe();
+    return () => {
+      this.#sinks.delete(sink);
+      if (this.#sinks.size === 0) this.#actors.rest();
+    };
+  }
+
+  /** The records still in the ring, oldest first. */
+  backlog(): readonly InspectionRecord[] {
+    const { recordsMax } = this.#limits;
+    const from = this.#seq % recordsMax;
+    return this.#seq < recordsMax
+      ? [...this.#records]
+      : [...this.#records.slice(from), ...this.#records.slice(0, from)];
+  }
+
+  stories(): readonly StorySummary[] {
+    return [...this.#stories.values()].map(({ summary }) => summary);
+  }
+
+  requestsOn(key: Key): readonly RequestSeen[] {
+    const shown = showKey(key);
+    return this.stories()
+      .filter((story) => story.key === shown)
+      .map(({ cause, machine, bornAtMs, replyMs, outcome, why }) => ({
+        cause,
+        machine,
+        bornAtMs: Math.round(bornAtMs),
+        outcome,
+        why,
+        ...(replyMs === undefined ? {} : { replyMs }),
+      }))
+      .reverse();
+  }
+
+  /** Runs the kept events of a request through its machine again; undefined if it is not kept. */
+  replay(cause: string): readonly InspectionRecord[] | undefined {
+    const story = this.#stories.get(cause);
+    return story === undefined ? undefined : replay(story);
+  }
+
+  /** A trace that writes to `trace` and is recorded. */
+  listening(trace: Trace): Trace {
+    return {
+      log: (level, event, facts) => {
+        trace.log(level, event, facts);
+        if (event === 'actor.crashed') this.#actors.crashed(String(facts?.['actor']));
+        this.tell('log', { type: 'log', what: event, state: level, facts: shortFacts(facts) });
+      },
+    };
+  }
+
+  born(request: RequestId, machine: string, input: unknown): CoordinatorWatch {
+    const every = this.#sampleEvery;
+    const sampled = this.#cause !== undefined || (every > 0 && scattered(request) % every === 0);
+    const ear = new Ear(this, machine, request, input as object, this.#cause, sampled);
+    this.#alive[machine] = (this.#alive[machine] ?? 0) + 1;
+    return ear;
+  }
+
+  /** Told to viewers and not kept: there is nothing to replay. */
+  refused(machine: string, key: Key, reply: object): void {
+    if (!this.isWatched || !this.#hasRoom(this.#refusalRate, this.#cause !== undefined)) return;
+    const request = this.nextNumber();
+    const cause = this.#cause ?? `${this.#self}.refused${request}`;
+    const facts = replyFacts(reply);
+    const tell = (happening: Happening): void =>
+      this.tell(`${machine} ${request}`, { ...happening, cause });
+    const [bornAtMs, shown] = [this.nowMs(), showKey(key)];
+    tell({ type: 'born', what: machine, facts: { key: shown } });
+    tell({ type: 'did', what: 'reply', facts });
+    tell({ type: 'ended', what: 'refused' });
+    const story = { cause, node: this.#self, machine, request, key: shown, bornAtMs, replyMs: 0 };
+    const outcome = String(facts['outcome']);
+    for (const sink of this.#sinks) sink.story({ ...story, outcome, why: 'failed' });
+  }
+
+  /** For requests that the nursery did not number. Starts at the clock: no former life used it. */
+  nextNumber(): number {
+    return ++this.#lastNumber;
+  }
+
+  supervises(supervisor: AnyActorRef): void {
+    this.#actors.supervises(supervisor);
+    if (this.isWatched) this.#actors.observe();
+  }
+
+  stamped<T extends PeerMessage>(message: T): T {
+    return this.#cause === undefined ? message : { ...message, cause: this.#cause };
+  }
+
+  follow(
+    from: NodeId,
+    message: PeerMessage & { readonly cause?: string },
+    reply: (message: PeerMessage) => void,
+    task: (reply: (message: PeerMessage) => void) => void,
+  ): void {
+    const { cause, type } = message;
+    if (cause === undefined) return task(reply);
+    const actor = type === 'forward' ? 'router' : 'replica';
+    this.tell(actor, { type: 'heard', what: type, peer: from, cause, ...messageFacts(message) });
+    this.within(cause, () =>
+      task((answer) => {
+        this.tell(actor, {
+          type: 'sent',
+          what: answer.type,
+          peer: from,
+          cause,
+          ...messageFacts(answer),
+        });
+        reply(answer);
+      }),
+    );
+  }
+
+  /** Recorded if the client records its trace and somebody watches here. */
+  traced(traceparent: string, task: () => void): void {
+    const parent = parseTraceparent(traceparent);
+    if (parent?.sampled !== true || this.#sinks.size === 0) return task();
+    this.within(`${this.#self}.t${this.nextNumber()}/${traceparent}`, task);
+  }
+
+  /** Runs `task` as part of the recorded request `cause`. */
+  within(cause: string | undefined, task: () => void): void {
+    const before = this.#cause;
+    this.#cause = cause;
+    try {
+      task();
+    } finally {
+      this.#cause = before;
+    }
+  }
+
+  /** Counts the latency of a coordinator's reply, for viewers. */
+  replied(machine: string, ms: number): void {
+    if (!this.isWatched) return;
+    let latencies = this.#latencies.get(machine);
+    if (latencies === undefined) this.#latencies.set(machine, (latencies = recentLatencies()));
+    latencies.record(ms, this.#clock.monotonicMs());
+  }
+
+  /** A coordinator has ended; `why` it is worth a look, if it is. */
+  buried(machine: string, why: StorySummary['why'] | undefined): void {
+    this.#alive[machine] = (this.#alive[machine] ?? 1) - 1;
+    if (why === 'siblings') this.#siblingsSeen += 1;
+  }
+
+  /** Whether to make one more story; those that somebody wants are always made. */
+  hasRoomFor(isWanted: boolean): boolean {
+    return this.#hasRoom(this.#storyRate, isWanted);
+  }
+
+  #hasRoom(rate: Rate, isWanted: boolean): boolean {
+    return isWanted || rate.take(this.#limits.storiesPerSecond, this.#clock.monotonicMs()) === 0;
+  }
+
+  keep(story: Story): void {
+    this.#stories.set(story.summary.cause, story);
+    if (this.#stories.size > this.#limits.storiesMax) {
+      for (const oldest of this.#stories.keys()) {
+        this.#stories.delete(oldest);
+        break;
+      }
+    }
+    for (const sink of this.#sinks) sink.story(story.summary);
+  }
+
+  /** The log has named a request: people will look for its story. */
+  named(request: RequestId): void {
+    this.#named.add(request);
+  }
+
+  /** Whether it was named; forgets that. */
+  takeNamed(request: RequestId): boolean {
+    return this.#named.size > 0 && this.#named.delete(request);
+  }
+
+  causeOf(request: RequestId): string {
+    return causeOf(this.#self, request);
+  }
+
+  get self(): NodeId {
+    return this.#self;
+  }
+
+  get isWatched(): boolean {
+    return this.#sinks.size > 0;
+  }
+
+  get slowMs(): number {
+    return this.#limits.slowMs;
+  }
+
+  touched(key: Key): void {
+    this.#hotKeys.touch(key);
+  }
+
+  gauges(): {
+    readonly latencies: Readonly<Record<string, Percentiles>>;
+    readonly actors: readonly ActorGauge[];
+    readonly coordinators: Readonly<Record<string, number>>;
+    readonly siblingsSeen: number;
+    readonly hotKeys: readonly HotKey[];
+    readonly sampleEvery: number;
+  } {
+    const nowMs = this.#clock.monotonicMs();
+    const latencies = [...this.#latencies].map(([name, each]) => [
+      name,
+      percentilesOf(each, nowMs),
+    ]);
+    return {
+      latencies: Object.fromEntries(latencies) as Record<string, Percentiles>,
+      actors: this.#actors.gauges(),
+      coordinators: { ...this.#alive },
+      siblingsSeen: this.#siblingsSeen,
+      hotKeys: this.#hotKeys
+        .top(10)
+        .map(({ item, count }) => ({ key: showKey(item), hex: hexOf(bytesOfKey(item)), count })),
+      sampleEvery: this.#sampleEvery,
+    };
+  }
+
+  /** Called every few seconds while somebody watches; forgets hot keys that are old. */
+  turn(): void {
+    if (++this.#turns % HOT_KEYS_TURNS === 0) this.#hotKeys.turn();
+  }
+
+  /** The context of a long-lived actor, fit for JSON; undefined if none has that name. */
+  contextOf(actor: string): unknown {
+    return this.#actors.contextOf(actor);
+  }
+
+  tell(actor: string, happening: Happening): void {
+    const seq = this.#seq++;
+    const record = { seq, atMs: this.nowMs(), node: this.#self, actor, ...happening };
+    this.#records[seq % this.#limits.recordsMax] = record;
+    for (const sink of this.#sinks) sink.record(record);
+  }
+}
+
+/** The last five to ten seconds, in units of 4 µs. */
+const recentLatencies = (): LatencyWindow => new LatencyWindow(5000, 2, 256);
+
+const percentilesOf = (latencies: LatencyWindow, nowMs: number): Percentiles => {
+  const at = (share: number): number => latencies.percentile(share, nowMs) ?? 0;
+  return { count: latencies.count(nowMs), p50: at(0.5), p99: at(0.99), p999: at(0.999) };
+};

@@ -1,0 +1,188 @@
+/**
+ * The walk of an exchange (paper § 4.7): lays out the partitions that differ, asks the peer about
+ * each step, and compares its answers with our own data.
+ */
+import type { Carried } from '../../core/load/admission.ts';
+import {
+  KEYS_PER_ANSWER,
+  descend,
+  differencesOf,
+  repairing,
+  walkOver,
+} from '../../core/merkle/exchange.ts';
+import type { Root, Step, Walk } from '../../core/merkle/exchange.ts';
+import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { NO_HASH, decodeHashes, leafOf } from '../../core/merkle/merkle.ts';
+import type { Handoff, RequestId, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
+import type { DeskParts } from '../background/desk-parts.ts';
+import type { Look } from './exchange-log.ts';
+import type { RepairRun } from './repair-run.ts';
+import { soundHashesIn } from './tree-answers.ts';
+
+/** The exchange under way. */
+export type Exchange = {
+  readonly peer: NodeId;
+  /** The repair it belongs to, if an operator asked for it and waits for all of it. */
+  readonly run: RepairRun | undefined;
+  readonly begunAtMs: number;
+  /** Records moved in earlier exchanges with this peer. */
+  readonly moved: { readonly pulled: number; readonly pushed: number };
+  /** The number of the question or batch under way. */
+  awaited: RequestId;
+  /** If it takes a snapshot (C4), the losses counted at its beginning: another one makes it void. */
+  snapshotAt: number | 'none';
+  theirRoots: Map<PartitionId, Root>;
+  /** The digest of each partition's ring, where both sides agreed on it at the beginning (C3). */
+  seenAs: ReadonlyMap<PartitionId, bigint>;
+  /** Partitions whose roots differed. */
+  differing: number;
+  /** Those of them that the peer is filling by itself. */
+  leftToPeer: number;
+  /** Differences that there was no room to remember for a second look. */
+  leftOut: number;
+  /** Whether it passed over differences because this node's disk is full (A14). */
+  isPartial: boolean;
+  walk: Walk;
+  /** The work of the repair under way, so far. */
+  carried: Carried;
+  looksBefore: ReadonlyMap<Key, Look>;
+};
+
+export type RepairStep = Extract<Step, { type: 'repair' }>;
+
+/** A question or a batch without its number. */
+export type Numberless =
+  DistributiveOmit<TreeQuestion, 'request'> | Omit<Extract<Handoff, { type: 'deliver' }>, 'batch'>;
+type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never;
+
+export type WalkParts = DeskParts & {
+  /** An operator holds moves back (`coterie transfers pause`). */
+  readonly movesArePaused: () => boolean;
+  /** Leaves whose hashes differ although their records do not, so that a tree may be wrong. */
+  readonly suspect: (partition: PartitionId, leaves: readonly number[]) => void;
+};
+
+/** Lays out the walk over the partitions that differ, and passes the others to `same`. */
+export const layOut = (
+  { ring, self, store, completeness, movesArePaused }: WalkParts,
+  exchange: Exchange,
+  roots: readonly Root[],
+  same: (partitions: readonly PartitionId[]) => void,
+): void => {
+  const { peer, run } = exchange;
+  const only = run?.partition;
+  const known = roots.filter(({ partition }) => {
+    const holders = ring.holdersOf(partition);
+    const wanted = only === undefined || only === partition;
+    // Paused moves hold newcomers back, but not an owner that refills a partition.
+    const moves = ring.newcomersOf(partition).some((n) => n === self || n === peer);
+    const isLost = ring.isOwner(partition) && !completeness.isComplete(partition);
+    if (moves && movesArePaused() && !isLost) return false;
+    return wanted && holders.includes(self) && holders.includes(peer);
+  });
+  const rootOf = (partition: PartitionId): bigint => store.forest.tree(partition).root;
+  exchange.theirRoots = new Map(known.map((root) => [root.partition, root]));
+  const differing = known.filter(({ partition, root }) => root !== rootOf(partition));
+  exchange.differing = differing.length;
+  const ours = differing.filter(
+    ({ partition, complete }) =>
+      complete || run !== undefined || !completeness.isComplete(partition),
+  );
+  exchange.leftToPeer = differing.length - ours.length;
+  // What is still to be filled first, the last of a walk: an exchange may break off at any time, and under
+  // steady writes what was filled before differs again.
+  const [later, first] = [false, true].map((isLacking) =>
+    ours.filter(({ partition }) => completeness.lacks(partition, peer) === isLacking),
+  );
+  exchange.walk = walkOver(
+    [...later!, ...first!].map(({ partition, root }) => ({
+      partition,
+      oneSideEmpty: root === NO_HASH || rootOf(partition) === NO_HASH,
+    })),
+  );
+  same(known.flatMap(({ partition, root }) => (root === rootOf(partition) ? [partition] : [])));
+};
+
+/** The partitions whose ring both sides see alike. An older node does not say, and is taken to agree. */
+export const seenAlike = (
+  { ring }: Pick<DeskParts, 'ring'>,
+  roots: readonly Root[],
+  views: Uint8Array | undefined,
+): ReadonlyMap<PartitionId, bigint> => {
+  const theirs = views === undefined ? undefined : decodeHashes(views);
+  const alike = new Map<PartitionId, bigint>();
+  for (const [i, { partition }] of roots.entries()) {
+    const ours = ring.seenAs(partition);
+    if (theirs === undefined || theirs[i] === ours) alike.set(partition, ours);
+  }
+  return alike;
+};
+
+/** What a step asks of the peer. */
+export const questionOf = (step: Exclude<Step, { type: 'settled' | 'repair' }>): Numberless => {
+  const { partition } = step;
+  if (step.type === 'branches') return { type: 'branches.ask', partition };
+  if (step.type === 'leaves') return { type: 'leaves.ask', partition, branch: step.branch };
+  return { type: 'records.ask', partition, leaves: step.leaves };
+};
+
+/**
+ * Goes down into the branches or leaves whose hashes differ. Throws RangeError if none were asked
+ * for.
+ */
+export const goDown = (
+  { store, completeness }: DeskParts,
+  exchange: Exchange,
+  answer: Extract<TreeAnswer, { type: 'hashes' }>,
+): void => {
+  const step = exchange.walk.at(-1);
+  if (step?.type !== 'branches' && step?.type !== 'leaves') throw new RangeError(UNASKED);
+  const tree = store.forest.tree(step.partition);
+  const ours = step.type === 'branches' ? tree.branches() : tree.leavesOf(step.branch);
+  const how = completeness.isFilling(step.partition) ? 'wholesale' : 'by leaf';
+  exchange.walk = descend(exchange.walk, ours, decodeHashes(answer.hashes), how);
+};
+
+/**
+ * Compares the records of some leaves, of which the peer may have answered only the first. Throws
+ * RangeError if none were asked for.
+ */
+export const compareRecords = (
+  parts: WalkParts,
+  exchange: Exchange,
+  answer: Extract<TreeAnswer, { type: 'records' }>,
+): void => {
+  const step = exchange.walk.at(-1);
+  if (step?.type !== 'records') throw new RangeError(UNASKED);
+  if (!answer.complete) forgetComplete(exchange, step.partition);
+  // At least one, so that the walk ends whatever the peer says.
+  const answered = step.leaves.slice(0, Math.max(1, answer.looked));
+  // A peer that lost its disk comes through all leaves at once, and we may hold much in them.
+  const { hashes, looked } = soundHashesIn(parts, step.partition, answered, 2 * KEYS_PER_ANSWER);
+  const leaves = new Set(answered.slice(0, looked));
+  const isLooked = (key: Key): boolean =>
+    looked === answered.length || leaves.has(leafOfKey(parts, key));
+  const entries = answer.entries.filter(({ key }) => isLooked(key));
+  const theirs = new Map(entries.map(({ key, hash }) => [key, decodeHashes(hash)[0]!]));
+  const differences = differencesOf(hashes, theirs);
+  // Or a write has arrived since the hashes were compared.
+  if (differences.length === 0) parts.suspect(step.partition, [...leaves]);
+  exchange.walk = repairing(exchange.walk, differences, looked);
+};
+
+const leafOfKey = ({ ring }: Pick<WalkParts, 'ring'>, key: Key): number =>
+  leafOf(ring.placeOf(key).position, ring.inForce.partitions);
+
+const UNASKED = 'an answer of another kind than its question';
+
+/** Marks an exchange that leaves differences unrepaired: it is no snapshot from here on (C4). */
+export const markPartial = (exchange: Exchange): void => {
+  exchange.isPartial = true;
+  exchange.snapshotAt = 'none';
+};
+
+/** The peer turned out to be incomplete in this partition. */
+export const forgetComplete = ({ theirRoots }: Exchange, partition: PartitionId): void => {
+  const root = theirRoots.get(partition);
+  if (root !== undefined) theirRoots.set(partition, { ...root, complete: false });
+};

@@ -1,0 +1,75 @@
+/** What operators ask about repair, and the repair they begin (`coterie repair`). */
+import { CoterieError } from '../../core/base/errors.ts';
+import { partitionId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { uintArgument } from '../capability/admin-commands.ts';
+import type { AdminCommands } from '../capability/admin-commands.ts';
+import type { Organs } from '../organs.ts';
+import type { ExchangeProgress } from './exchange-desk.ts';
+import type { ExchangeReport, ReadRepairReport, ScrubReport } from '../telemetry/status.ts';
+import type { RepairProgress } from './repair-run.ts';
+
+type RepairParts = Organs & {
+  readonly self: NodeId;
+};
+
+/** The answer to `repair.status`. */
+export type RepairStatus = {
+  readonly node: NodeId;
+  /** Partitions that are being refilled: reads of them are answered by the other owners (C7). */
+  readonly incomplete: number;
+  /** Rows found damaged since the start. */
+  readonly damaged: number;
+  readonly peers: readonly ExchangeReport[];
+  readonly scrub: ScrubReport;
+  readonly readRepairs: ReadRepairReport;
+  /** The comparison under way. */
+  readonly underWay?: ExchangeProgress;
+  /** The newest repair that an operator asked for. */
+  readonly run?: RepairProgress;
+};
+
+const repairStatusOf = ({
+  self,
+  exchanges,
+  completeness,
+  store,
+  scrub,
+  readRepairs,
+}: RepairParts): RepairStatus => {
+  const { underWay } = exchanges;
+  const run = exchanges.repairProgress();
+  return {
+    node: self,
+    incomplete: completeness.missing().length,
+    damaged: store.corruptFound,
+    peers: exchanges.reports(),
+    scrub: scrub.report(),
+    readRepairs: readRepairs.report(),
+    ...(underWay === undefined ? {} : { underWay }),
+    ...(run === undefined ? {} : { run }),
+  };
+};
+
+export const repairCommands = (parts: RepairParts): AdminCommands => ({
+  'repair.status': (_, answer) => answer(repairStatusOf(parts)),
+  /** `partition`: only this one; `sinceMs`: leave out co-owners found equal within it. */
+  'repair.start': (args, answer) => {
+    const { ring, exchanges, self } = parts;
+    const partition = uintArgument(args, 'partition', ring.inForce.partitions);
+    const sinceMs = uintArgument(args, 'sinceMs');
+    const only = partition === undefined ? undefined : partitionId(partition);
+    if (only !== undefined && !ring.isOwner(only)) {
+      const owners = ring.ownersIn(only);
+      const message = `${self} does not own partition ${partition}: ask ${owners.join(' or ')}`;
+      throw new CoterieError('BAD_ARGUMENT', message, { owners });
+    }
+    exchanges.repair(only, sinceMs);
+    answer(repairStatusOf(parts));
+  },
+  /** Looks at every row now, as fast as clients allow. */
+  'repair.scrub': (_, answer) => {
+    parts.scrub.hurry();
+    answer(repairStatusOf(parts));
+  },
+});

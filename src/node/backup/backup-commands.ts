@@ -1,0 +1,171 @@
+/**
+ * How records leave a node for a backup and come back from one (`coterie backup`, `restore`), page by
+ * page: the node writes no file and keeps no state of it, but of a record that comes in pieces. Taking a
+ * page in twice is the same as once, since records merge.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import { bytesOfKey, partitionId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { badArgument, checkedKey } from '../../wire/fields.ts';
+import type { KeyedRecord } from '../../wire/peer-messages.ts';
+import { uintArgument } from '../capability/admin-commands.ts';
+import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
+import type { Config } from '../config/config.ts';
+import type { Organs } from '../organs.ts';
+import { stateRefusal } from '../coordinator/refusals.ts';
+import { RecordUploads } from './record-uploads.ts';
+import type { NodeState } from '../telemetry/status.ts';
+import { keyOfRingKey } from '../storage/stored.ts';
+
+type BackupParts = Organs & {
+  readonly self: NodeId;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly state: () => NodeState;
+};
+
+/** What a page holds at most; a larger record travels alone. */
+const PAGE_ROWS = 500;
+const PAGE_BYTES = 1024 * 1024;
+
+export const backupCommands = (parts: BackupParts): AdminCommands => {
+  const { self, ring, store, completeness, config } = parts;
+  // Room for what surrounds it in a frame between nodes.
+  const uploads = new RecordUploads(parts.clock, config.links.peerFrameBytesMax - 64 * 1024);
+  return {
+    /** What this node holds, and of what it may lack nothing. */
+    'backup.plan': (_, answer) => {
+      const { n, partitions, table } = ring.inForce;
+      if (table.length === 0) throw new CoterieError('NOT_READY', `${self} knows no ring yet`);
+      const owned = ring.owned();
+      answer({
+        node: self,
+        cluster: parts.map.cluster,
+        n,
+        w: config.defaultW,
+        partitions,
+        owned,
+        held: [...store.partitionsHeld()].sort((a, b) => a - b),
+        complete: owned.filter((partition) => completeness.isComplete(partition)),
+      });
+    },
+    /**
+     * Records of a partition behind `after`, ascending by ring key; `next`: where to go on, if anywhere.
+     * With each page how the node stands to the partition: it may give it away between two of them.
+     */
+    'backup.read': (args, answer) => {
+      const partition = uintArgument(args, 'partition', ring.inForce.partitions);
+      if (partition === undefined) throw badArgument('the argument partition', 'a partition', null);
+      const after = args['after'] == null ? undefined : placeArgument(args['after']);
+      const id = partitionId(partition);
+      const page = pageOf(parts, partition, after);
+      // After the page: a damaged row in it is left out, and the partition complete no more.
+      const standing = {
+        register: ring.versionOf(id),
+        owners: ring.ownersIn(id).length,
+        isComplete: ring.isOwner(id) && completeness.isComplete(id),
+      };
+      answer({ node: self, standing, features: parts.features.enabled, ...page });
+    },
+    /** A piece of a record that no frame of a client can hold. */
+    'restore.part': (args, answer) => {
+      const uploaded = uploads.take(args);
+      if (uploaded.type === 'partly') return answer({ node: self, have: uploaded.have });
+      const refused = mergeAll(parts, [checkedRow(uploaded)]);
+      if (refused !== undefined) return answer(refused);
+      store.whenAllDurable(() => answer({ node: self, have: uploaded.record.length }));
+    },
+    'restore.write': (args, answer) => {
+      const rows = rowsOf(args);
+      const refused = mergeAll(parts, rows);
+      if (refused !== undefined) return answer(refused);
+      store.whenAllDurable(() => answer({ node: self, taken: rows.length }));
+    },
+  };
+};
+
+const pageOf = (
+  { store, replica }: BackupParts,
+  partition: number,
+  after: Uint8Array | undefined,
+) => {
+  const rows: [Uint8Array, Uint8Array][] = [];
+  let bytes = 0;
+  let from = after;
+  // A few at first: values may be large.
+  for (let many = 8; rows.length < PAGE_ROWS; many *= 2) {
+    const { entries, next } = store.recordsFrom(partitionId(partition), from, many);
+    for (const { ringKey, record: held } of entries) {
+      const key = keyOfRingKey(ringKey);
+      // The replica gives a damaged row up, to be fetched anew: it is never handed out.
+      const record = held === 'corrupt' ? replica.readDamaged(key) : held;
+      from = ringKey;
+      if (record === undefined) continue;
+      const encoded = encodeRecord(record, 'with-values');
+      bytes += encoded.length;
+      rows.push([bytesOfKey(key), encoded]);
+      if (bytes >= PAGE_BYTES) return { rows, next: ringKey };
+    }
+    if (next === undefined) return { rows };
+    from = next;
+  }
+  return { rows, next: from };
+};
+
+/**
+ * Merges the rows here and has the other owners told; what forbids it, with nothing promised. Of what
+ * this node owns those that are down are told by anti-entropy: hints for them would only pile up.
+ */
+const mergeAll = (parts: BackupParts, rows: readonly KeyedRecord[]): CoterieError | undefined => {
+  const { self, ring, store, replica, rounds, state } = parts;
+  // One that has left answers operators, but nobody would take the rows from it.
+  const absence = stateRefusal(state());
+  if (absence !== undefined) return new CoterieError(absence.code, absence.message);
+  for (const { key, record } of rows) {
+    const refusal = store.refusalOf('put');
+    if (refusal !== undefined) return new CoterieError(refusal.code, `${self}: ${refusal.message}`);
+    const owners = ring.ownersOf(key);
+    const told = owners.includes(self)
+      ? owners.filter((owner) => owner !== self && ring.healthOf(owner) !== 'down')
+      : owners;
+    if (
+      !store.hints.hasRoomFor(told, key) ||
+      !replica.takeAll({ entries: [{ key, record }], round: rounds.current })
+    ) {
+      const message = `the hint store of ${self} is full: wait until the other owners have caught up`;
+      return new CoterieError('OVERLOADED', message, { retryAfterMs: RETRY_MS });
+    }
+    for (const owner of told) replica.keepHint(key, owner);
+  }
+  return undefined;
+};
+
+const RETRY_MS = 1000;
+
+const placeArgument = (item: unknown): Uint8Array => {
+  if (item instanceof Uint8Array) return item;
+  throw badArgument('the argument after', 'a byte string', item);
+};
+
+/** Checked whole before anything is merged. */
+const rowsOf = ({ rows }: AdminArguments): readonly KeyedRecord[] => {
+  if (!Array.isArray(rows)) throw badArgument('the argument rows', 'an array', rows);
+  return rows.map((row: unknown): KeyedRecord => {
+    const [name, record] = Array.isArray(row) ? (row as unknown[]) : [];
+    if (!(name instanceof Uint8Array) || !(record instanceof Uint8Array)) {
+      throw badArgument('a row', 'a key and a record', row);
+    }
+    return checkedRow({ key: checkedKey(name), record });
+  });
+};
+
+const checkedRow = ({ key, record }: KeyedRecord): KeyedRecord => {
+  try {
+    decodeRecord(record);
+  } catch (error) {
+    throw new CoterieError('BAD_ARGUMENT', `a record: ${(error as Error).message}`);
+  }
+  return { key, record };
+};

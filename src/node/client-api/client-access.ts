@@ -1,0 +1,117 @@
+/**
+ * What the bearer of a token may do. Tokens are stored as hashes: HMAC-SHA-256 under a fixed word,
+ * enough for 256 random bits. Each request looks its token up again, so that a token removed from
+ * the file is invalid as soon as the file is loaded.
+ */
+import { allows } from '../../core/access/access.ts';
+import type { Need, TokenEntry } from '../../core/access/access.ts';
+import { CoterieError, unreachable } from '../../core/base/errors.ts';
+import { hexOf } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { Rate } from '../../core/load/rate.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { HandledRequest } from '../../wire/client-messages.ts';
+
+/** What one connection may do. */
+export type ClientAccess = {
+  /** Whose token it is, for logs. */
+  readonly name: string;
+  readonly isValid: () => boolean;
+  /** Why this request is refused, if it is; `unauthorized`: the token is no longer valid. */
+  readonly refusalOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
+};
+
+export type Admit = (token: string | undefined) => ClientAccess | 'unauthorized';
+
+const utf8 = new TextEncoder();
+const HASH_WORD = utf8.encode('coterie token');
+
+export const tokenHash = (digest: Digest, token: string): string =>
+  hexOf(digest.keyed(HASH_WORD, utf8.encode(token)));
+
+/** `tokens` returns the currently valid ones. */
+export const accessBy = (
+  tokens: () => readonly TokenEntry[],
+  { clock, digest }: { readonly clock: Clock; readonly digest: Digest },
+): Admit => {
+  let list: readonly TokenEntry[] = [];
+  let byHash = new Map<string, TokenEntry>();
+  const rates = new Map<string, Rate>();
+  const entryOf = (hash: string): TokenEntry | undefined => {
+    const now = tokens();
+    if (now !== list) {
+      list = now;
+      byHash = new Map(now.map((entry) => [entry.hash, entry]));
+      rates.clear();
+    }
+    const entry = byHash.get(hash);
+    const expired = entry?.expiresAtMs !== undefined && entry.expiresAtMs <= clock.wallMs();
+    return expired ? undefined : entry;
+  };
+  const rateOf = (hash: string, perSecond: number): Rate => {
+    const known = rates.get(hash) ?? new Rate(perSecond, clock.monotonicMs());
+    rates.set(hash, known);
+    return known;
+  };
+  return (token) => {
+    const hash = tokenHash(digest, token ?? '');
+    const admitted = entryOf(hash);
+    if (token === undefined || admitted === undefined) return 'unauthorized';
+    return {
+      name: admitted.name,
+      isValid: () => entryOf(hash) !== undefined,
+      refusalOf: (request) => {
+        const entry = entryOf(hash);
+        if (entry === undefined) return 'unauthorized';
+        const needs = needsOf(request);
+        const missing = needs.find((need) => !allows(entry.grants, need));
+        if (missing !== undefined) return forbidden(entry.name, missing);
+        const { requestsPerSecondMax: perSecond } = entry;
+        if (perSecond === undefined) return undefined;
+        // A request for many keys counts as many.
+        const rate = rateOf(hash, perSecond);
+        const retryAfterMs = rate.take(perSecond, clock.monotonicMs(), needs.length);
+        return retryAfterMs === 0
+          ? undefined
+          : tooFast(`the token ${entry.name}`, perSecond, retryAfterMs);
+      },
+    };
+  };
+};
+
+export const tooFast = (who: string, perSecond: number, retryAfterMs: number): CoterieError =>
+  new CoterieError('OVERLOADED', `${who} may ask ${perSecond} requests a second`, { retryAfterMs });
+
+const forbidden = (name: string, need: Need): CoterieError => {
+  const wanted = need.type === 'role' ? need.role : 'access';
+  return new CoterieError('FORBIDDEN', `the token ${name} does not grant ${wanted} here`);
+};
+
+/** Every key needs its own grant. */
+const needsOf = (request: HandledRequest): readonly Need[] => {
+  switch (request.type) {
+    case 'get':
+    case 'replica-get':
+    case 'repair':
+      return [{ type: 'role', role: 'read', key: request.key }];
+    case 'put':
+      return [{ type: 'role', role: 'write', key: request.key }];
+    case 'get-many':
+    case 'put-many':
+      return request.requests.flatMap(needsOf);
+    case 'scan':
+      // It may show any key.
+      return [{ type: 'role', role: 'read', key: ALL_KEYS }];
+    case 'ring':
+    case 'status':
+      return [{ type: 'anyone' }];
+    case 'admin':
+      return [{ type: 'role', role: 'admin' }];
+    default:
+      return unreachable(request);
+  }
+};
+
+/** Only the empty prefix matches it. */
+const ALL_KEYS = '' as Key;

@@ -1,0 +1,166 @@
+/** Serves the requests of clients, over a socket or in the same process. */
+import type { GetReply } from '../../../actors/get.ts';
+import { CONTEXT_BYTES_MAX } from '../../core/record/context.ts';
+import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { asAnswer, decodeRecord } from '../../core/record/record-bytes.ts';
+import { EMPTY_RECORD, keyStateOf, shownValues, withoutExpired } from '../../core/record/record.ts';
+import { unreachable } from '../../core/base/errors.ts';
+import { MANY_MAX } from '../../wire/client-messages.ts';
+import type {
+  AdminRequest,
+  AppliedReply,
+  ClientHandler,
+  GetRequest,
+  HandledReply,
+  HandledRequest,
+  ManyRequest,
+  ReplicaGetRequest,
+  RingReply,
+  ValueReply,
+} from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { Config } from '../config/config.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { ALWAYS_ANSWERED, failed, stateRefusal } from '../coordinator/refusals.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Router } from '../coordinator/router.ts';
+import type { Scans } from '../coordinator/scans.ts';
+import type { NodeState, Status } from '../telemetry/status.ts';
+
+export type ClientHandlerParts = {
+  readonly self: NodeId;
+  readonly cluster: () => string;
+  readonly state: () => NodeState;
+  readonly router: Router;
+  readonly scans: Scans;
+  readonly replica: Replica;
+  readonly status: () => Status;
+  readonly admin: (request: AdminRequest, reply: (reply: HandledReply) => void) => void;
+  /** The ring as clients are told it. */
+  readonly ring: () => RingReply;
+  readonly config: Config;
+  readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
+  /** Does a request as part of the trace that its client names. */
+  readonly traced: ((traceparent: string, task: () => void) => void) | undefined;
+};
+
+export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
+  welcome: () => {
+    const { ringVersion, nodes } = parts.ring();
+    return {
+      node: parts.self,
+      cluster: parts.cluster(),
+      limits: {
+        keyBytesMax: KEY_BYTES_MAX,
+        valueBytesMax: parts.config.valueBytesMax,
+        contextBytesMax: CONTEXT_BYTES_MAX,
+        frameBytesMax: parts.config.links.clientFrameBytesMax,
+        inFlightMax: parts.config.inFlightMax,
+        manyMax: MANY_MAX,
+      },
+      ringVersion,
+      addresses: nodes.flatMap(({ address }) => (address === '' ? [] : [address])),
+      nowMs: parts.clocks.agreedMs(),
+    };
+  },
+  handle: (request, reply) => {
+    const state = parts.state();
+    // Not by a stopped node: a program that follows its status would never end.
+    const isAlways = state !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
+    const refusal = isAlways ? undefined : stateRefusal(state);
+    if (refusal !== undefined) reply(refusal);
+    else handle(parts, request, reply);
+  },
+});
+
+type Answer = (reply: HandledReply) => void;
+
+const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answer): void => {
+  const { router, scans } = parts;
+  switch (request.type) {
+    case 'get':
+    case 'put':
+      return one(parts, request, answer);
+    case 'get-many':
+    case 'put-many':
+      return many(parts, request, answer);
+    case 'scan':
+      return scans.scan(request, answer);
+    case 'ring':
+      return answer(parts.ring());
+    case 'replica-get':
+      return replicaGet(parts, request, answer);
+    case 'repair':
+      return router.repair(request.key, request.timeoutMs, (result) =>
+        answer(result.type === 'failed' ? result : { type: 'done' }),
+      );
+    case 'status':
+      return answer({ type: 'status-is', status: parts.status() });
+    case 'admin':
+      return parts.admin(request, answer);
+    default:
+      return unreachable(request);
+  }
+};
+
+type One = ManyRequest['requests'][number];
+type OneReply = ValueReply | AppliedReply | FailedReply;
+
+const one = (parts: ClientHandlerParts, request: One, answer: (reply: OneReply) => void): void => {
+  const { traceparent } = request;
+  if (traceparent !== undefined && parts.traced !== undefined) {
+    const { traceparent: _, ...rest } = request;
+    return parts.traced(traceparent, () => one(parts, rest as One, answer));
+  }
+  if (request.type === 'put') return parts.router.put(request, answer);
+  parts.router.get(request, (result) => answer(valueReply(parts, request, result)));
+};
+
+/** Starts a coordinator for each request at once, and passes on each answer when it comes. */
+const many = (parts: ClientHandlerParts, { requests }: ManyRequest, answer: Answer): void => {
+  let left = requests.length;
+  requests.forEach((request, index) =>
+    one(parts, request, (reply) => {
+      answer({ type: 'part', index, answer: reply });
+      left -= 1;
+      if (left === 0) answer({ type: 'done' });
+    }),
+  );
+};
+
+const valueReply = (
+  { self, replica, router, clocks }: ClientHandlerParts,
+  { key, mode = router.readingModeOf(key) }: GetRequest,
+  reply: GetReply,
+): ValueReply | FailedReply => {
+  if (reply.type === 'failed') return reply;
+  const { fastest } = reply;
+  const record = withoutExpired(reply.record, clocks.nowMs());
+  const values = shownValues(record, mode);
+  const value: ValueReply = {
+    type: 'value',
+    state: keyStateOf(record, values),
+    values,
+    context: replica.readerContext(key, record, fastest),
+    node: self,
+  };
+  return reply.degraded === true ? { ...value, degraded: true } : value;
+};
+
+/** Answers as this replica alone, with a context. */
+const replicaGet = (
+  { self, replica, clocks }: ClientHandlerParts,
+  { key, want }: ReplicaGetRequest,
+  answer: Answer,
+): void =>
+  replica.receive({ type: 'read', request: 0, key, want }, (reply) => {
+    if (reply.type !== 'answer') return answer(failed('NOT_READY', 'this replica cannot answer'));
+    const { role, record: held } = reply;
+    // The client may show it at once, so expired values are left out.
+    const bytes = held && asAnswer(held, want, clocks.nowMs());
+    const record = bytes === undefined ? EMPTY_RECORD : decodeRecord(bytes);
+    const context = replica.readerContext(key, record, self);
+    const is = { type: 'replica-is', role, context } as const;
+    answer(bytes === undefined ? is : { record: bytes, ...is });
+  });

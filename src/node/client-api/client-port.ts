@@ -1,0 +1,375 @@
+/**
+ * Runs a session for each client connection (PROTOCOL.md): HELLO first, then requests by id. It
+ * limits their number, and the answers that wait for a slow reader; the handler does the rest.
+ *
+ *   accepted ──HELLO in time──▶ serving ──closed──▶ gone (nobody hears what is in flight)
+ *       └────── silence ──────▶ close 4408
+ *
+ * A refused request never ends a greeted connection; a frame of the protocol between nodes, a token
+ * that is no longer valid, or a client that does not read its answers does.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ErrorCode } from '../../core/base/errors.ts';
+import { NumberMap } from '../../core/collections/number-map.ts';
+import { Rate } from '../../core/load/rate.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Connection, ConnectionEvents } from '../../ports/links.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { PROTOCOL_VERSION, PUSH_ID } from '../../wire/client-messages.ts';
+import type {
+  ClientHandler,
+  ClientRequest,
+  HandledRequest,
+  HelloRequest,
+  Push,
+  RequestLimits,
+  ServerReply,
+} from '../../wire/client-messages.ts';
+import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
+import { decodeClientRequest } from '../../wire/request-decoder.ts';
+import type { Config } from '../config/config.ts';
+import { ALWAYS_ANSWERED } from '../coordinator/refusals.ts';
+import { tooFast } from './client-access.ts';
+import type { Admit, ClientAccess } from './client-access.ts';
+
+export type ClientPortParts = {
+  readonly clock: Clock;
+  readonly config: RequestLimits &
+    Pick<
+      Config,
+      'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs'
+    >;
+  readonly handler: ClientHandler;
+  /** What the bearer of a token may do; if absent, all clients may do everything. */
+  readonly admit?: Admit | undefined;
+  readonly trace?: Trace;
+  /** Told of each request that is refused before the handler sees it. */
+  readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
+};
+
+const CLIENT_CLOSE = {
+  /** A wrong token, or none where one is needed. */
+  unauthorized: 4401,
+  /** A frame of the protocol between nodes. */
+  foreign: 4403,
+  /** No HELLO in time. */
+  silent: 4408,
+} as const;
+
+/** Unread answers of all clients together, in units of `clientBufferBytesMax`. */
+const OWED_IN_ALL = 16;
+/** A client with fewer unread answers than this part of `clientBufferBytesMax` is not behind. */
+const BEHIND_FROM = 32;
+
+/** Refusals before HELLO; the next one cuts the connection. */
+const STRANGER_REFUSALS_MAX = 8;
+
+/** Answers from this size on are announced: on a slow wire they take longer than a heartbeat. */
+const LARGE_BYTES = 64 * 1024;
+
+/** Clients use the nodes' time only if theirs is further off than this, ms. */
+const NEAR_MS = 5000;
+
+/** How long a client should wait before it asks an overloaded connection again, ms. */
+const RETRY_AFTER_MS = 50;
+
+export class ClientPort {
+  readonly #parts: ClientPortParts;
+  readonly #sessions = new Set<Session>();
+  /** The sessions that have many unread answers. */
+  readonly behind = new Set<Session>();
+  #state: 'serving' | 'going-away' = 'serving';
+
+  constructor(parts: ClientPortParts) {
+    this.#parts = parts;
+  }
+
+  /** Open connections, greeted or not. */
+  get sessions(): number {
+    return this.#sessions.size;
+  }
+
+  get state(): 'serving' | 'going-away' {
+    return this.#state;
+  }
+
+  accept(connection: Connection): ConnectionEvents {
+    const session = new Session(connection, this.#parts, this, () => {
+      this.#sessions.delete(session);
+      this.behind.delete(session);
+    });
+    this.#sessions.add(session);
+    return session;
+  }
+
+  /** Sends clients elsewhere and refuses new requests; those in flight are still answered. */
+  announceGoingAway(): void {
+    this.#state = 'going-away';
+    this.#push({ type: 'going-away' });
+  }
+
+  announceRing(ringVersion: number): void {
+    const { addresses } = this.#parts.handler.welcome();
+    this.#push({ type: 'ring-changed', ringVersion, addresses });
+  }
+
+  /** Closes connections whose token is no longer valid, also idle ones. */
+  checkTokens(): void {
+    for (const session of this.#sessions) session.checkToken();
+  }
+
+  /**
+   * Has clients that go by another time than `nowMs` connect again, which tells them anew. They may
+   * date their writes by it, for as long as they stay.
+   */
+  checkTimes(nowMs: number | undefined): void {
+    if (nowMs === undefined) return;
+    const originMs = nowMs - this.#parts.clock.monotonicMs();
+    for (const session of this.#sessions) session.checkTime(originMs);
+  }
+
+  #push(push: Push): void {
+    for (const session of this.#sessions) session.push(push);
+  }
+}
+
+class Session implements ConnectionEvents {
+  readonly #connection: Connection;
+  readonly #parts: ClientPortParts;
+  readonly #port: Pick<ClientPort, 'state' | 'behind'>;
+  readonly #gone: () => void;
+  readonly #inFlight = new NumberMap<HandledRequest>();
+  #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
+  readonly #silence: Timer;
+  readonly #rate: Rate;
+  /** Before HELLO. */
+  #refusals = 0;
+  #access: ClientAccess | undefined;
+  /**
+   * What the clock that WELCOME told showed when our monotonic one was at 0. If it told none, the
+   * client's own clock, by its first put.
+   */
+  #originMs: number | undefined;
+
+  constructor(
+    connection: Connection,
+    parts: ClientPortParts,
+    port: Pick<ClientPort, 'state' | 'behind'>,
+    gone: () => void,
+  ) {
+    this.#connection = connection;
+    this.#parts = parts;
+    this.#port = port;
+    this.#gone = gone;
+    const { clock, config } = parts;
+    this.#rate = new Rate(config.requestsPerSecondMax, clock.monotonicMs());
+    this.#silence = clock.setTimeout(
+      () => this.#close(CLIENT_CLOSE.silent, 'HELLO was expected'),
+      config.helloTimeoutMs,
+    );
+  }
+
+  /** An accepted connection is open from the start. */
+  opened(): void {}
+
+  received(frame: Uint8Array): void {
+    if (this.#state === 'closing') return;
+    const decoded = decodeClientRequest(frame, this.#parts.config);
+    if (decoded.type === 'foreign') {
+      this.#close(CLIENT_CLOSE.foreign, 'the protocol between nodes is not spoken here');
+    } else if (decoded.type === 'bad') {
+      this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
+    } else this.#take(decoded.id, decoded.request);
+  }
+
+  closed(): void {
+    this.#state = 'closing';
+    this.#parts.clock.clearTimeout(this.#silence);
+    this.#inFlight.clear();
+    this.#gone();
+  }
+
+  push(push: Push): void {
+    if (this.#state === 'serving') this.#send(PUSH_ID, push);
+  }
+
+  checkToken(): void {
+    if (this.#access?.isValid() === false) this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+  }
+
+  checkTime(originMs: number): void {
+    if (Math.abs(originMs - (this.#originMs ?? originMs)) <= NEAR_MS) return;
+    this.#originMs = originMs;
+    this.push({ type: 'going-away' });
+  }
+
+  #take(id: number, request: ClientRequest): void {
+    if (this.#state === 'awaiting-hello') {
+      if (request.type === 'hello') return this.#greet(id, request);
+      const message = `expected HELLO as the first message, found ${request.type}`;
+      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', message));
+    }
+    if (request.type === 'cancel') return this.#cancel(id);
+    const refusal = this.#refusalOf(id, request.type);
+    if (refusal !== undefined) return this.#turnAway(id, request, refusal);
+    if (request.type === 'ping') {
+      this.checkToken();
+      return this.#send(id, { type: 'pong' });
+    }
+    if (request.type === 'hello') {
+      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO is said once'));
+    }
+    const denial = this.#access?.refusalOf(request);
+    if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    else if (denial !== undefined) this.#turnAway(id, request, denial);
+    else this.#handle(id, request);
+  }
+
+  /** Counts the request, too, since the handler never sees it. */
+  #turnAway(id: number, { type }: ClientRequest, error: CoterieError): void {
+    this.#parts.turnedAway?.(type, error.code);
+    this.#refuse(id, error);
+  }
+
+  #greet(id: number, { versionMin, versionMax, token }: HelloRequest): void {
+    const { clock, handler, admit } = this.#parts;
+    if (versionMin > PROTOCOL_VERSION || versionMax < PROTOCOL_VERSION) {
+      const wanted = `found ${versionMin} to ${versionMax}`;
+      const message = `this node speaks version ${PROTOCOL_VERSION}, ${wanted}`;
+      const spoken = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
+      return this.#refuse(id, new CoterieError('UNSUPPORTED_VERSION', message, spoken));
+    }
+    const access = admit?.(token);
+    if (access === 'unauthorized') {
+      return this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    }
+    this.#access = access;
+    this.#connection.greeted();
+    clock.clearTimeout(this.#silence);
+    this.#state = 'serving';
+    const welcome = handler.welcome();
+    if (welcome.nowMs !== undefined) this.#originMs = welcome.nowMs - clock.monotonicMs();
+    this.#send(id, { type: 'welcome', version: PROTOCOL_VERSION, ...welcome });
+    if (this.#port.state === 'going-away') this.push({ type: 'going-away' });
+  }
+
+  /** Why this connection may start no request now, if so. */
+  #refusalOf(id: number, type: ClientRequest['type']): CoterieError | undefined {
+    const { inFlightMax } = this.#parts.config;
+    const tooMany = this.#rateRefusal();
+    if (tooMany !== undefined) return tooMany;
+    if (this.#inFlight.has(id)) {
+      return new CoterieError('DUPLICATE_REQUEST', `the id ${id} is in flight already`);
+    }
+    // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
+    if (type === 'ping') return undefined;
+    if (this.#isOwedMuch) {
+      return overloaded(READ_FIRST.message);
+    }
+    if (this.#inFlight.size >= inFlightMax) {
+      return overloaded(`at most ${inFlightMax} requests may be in flight on one connection`);
+    }
+    if (this.#port.state === 'going-away' && !ALWAYS_ANSWERED.has(type)) {
+      return new CoterieError('GOING_AWAY', 'this node is stopping: ask another one');
+    }
+    return undefined;
+  }
+
+  /** Counts every frame against the rate of this connection, malformed ones too. */
+  #rateRefusal(): CoterieError | undefined {
+    const { clock, config } = this.#parts;
+    const { requestsPerSecondMax } = config;
+    const retryAfterMs = this.#rate.take(requestsPerSecondMax, clock.monotonicMs());
+    if (retryAfterMs === 0) return undefined;
+    return tooFast('a connection', requestsPerSecondMax, retryAfterMs);
+  }
+
+  #handle(id: number, request: HandledRequest): void {
+    const put = request.type === 'put-many' ? request.requests[0] : request;
+    if (put?.type === 'put') {
+      this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();
+    }
+    this.#inFlight.set(id, request);
+    const answer = (reply: ServerReply): void => {
+      // The request may be cancelled, and its id in use again.
+      if (this.#inFlight.get(id) !== request) return;
+      if (reply.type !== 'part') this.#inFlight.delete(id);
+      this.#send(id, this.#paced(reply));
+    };
+    try {
+      this.#parts.handler.handle(request, answer);
+    } catch (error) {
+      // A request that crashes must neither end the node nor stay without an answer.
+      this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
+      answer(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
+    }
+  }
+
+  /**
+   * Large values may be ready faster than a client can read them. One that is behind is told to ask
+   * again, rather than cut off for answers that it had no time to read.
+   */
+  #paced(reply: ServerReply): ServerReply {
+    const { type } = reply.type === 'part' ? reply.answer : reply;
+    if (!this.#isOwedMuch || (type !== 'value' && type !== 'replica-is')) return reply;
+    return reply.type === 'part' ? { ...reply, answer: READ_FIRST } : READ_FIRST;
+  }
+
+  /** Whether its unread answers exceed half the limit, or its share of what all clients may leave. */
+  get #isOwedMuch(): boolean {
+    const { behind } = this.#port;
+    if (!this.#isBehind) return false;
+    behind.add(this);
+    const { clientBufferBytesMax: max } = this.#parts.config;
+    const bytes = this.#connection.bufferedBytes();
+    const share = (): number => Math.min(max / 2, (OWED_IN_ALL * max) / behind.size);
+    if (bytes <= share()) return false;
+    // Others may have caught up without asking anything since.
+    if (share() < max / 2) for (const each of behind) if (!each.#isBehind) behind.delete(each);
+    return bytes > share();
+  }
+
+  get #isBehind(): boolean {
+    return this.#connection.bufferedBytes() > this.#parts.config.clientBufferBytesMax / BEHIND_FROM;
+  }
+
+  #cancel(id: number): void {
+    if (!this.#inFlight.has(id)) return;
+    this.#inFlight.delete(id);
+    this.#refuse(id, new CoterieError('CANCELLED', 'cancelled by its client'));
+  }
+
+  #refuse(id: number, error: CoterieError): void {
+    const isStranger = this.#state === 'awaiting-hello';
+    if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.#cut();
+    // Under the id of a request in flight it would pass for its answer.
+    else this.#send(this.#inFlight.has(id) ? PUSH_ID : id, failedReply(error));
+  }
+
+  #send(id: number, reply: ServerReply): void {
+    if (this.#state === 'closing') return;
+    const frame = encodeServerReply(id, reply);
+    const { length } = frame;
+    if (length >= LARGE_BYTES) this.push({ type: 'coming', bytes: length });
+    this.#connection.send(frame);
+    if (this.#connection.bufferedBytes() <= this.#parts.config.clientBufferBytesMax) return;
+    this.#cut();
+  }
+
+  /** Without a goodbye, which would wait for a client that does not read. */
+  #cut(): void {
+    this.#state = 'closing';
+    this.#connection.terminate();
+  }
+
+  #close(code: number, reason: string): void {
+    if (this.#state === 'closing') return;
+    this.#state = 'closing';
+    this.#connection.close(code, reason);
+  }
+}
+
+const overloaded = (message: string): CoterieError =>
+  new CoterieError('OVERLOADED', message, { retryAfterMs: RETRY_AFTER_MS });
+
+const READ_FIRST = failedReply(overloaded('read the answers that wait on this connection first'));

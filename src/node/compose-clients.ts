@@ -1,0 +1,49 @@
+/** Wires what clients talk to: the handler of their requests, metering around it, and the port. */
+import { causeOf } from '../ports/watch.ts';
+import type { AdminRequest, ClientHandler, HandledReply } from '../wire/client-messages.ts';
+import type { NodeParts } from './node-parts.ts';
+import { metered } from './telemetry/meters.ts';
+import type { Organs } from './organs.ts';
+import type { NodeState, Status } from './telemetry/status.ts';
+import { clientHandler } from './client-api/client-handler.ts';
+import { ClientPort } from './client-api/client-port.ts';
+import { ringReply } from './client-api/ring-answer.ts';
+
+export type ClientHooks = {
+  readonly state: () => NodeState;
+  readonly status: () => Status;
+  readonly admin: (request: AdminRequest, reply: (reply: HandledReply) => void) => void;
+};
+
+export type Clients = {
+  /** Also serves clients in this process. */
+  readonly handler: ClientHandler;
+  readonly port: ClientPort;
+};
+
+export const composeClients = (parts: NodeParts, organs: Organs, hooks: ClientHooks): Clients => {
+  const { self, config, clock, digest, trace, admit, watch } = parts;
+  const { prefixDefaults = [], logKeys = 'escaped' } = parts;
+  const { map, clocks, router, scans, replica, nursery, meters } = organs;
+  const { state, status, admin } = hooks;
+  organs.relay.serve({ admin, status });
+  const inner = clientHandler({
+    ...{ self, config, clocks, router, scans, replica, state, status, admin },
+    cluster: () => map.cluster,
+    ring: () => ringReply(map, { ...config, prefixDefaults }),
+    traced: watch?.traced.bind(watch),
+  });
+  const handler = metered(inner, {
+    ...{ meters, clock, digest, trace, keys: logKeys },
+    slowRequestMs: () => config.slowRequestMs,
+    named: () => {
+      const { answering } = nursery;
+      if (answering === undefined) return undefined;
+      watch?.named(answering);
+      return causeOf(self, answering);
+    },
+  });
+  const turnedAway = meters.turnedAway.bind(meters);
+  const port = new ClientPort({ clock, config, handler, trace, admit, turnedAway });
+  return { handler, port };
+};

@@ -1,0 +1,186 @@
+/**
+ * Starts a coordinator for each client request, delivers its events and buries it. Their number has
+ * a hard cap, so that overload is answered at birth. Each is a root actor, since the cost of a
+ * child grows with the number of its siblings. XState runs those that are watched; the light host
+ * (`src/host`) runs the same machines for all others.
+ */
+import { createActor } from 'xstate';
+import type { AnyActorLogic, AnyActorRef } from 'xstate';
+import type { Clock } from '../../ports/clock.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type { ForwardEvent } from '../../../actors/forward.ts';
+import type { GetEvent } from '../../../actors/get.ts';
+import type { PutEvent } from '../../../actors/put.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { NumberMap } from '../../core/collections/number-map.ts';
+import type { CoordinatorWatch, Watch } from '../../ports/watch.ts';
+import type { ScanEvent } from '../../../actors/scan.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import { chartOf } from '../../host/chart.ts';
+import { xstateClock } from '../../host/xstate-clock.ts';
+import { LightLife } from '../../host/light-host.ts';
+import { Timers } from '../../host/timers.ts';
+
+export type CoordinatorEvent = PutEvent | GetEvent | ForwardEvent | ScanEvent;
+
+export type Birth = {
+  readonly logic: AnyActorLogic;
+  readonly input: unknown;
+  /** Answers the client when the machine itself broke: code INTERNAL. */
+  readonly onCrash: (error: unknown) => void;
+};
+
+/** `light`: the light host runs the write buffer and unwatched coordinators. `stock`: XState does. */
+export type ActorHost = 'light' | 'stock';
+
+export type NurseryParts = {
+  readonly clock: Clock;
+  readonly trace: Trace;
+  readonly aliveMax: number;
+  /** Random, so that an answer to a former life finds nobody. */
+  readonly firstRequest: RequestId;
+  readonly watch?: Watch | undefined;
+  /** By default `light`. */
+  readonly host?: ActorHost | undefined;
+};
+
+type Life = { send(event: CoordinatorEvent): void; stop(): unknown };
+type Living = {
+  readonly request: RequestId;
+  readonly life: Life;
+  readonly watch: CoordinatorWatch | undefined;
+};
+
+export class Nursery {
+  readonly #alive = new NumberMap<Living>();
+  readonly #watch: Watch | undefined;
+  readonly #host: ActorHost;
+  readonly #timers: Timers;
+  readonly #trace: Trace;
+  readonly #aliveMax: number;
+  #lastRequest: RequestId;
+  #answering: RequestId | undefined;
+  #onEmpty: (() => void)[] = [];
+  #isStopped = false;
+
+  constructor({ clock, trace, aliveMax, firstRequest, watch, host = 'light' }: NurseryParts) {
+    this.#watch = watch;
+    this.#host = host;
+    this.#timers = new Timers(clock);
+    this.#lastRequest = firstRequest;
+    this.#trace = trace;
+    this.#aliveMax = aliveMax;
+  }
+
+  get alive(): number {
+    return this.#alive.size;
+  }
+
+  get isFull(): boolean {
+    return this.#alive.size >= this.#aliveMax;
+  }
+
+  /** The number the next request will get. */
+  get upcoming(): RequestId {
+    return this.#lastRequest + 1;
+  }
+
+  /** Takes the number for one more request. */
+  nextRequest(): RequestId {
+    return ++this.#lastRequest;
+  }
+
+  /** Starts the coordinator of `request`; ask `isFull` first. */
+  bear(request: RequestId, birth: Birth): void {
+    const watch = this.#watch?.born(request, machineOf(birth.logic), birth.input);
+    const input = watch === undefined ? birth.input : watch.input;
+    const ends = {
+      done: () => this.#bury(request, 'done'),
+      crashed: (error: unknown) => {
+        this.#trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+        birth.onCrash(error);
+        this.#bury(request, 'crashed');
+      },
+    };
+    const inspect = watch?.inspect;
+    const chart =
+      this.#host === 'light' && inspect === undefined ? chartOf(birth.logic) : undefined;
+    if (chart !== undefined) {
+      const life = new LightLife(chart, input, this.#timers, ends);
+      this.#alive.set(request, { request, life, watch });
+      life.start();
+      return;
+    }
+    const actor = createActor(birth.logic, {
+      input,
+      clock: xstateClock(this.#timers),
+      ...(inspect === undefined ? {} : { inspect }),
+    });
+    this.#alive.set(request, { request, life: actor as AnyActorRef, watch });
+    actor.subscribe({ complete: ends.done, error: ends.crashed });
+    actor.start();
+  }
+
+  /** A request on `key` was answered `reply` without a coordinator. */
+  refused(machine: 'get' | 'put', key: Key, reply: FailedReply): void {
+    this.#watch?.refused(machine, key, reply);
+  }
+
+  /** Hands an event to the coordinator of `request`, if it is still alive. */
+  deliver(request: RequestId, event: CoordinatorEvent): void {
+    const living = this.#alive.get(request);
+    if (living === undefined) return;
+    living.watch?.heard(event);
+    living.life.send(event);
+  }
+
+  deliverToAll(event: CoordinatorEvent): void {
+    for (const { request } of this.#alive.values()) this.deliver(request, event);
+  }
+
+  /** Passes the reply of a coordinator to `hear`, if anybody still waits for it. */
+  answer<Reply extends object>(
+    request: RequestId,
+    reply: Reply,
+    hear: ((reply: Reply) => void) | undefined,
+  ): void {
+    this.#alive.get(request)?.watch?.replied(reply);
+    this.#answering = request;
+    hear?.(reply);
+    this.#answering = undefined;
+  }
+
+  /** The request whose reply is being passed on right now. */
+  get answering(): RequestId | undefined {
+    return this.#answering;
+  }
+
+  /** Calls `task` as soon as no coordinator is alive. */
+  whenEmpty(task: () => void): void {
+    if (this.#alive.size === 0) task();
+    else this.#onEmpty.push(task);
+  }
+
+  /** Whether the node has stopped, so that nobody waits for an answer any more. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Ends every coordinator where it stands. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#onEmpty = [];
+    for (const { life } of this.#alive.values()) life.stop();
+    this.#alive.clear();
+  }
+
+  #bury(request: RequestId, how: 'done' | 'crashed'): void {
+    this.#alive.get(request)?.watch?.ended(how);
+    this.#alive.delete(request);
+    if (this.#alive.size > 0) return;
+    for (const task of this.#onEmpty.splice(0)) task();
+  }
+}
+
+const machineOf = (logic: AnyActorLogic): string =>
+  (logic as { readonly id?: string }).id ?? 'coordinator';

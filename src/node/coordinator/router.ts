@@ -1,0 +1,378 @@
+/**
+ * Routes each client request: checks for room, validates, finds the preference list, then starts a
+ * coordinator here or forwards the put to an owner of the key (paper §§ 4.5, 4.6, 6.4). A request
+ * that cannot succeed gets no coordinator.
+ *
+ *   put ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ owner here ─────────▶ put coordinator
+ *                                               └▶ owner elsewhere ─────▶ forward
+ *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
+ */
+import type { GetPorts, GetReply } from '../../../actors/get.ts';
+import { getMachine } from '../../../actors/get.ts';
+import { forwardMachine } from '../../../actors/forward.ts';
+import type { ForwardPorts } from '../../../actors/forward.ts';
+import { putMachine } from '../../../actors/put.ts';
+import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { LastSeen } from '../../core/collections/last-seen.ts';
+import { turnAt } from '../../core/quorum/preference.ts';
+import { startWrite } from '../../core/quorum/quorum.ts';
+import { startRead } from '../../core/quorum/read-tally.ts';
+import type { Degradable } from '../../core/quorum/read-tally.ts';
+import { EMPTY_RECORD } from '../../core/record/record.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { GetRequest } from '../../wire/client-messages.ts';
+import type { FailedReply, PutCommand, PutReply, RequestId } from '../../wire/peer-messages.ts';
+import type { AdmissionDesk } from '../background/admission-desk.ts';
+import type { Config } from '../config/config.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { CoordinatorPorts } from './coordinator-ports.ts';
+import { Crowds } from './crowds.ts';
+import type { Nursery } from './nursery.ts';
+import { defaultsOf, resolved } from './prefix-defaults.ts';
+import type { ClientPut, KeyDefaults, PrefixDefaults, ResolvedPut } from './prefix-defaults.ts';
+import {
+  crashed,
+  expiryRefusal,
+  failed,
+  overloaded,
+  quorumRefusal,
+  reachRefusal,
+  valueRefusal,
+} from './refusals.ts';
+import { Throttle } from './throttle.ts';
+
+export type GetCommand = Omit<GetRequest, 'type'>;
+
+export type RouterParts = {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly config: Config;
+  readonly ring: RingView;
+  readonly replica: Replica;
+  readonly store: Pick<RecordStore, 'refusalOf'>;
+  readonly nursery: Nursery;
+  readonly ports: CoordinatorPorts;
+  readonly admission: AdmissionDesk;
+  readonly prefixDefaults: PrefixDefaults;
+  readonly busyMs: (() => number) | undefined;
+};
+
+export class Router {
+  readonly #parts: RouterParts;
+  readonly #throttle: Throttle;
+  readonly #getPorts: GetPorts;
+  readonly #crowds = new Crowds();
+  /** Puts that other nodes forwarded. */
+  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
+  /** The most puts that waited here at once, in this turn and in the one before. */
+  #together = { turn: 0, most: 0, mostBefore: 0 };
+
+  constructor(parts: RouterParts) {
+    this.#parts = parts;
+    const { clock, config, nursery, busyMs } = parts;
+    const [waiting, begun] = [() => this.waiting, () => nursery.upcoming];
+    this.#throttle = new Throttle({ clock, config, waiting, begun, busyMs });
+    this.#getPorts = {
+      ...parts.ports.get,
+      checkHealth: (request, node) => {
+        if (parts.ring.healthOf(node) !== 'down') return;
+        nursery.deliver(request, { type: 'replica.lost', node });
+      },
+    };
+  }
+
+  put(put: ClientPut, reply: (reply: PutReply) => void): void {
+    // First of all: a node that refuses many requests has no time to look at each.
+    const overload = this.#overload(put.key);
+    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    this.#route(put, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
+  }
+
+  /**
+   * A put that another node forwarded, with its defaults filled in there, except quorums: the two
+   * may see different owners. It is not forwarded again, and a duplicate of its message is ignored:
+   * a put that was refused must stay refused.
+   */
+  forwarded(
+    from: NodeId,
+    request: RequestId,
+    put: PutCommand,
+    reply: (reply: PutReply) => void,
+  ): void {
+    if (this.#taken.seen(from, request)) return;
+    const overload = this.#overload(put.key);
+    if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
+    const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
+    this.#route(put, defaults, 'node', reply);
+  }
+
+  /** Requests of clients that are not answered yet. */
+  get waiting(): number {
+    const { nursery, ports } = this.#parts;
+    // Once the node has stopped nobody is left to answer.
+    return nursery.alive === 0 ? 0 : ports.putReplies.size + ports.getReplies.size;
+  }
+
+  /** How many requests may wait now. */
+  get room(): number {
+    return this.#throttle.room;
+  }
+
+  #overload(key: Key): FailedReply | undefined {
+    const { nursery } = this.#parts;
+    if (nursery.isFull) return overloaded(nursery.alive);
+    return this.#throttle.refusal(this.#crowds.of(this.#parts.ring.placeOf(key).position));
+  }
+
+  /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
+  #refuse(
+    machine: 'get' | 'put',
+    key: Key,
+    refusal: FailedReply,
+    reply: (reply: FailedReply) => void,
+  ): void {
+    this.#parts.nursery.refused(machine, key, refusal);
+    reply(refusal);
+  }
+
+  /** Counts the request among those for its key, and times it for admission. */
+  #counted<T>(kind: 'read' | 'write', key: Key, reply: (result: T) => void): (result: T) => void {
+    const { admission, ring } = this.#parts;
+    return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).position, reply));
+  }
+
+  /** How a get that names no mode shows concurrent writes of `key`. */
+  readingModeOf(key: Key): PutCommand['mode'] {
+    return defaultsOf(this.#parts.prefixDefaults, key).mode ?? 'causal';
+  }
+
+  #route(
+    asked: ClientPut,
+    defaults: KeyDefaults,
+    from: 'client' | 'node',
+    reply: (reply: PutReply) => void,
+  ): void {
+    const { self, clock, config, ring, nursery, store } = this.#parts;
+    const { partition } = ring.placeOf(asked.key);
+    const owners = ring.ownersIn(partition);
+    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
+    const put = resolved(asked, usual, owners.length);
+    const { w, dw } = put;
+    const reachable = ring.readersIn(partition, put.strict ? 'owners' : 'anyone');
+    const refusal =
+      valueRefusal(put, config.valueBytesMax) ??
+      expiryRefusal(put) ??
+      quorumRefusal({ w, dw }, owners.length, put.strict) ??
+      reachRefusal(owners, reachable, Math.max(w, dw));
+    if (refusal !== undefined) return this.#refuse('put', put.key, refusal, reply);
+
+    // A node that takes no writes now, its disk being full, say, leaves them to the others.
+    const full = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
+    if (full !== undefined) {
+      const others = reachable.filter((node) => node !== self).length;
+      if (from === 'node' || others < Math.max(w, dw))
+        return this.#refuse('put', put.key, failed(full.code, full.message), reply);
+    }
+    const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
+    const others = full === undefined || put.strict ? 'owners' : 'anyone';
+    const coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
+    if (coordinators.length === 0) return this.#begin(put, reply);
+    const sinceMs = clock.monotonicMs();
+    this.#forward({ ...put, w: asked.w, dw: asked.dw }, coordinators, (answer) => {
+      const leftMs = put.timeoutMs - (clock.monotonicMs() - sinceMs);
+      const isFull = answer.type === 'failed' && answer.code === 'INSUFFICIENT_STORAGE';
+      // The disks of all owners within reach are full, and this one is not.
+      const standsIn = isFull && full === undefined && !put.strict && leftMs > 0;
+      if (standsIn && !nursery.isFull) this.#begin({ ...put, timeoutMs: leftMs }, reply);
+      else reply(answer);
+    });
+  }
+
+  /** Coordinates a put here, after a read if it depends on the present value. */
+  #begin(put: ResolvedPut, reply: (reply: PutReply) => void): void {
+    const { self, ring, nursery } = this.#parts;
+    const owners = ring.ownersOf(put.key);
+    const isAllThereIs = owners.length === 1 && owners[0] === self;
+    if (!looksFirst(put) || isAllThereIs) {
+      return this.#coordinate(put, EMPTY_RECORD, put.timeoutMs, reply);
+    }
+    this.#look(put, this.#usualR(put.key, owners.length), (looked) => {
+      if (looked.type === 'failed') reply(looked);
+      // The nursery may have filled up meanwhile; nothing is written yet.
+      else if (nursery.isFull) this.#refuse('put', put.key, overloaded(nursery.alive), reply);
+      else this.#coordinate(put, looked.known, looked.leftMs, reply);
+    });
+  }
+
+  #forward(
+    put: PutCommand,
+    coordinators: readonly NodeId[],
+    reply: (reply: PutReply) => void,
+  ): void {
+    const { clock, config, nursery, ports } = this.#parts;
+    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
+    const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
+    const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
+    const dueMs = clock.monotonicMs() + put.timeoutMs;
+    const inTime: ForwardPorts = {
+      ...ports.forward,
+      // Clocks differ, so each node is told how much of the client's time is left.
+      forward: (of, handed, to) => {
+        const timeoutMs = dueMs - clock.monotonicMs();
+        if (timeoutMs > 0) ports.forward.forward(of, { ...handed, timeoutMs }, to);
+      },
+    };
+    const input = { request, put, coordinators, ports: inTime, patienceMs };
+    nursery.bear(request, { logic: forwardMachine, input, onCrash });
+  }
+
+  #coordinate(
+    put: ResolvedPut,
+    known: RecordOfKey,
+    timeoutMs: number,
+    reply: (reply: PutReply) => void,
+  ): void {
+    const { self, config, ring, nursery, ports } = this.#parts;
+    const { partition } = ring.placeOf(put.key);
+    // C2: acks count under this register only, and must include W of the owners after its next step.
+    const strictly = put.strict
+      ? {
+          next: ring.nextOwnersOf(partition),
+          nextW: this.#isToAll(put) ? Infinity : put.w,
+          register: ring.versionOf(partition),
+        }
+      : undefined;
+    const plan = ring.writePlanIn(partition, this.#turnOfPut());
+    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
+    if (known !== EMPTY_RECORD) ports.know(request, known);
+    const input = {
+      request,
+      self,
+      put,
+      tally: startWrite(plan, put, strictly),
+      ports: ports.put,
+      timeoutMs,
+      patienceMs: config.patienceMs,
+      lingerMs: config.lingerMs,
+    };
+    const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
+    nursery.bear(request, { logic: putMachine, input, onCrash });
+  }
+
+  /** C2: whether R is 1 because W is N, and W is less here only because owners are still too few. */
+  #isToAll({ key, w }: ResolvedPut): boolean {
+    const { config, prefixDefaults, ring } = this.#parts;
+    const usualW = defaultsOf(prefixDefaults, key).w ?? config.defaultW;
+    return usualW >= ring.inForce.n && w >= ring.ownersOf(key).length;
+  }
+
+  /** Undefined for a lone writer: there is no commit to share, and our own disk is nearest. */
+  #turnOfPut(): number | undefined {
+    const { clock, ports } = this.#parts;
+    const turn = turnAt(clock.wallMs());
+    if (turn !== this.#together.turn) {
+      this.#together = { turn, most: 0, mostBefore: this.#together.most };
+    }
+    const together = this.#together;
+    together.most = Math.max(together.most, ports.putReplies.size + 1);
+    return Math.max(together.most, together.mostBefore) > 1 ? turn : undefined;
+  }
+
+  /**
+   * A11, A12: a put that depends on the present value reads R replicas first. Last-write-wins goes
+   * on if that fails; a conditional put is refused.
+   */
+  #look(put: PutCommand, r: number, done: (looked: Looked) => void): void {
+    const timeoutMs = Math.max(1, Math.floor(Math.min(put.timeoutMs / 2, LOOK_MS)));
+    const { key, strict } = put;
+    this.get({ key, r, strict, timeoutMs }, (answer) => {
+      if (answer.type === 'failed' && put.onlyIf !== undefined) return done(answer);
+      const known = answer.type === 'failed' ? EMPTY_RECORD : answer.record;
+      done({ type: 'looked', known, leftMs: put.timeoutMs - timeoutMs });
+    });
+  }
+
+  get(get: GetCommand, reply: (reply: GetReply) => void): void {
+    const overload = this.#overload(get.key);
+    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    const { clock, config, ring, nursery, ports } = this.#parts;
+    const { partition } = ring.placeOf(get.key);
+    const owners = ring.ownersIn(partition);
+    const n = owners.length;
+    const r = get.r ?? this.#usualR(get.key, n);
+    const candidates = ring.readersIn(
+      partition,
+      get.strict ? 'owners' : 'anyone',
+      turnAt(clock.wallMs()),
+    );
+    const degradable = this.#degradable(get, partition);
+    const refusal =
+      quorumRefusal({ r }, n, false) ??
+      reachRefusal(owners, candidates, degradable === undefined ? r : 1);
+    if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
+    const request = ports.getReplies.expect(this.#counted('read', get.key, reply));
+    const input = {
+      request,
+      key: get.key,
+      tally: startRead(candidates, { r, strict: get.strict }, degradable),
+      ports: this.#getPorts,
+      limits: config.replica.record,
+      timeoutMs: get.timeoutMs,
+      patienceMs: config.patienceMs,
+      lingerMs: config.lingerMs,
+    };
+    nursery.bear(request, {
+      logic: getMachine,
+      input,
+      onCrash: () => ports.get.reply(request, crashed('refused')),
+    });
+  }
+
+  /** A13: a get degrades only if it asks to, and neither it nor its prefix says who must answer. */
+  #degradable(get: GetCommand, partition: PartitionId): Degradable | undefined {
+    const { ring, prefixDefaults } = this.#parts;
+    if (get.degraded === undefined || get.strict) return undefined;
+    if ((get.r ?? defaultsOf(prefixDefaults, get.key).r) !== undefined) return undefined;
+    return { downTo: get.degraded, owners: ring.readersIn(partition, 'owners') };
+  }
+
+  /** R of a get that names none, with `n` owners. */
+  #usualR(key: Key, n: number): number {
+    const { config, prefixDefaults } = this.#parts;
+    const { r = config.defaultR } = defaultsOf(prefixDefaults, key);
+    return Math.min(r, n);
+  }
+
+  /** Reads from all owners within reach, and so repairs those that are behind. */
+  repair(key: Key, timeoutMs: number, reply: (reply: GetReply) => void): void {
+    const owners = this.#parts.ring
+      .preferenceOf(key)
+      .filter(({ role, health }) => role === 'owner' && health !== 'down');
+    this.get({ key, r: Math.max(1, owners.length), strict: true, timeoutMs }, reply);
+  }
+
+  /** Other nodes within reach: healthy ones first, led by the one that answered the get fastest. */
+  #coordinatorsOf(put: PutCommand, whom: 'owners' | 'anyone'): readonly NodeId[] {
+    const { self, ring, replica } = this.#parts;
+    const fastest = replica.fastestIn(put);
+    const rank = (node: NodeId): number =>
+      (ring.healthOf(node) === 'healthy' ? 0 : 2) + (node === fastest ? 0 : 1);
+    const { partition } = ring.placeOf(put.key);
+    const others = ring.readersIn(partition, whom).filter((node) => node !== self);
+    return others.sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+type Looked =
+  { readonly type: 'looked'; readonly known: RecordOfKey; readonly leftMs: number } | FailedReply;
+
+/** Enough, since a duplicate arrives soon after its original. */
+const TAKEN_MAX = 4096;
+/** The longest read ahead of a put, ms. */
+const LOOK_MS = 1000;
+
+const looksFirst = ({ mode, onlyIf }: PutCommand): boolean =>
+  mode === 'last-write-wins' || onlyIf !== undefined;

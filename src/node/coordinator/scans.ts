@@ -1,0 +1,170 @@
+/**
+ * Both sides of a scan: a coordinator asks the owners of a partition for one page of its keys, and
+ * each owner lists what it holds there, in memory and on disk.
+ */
+import { scanMachine } from '../../../actors/scan.ts';
+import type { ScanInput, ScanPorts, ScanReply } from '../../../actors/scan.ts';
+import { partitionId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { shownSiblings, withoutExpired } from '../../core/record/record.ts';
+import { partitionOf } from '../../core/ring/ring.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type { FailedReply, ReplicaReply, Scanning } from '../../wire/peer-messages.ts';
+import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
+import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { Config } from '../config/config.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Nursery } from './nursery.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { OneATurn } from './one-a-turn.ts';
+import { Replies } from './replies.ts';
+import { crashed, failed, overloaded, reachRefusal } from './refusals.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { Router } from './router.ts';
+import { keyOfRingKey } from '../storage/stored.ts';
+
+export type ScansParts = {
+  readonly self: NodeId;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly trace: Trace;
+  readonly ring: RingView;
+  readonly store: RecordStore;
+  readonly nursery: Nursery;
+  readonly completeness: Completeness;
+  /** How a get shows concurrent writes of a key: a scan lists no key whose values a get would hide. */
+  readonly readingModeOf: Router['readingModeOf'];
+  readonly send: (to: NodeId, message: Scanning) => void;
+};
+
+export class Scans {
+  readonly #parts: ScansParts;
+  readonly #replies: Replies<ScanReply>;
+  /** A request of a few bytes makes a page, which takes some milliseconds. */
+  readonly #pages: OneATurn;
+
+  constructor(parts: ScansParts) {
+    this.#parts = parts;
+    this.#pages = new OneATurn(parts.clock);
+    this.#replies = new Replies(parts.nursery);
+  }
+
+  scan(scan: ScanRequest, reply: (reply: KeysReply | FailedReply) => void): void {
+    const { self, config, ring, nursery } = this.#parts;
+    const { partitions } = ring.inForce;
+    if (scan.partition >= partitions) {
+      const message = `a partition is 0-${partitions - 1}, found ${scan.partition}`;
+      return reply(failed('BAD_ARGUMENT', message, { partitions }));
+    }
+    const partition = partitionId(scan.partition);
+    const { after, prefix, limit, timeoutMs } = scan;
+    // It would skip keys, or all of them, without a word.
+    if (after !== undefined && partitionOf(after, partitions) !== partition) {
+      return reply(failed('BAD_ARGUMENT', `the cursor is from no page of partition ${partition}`));
+    }
+    const owners = ring.ownersIn(partition);
+    const r = Math.min(config.defaultR, owners.length);
+    const rank = (node: NodeId): number =>
+      (node === self ? 0 : 1) + (ring.healthOf(node) === 'suspect' ? 2 : 0);
+    const candidates = owners
+      .filter((node) => ring.healthOf(node) !== 'down')
+      .sort((a, b) => rank(a) - rank(b));
+    const refusal = reachRefusal(owners, candidates, r);
+    if (refusal !== undefined) return reply(refusal);
+    if (nursery.isFull) return reply(overloaded(nursery.alive));
+    if (this.#pages.size >= PAGES_MAX) return reply(overloaded(this.#pages.size));
+    const request = this.#replies.expect((answer) => reply(keysOf(answer)));
+    const input: ScanInput = {
+      request,
+      partition,
+      after,
+      prefix,
+      limit,
+      candidates,
+      r,
+      timeoutMs,
+      ports: this.#ports,
+      patienceMs: config.patienceMs,
+    };
+    const onCrash = (): void => this.#replies.answer(request, crashed('refused'));
+    nursery.bear(request, { logic: scanMachine, input, onCrash });
+  }
+
+  /** A message of a scan from another node, or from a coordinator here. */
+  receive(
+    from: NodeId,
+    message: Scanning,
+    reply: (message: Scanning | ReplicaReply) => void,
+  ): void {
+    if (message.type === 'list') return this.#list(message, reply);
+    const { nursery } = this.#parts;
+    nursery.deliver(message.request, { type: 'replica.listed', node: from, page: message });
+  }
+
+  #list(list: List, reply: (answer: Scanning | ReplicaReply) => void): void {
+    const { request } = list;
+    if (this.#pages.size >= PAGES_MAX)
+      return reply({ type: 'refused', request, code: 'OVERLOADED' });
+    const { nursery, trace } = this.#parts;
+    this.#pages.add(() => {
+      // The storage may be closed by now.
+      if (nursery.isStopped) return;
+      try {
+        reply(this.#listed(list));
+      } catch (error) {
+        trace.log('error', 'scan.crashed', { error: String(error) });
+        reply({ type: 'refused', request, code: 'INTERNAL' });
+      }
+    });
+  }
+
+  #listed(list: List): Scanning | ReplicaReply {
+    const { request, partition, after, prefix, limit } = list;
+    const { store, clocks, completeness, readingModeOf } = this.#parts;
+    // C7: an owner that may lack acknowledged writes must not say that a key does not exist.
+    if (!completeness.isComplete(partitionId(partition))) {
+      return { type: 'refused', request, code: 'NOT_READY' };
+    }
+    const nowMs = clocks.nowMs();
+    const most = Math.min(limit, SCAN_LIMIT_MAX);
+    const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
+    const keys = entries.map(({ ringKey, record }) => {
+      // A damaged record is listed, too: a get tells what became of it.
+      if (record === 'corrupt') return { ringKey, live: true };
+      const mode = readingModeOf(keyOfRingKey(ringKey));
+      return { ringKey, live: shownSiblings(withoutExpired(record, nowMs), mode).length > 0 };
+    });
+    return { type: 'listed', request, keys, ...(next === undefined ? {} : { next }) };
+  }
+
+  readonly #ports: ScanPorts = {
+    list: ({ request, partition, after, prefix, limit }, from) => {
+      const { self, send } = this.#parts;
+      const message = { type: 'list', request, partition, limit, after, prefix } as const;
+      if (from !== self) send(from, message);
+      else this.#list(message, (answer) => this.#toOwn(answer));
+    },
+    reply: (request, reply) => this.#replies.answer(request, reply),
+  };
+
+  #toOwn(answer: Scanning | ReplicaReply): void {
+    const { self, nursery } = this.#parts;
+    if (answer.type === 'listed') this.receive(self, answer, () => undefined);
+    else nursery.deliver(answer.request, { type: 'replica.refused', node: self });
+  }
+}
+
+type List = Extract<Scanning, { readonly type: 'list' }>;
+
+/** More would wait longer than their clients do. */
+const PAGES_MAX = 64;
+
+const keysOf = (reply: ScanReply): KeysReply | FailedReply => {
+  if (reply.type === 'failed') return reply;
+  const { keys, next } = reply.page;
+  const names = keys.map(({ ringKey }) => keyOfRingKey(ringKey));
+  return { type: 'keys', keys: names, ...(next === undefined ? {} : { next }) };
+};

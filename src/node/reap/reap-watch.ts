@@ -1,0 +1,148 @@
+/**
+ * Knows what this node can testify in a reap round (RULES A9): that a record has not changed since
+ * before the round, nor for as long as a retry may take; or, if it is no owner, that it has held no
+ * copy since. A slow walk over the partitions that it leads finds the records that can be
+ * forgotten.
+ */
+import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { excessKind } from '../../core/record/reap.ts';
+import type { Excess } from '../../core/record/reap.ts';
+import { RecentChanges } from '../../core/collections/recent.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Config } from '../config/config.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Place } from '../storage/stored.ts';
+import type { RecordStore, Slot } from '../storage/record-store.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import { POSITION_AT, keyOfRingKey } from '../storage/stored.ts';
+
+export type ReapWatchParts = {
+  readonly clock: Clock;
+  readonly clocks: Pick<PeerClocks, 'passedMs'>;
+  readonly ring: RingView;
+  readonly store: () => RecordStore;
+  readonly limits: Pick<Config['reap'], 'pruneAtLeast' | 'candidatesMax'>;
+  /** How long a record must not have changed, until no retry of its puts can come (A9), ms. */
+  readonly restMs: number;
+};
+
+/** A record that can be forgotten, or a living one that can be pruned. */
+export type Rested = { readonly slot: Slot; readonly excess: Excess; readonly hash: bigint };
+
+/** Rows looked at in one step of the walk. */
+const STEP_ROWS = 256;
+
+export class ReapWatch {
+  readonly #parts: ReapWatchParts;
+  readonly #recent: RecentChanges;
+  /** Records that the walk found ready, in partitions that this node leads. */
+  readonly #candidates = new Map<Key, PartitionId>();
+  /** Records that changed too recently, in the walk under way and in the last one. */
+  #young = 0;
+  #youngBefore = 0;
+  #walk: { readonly partitions: PartitionId[]; after: Uint8Array | undefined } | undefined;
+
+  constructor(parts: ReapWatchParts) {
+    this.#parts = parts;
+    this.#recent = new RecentChanges(parts.restMs, parts.clock.monotonicMs());
+  }
+
+  /** Records that wait to be forgotten, including those that changed too recently. */
+  get waiting(): number {
+    return this.#candidates.size + Math.max(this.#young, this.#youngBefore);
+  }
+
+  /** Keys that were ready when the walk saw them, with their partitions. */
+  candidates(): Iterable<readonly [Key, PartitionId]> {
+    return this.#candidates;
+  }
+
+  /** To be called with every change of a record. */
+  changed(key: Key, { name }: Place): void {
+    this.#candidates.delete(key);
+    this.#recent.add(name, POSITION_AT, this.#parts.clock.monotonicMs());
+  }
+
+  /**
+   * Drops a candidate that another owner does not agree to forget yet: its clock may be behind,
+   * say. The next walk finds it again.
+   */
+  postpone(key: Key): void {
+    if (this.#candidates.delete(key)) this.#young += 1;
+  }
+
+  /** The record of `key` if it can be forgotten: unchanged since `sinceMs`, and for `restMs`. */
+  rested(key: Key, sinceMs: number): Rested | undefined {
+    const { clock, clocks, limits, restMs, store } = this.#parts;
+    const slot = store().open(key);
+    if (slot.held === 'nothing' || slot.held === 'corrupt') return undefined;
+    const excess = excessKind(slot.held.record, clocks.passedMs(), limits.pruneAtLeast);
+    if (excess === undefined) return undefined;
+    const longAgoMs = Math.min(sinceMs, clock.monotonicMs() - restMs);
+    if (this.#recent.changedSince(slot.place.name, POSITION_AT, longAgoMs)) return undefined;
+    return { slot, excess, hash: store().hashOf(slot) };
+  }
+
+  /** Whether no copy of `key` was here since `sinceMs`: the testimony of a node that is no owner. */
+  hadNothingOf(key: Key, sinceMs: number): boolean {
+    const { place, held } = this.#parts.store().open(key);
+    return held === 'nothing' && !this.#recent.changedSince(place.name, POSITION_AT, sinceMs);
+  }
+
+  /** Looks at more rows; false once the walk is done or has found enough for now. */
+  step(): boolean {
+    const { candidatesMax } = this.#parts.limits;
+    if (this.#candidates.size >= candidatesMax) this.#dropForeign();
+    if (this.#candidates.size >= candidatesMax) return false;
+    this.#walk ??= this.#newWalk();
+    const partition = this.#walk.partitions[0];
+    if (partition === undefined) {
+      this.#youngBefore = this.#young;
+      this.#young = 0;
+      this.#walk = undefined;
+      return false;
+    }
+    if (!this.#parts.ring.leads(partition)) {
+      this.#walk.partitions.shift();
+      this.#walk.after = undefined;
+      return true;
+    }
+    const { after } = this.#walk;
+    const { entries, next } = this.#parts.store().recordsFrom(partition, after, STEP_ROWS);
+    for (const { ringKey, record } of entries) {
+      if (record !== 'corrupt' && this.#isExcess(record))
+        this.#look(keyOfRingKey(ringKey), partition);
+    }
+    this.#walk.after = next;
+    if (next === undefined) this.#walk.partitions.shift();
+    return true;
+  }
+
+  /** Whether the walk stopped in the middle because it had found enough. */
+  get isHeldUp(): boolean {
+    return this.#walk !== undefined;
+  }
+
+  #newWalk() {
+    this.#candidates.clear();
+    const { ring } = this.#parts;
+    return { partitions: ring.owned().filter((each) => ring.leads(each)), after: undefined };
+  }
+
+  /** Drops candidates that others lead after a change of the membership. */
+  #dropForeign(): void {
+    for (const [key, partition] of this.#candidates) {
+      if (!this.#parts.ring.leads(partition)) this.#candidates.delete(key);
+    }
+  }
+
+  #look(key: Key, partition: PartitionId): void {
+    if (this.rested(key, Infinity) === undefined) this.#young += 1;
+    else this.#candidates.set(key, partition);
+  }
+
+  #isExcess(record: Parameters<typeof excessKind>[0]): boolean {
+    const { clocks, limits } = this.#parts;
+    return excessKind(record, clocks.passedMs(), limits.pruneAtLeast) !== undefined;
+  }
+}

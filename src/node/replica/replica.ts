@@ -1,0 +1,432 @@
+/**
+ * This node as a replica of its keys: it mints, merges, answers reads and keeps hints, and says
+ * "durable" only after a commit (paper §§ 4.5, 4.6, 6.1; RULES A). The record store knows where
+ * records lie; the replica knows what they mean.
+ */
+import type { Minted } from '../../../actors/put.ts';
+import { openContext, sealContext } from '../../core/record/context.ts';
+import type { ContextSeal } from '../../core/record/context.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ErrorCode } from '../../core/base/errors.ts';
+import { actorId, showKey, startOf } from '../../core/base/ids.ts';
+import type { ActorId, Key, NodeId, StartId } from '../../core/base/ids.ts';
+import {
+  asAnswer,
+  decodeForm,
+  encodeForm,
+  formToKeep,
+  valueBytesIn,
+} from '../../core/record/record-bytes.ts';
+import type { RecordForm } from '../../core/record/record-bytes.ts';
+import {
+  BLIND,
+  EMPTY_RECORD,
+  contextAfter,
+  contextOf,
+  joinContexts,
+  knowsPut,
+  merge,
+  sameRecord,
+  withoutExpired,
+  write,
+} from '../../core/record/record.ts';
+import type { CausalContext, RecordLimits, RecordOfKey } from '../../core/record/record.ts';
+import { compareDots, entryOf } from '../../core/record/vector.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type {
+  KeyedRecord,
+  PutCommand,
+  ReplicaReply,
+  ReplicaRequest,
+  Round,
+} from '../../wire/peer-messages.ts';
+import type { Completeness } from './completeness.ts';
+import type { ReplicaLimits } from '../config/config.ts';
+import { rateLimited } from '../telemetry/log-rate.ts';
+import {
+  conditionRefusal,
+  latestDate,
+  refuse,
+  siblingRefusal,
+  timeRefusal,
+} from './mint-refusals.ts';
+import type { MintRefusal } from './mint-refusals.ts';
+import { hashOfForm } from '../storage/stored.ts';
+import type { StoredForm, StoredRecord } from '../storage/stored.ts';
+import type { Handed, RecordStore, Slot } from '../storage/record-store.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { ReapRounds } from './reap-rounds.ts';
+
+export type ReplicaParts = {
+  readonly self: NodeId;
+  /** Drawn at random at each start of the process (A4). */
+  readonly start: StartId;
+  readonly store: RecordStore;
+  readonly completeness: Completeness;
+  readonly rounds: ReapRounds;
+  readonly clock: Clock;
+  readonly clocks: Pick<PeerClocks, 'nowMs' | 'passedMs' | 'agreedMs'>;
+  readonly digest: Digest;
+  readonly trace: Trace;
+  readonly ring: RingView;
+  /** The secret of the creation event that seals contexts. */
+  readonly contextSecret: () => Uint8Array;
+  readonly limits: ReplicaLimits;
+  /** A read found no row of `key`. If rows were lost there, this unmarks its partition (C7). */
+  readonly missed?: (key: Key) => void;
+};
+
+export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
+
+/** `record`: as `encodeRecord` makes it; undefined if this replica has none. */
+export type ReadAnswer = {
+  readonly role: 'owner' | 'fallback';
+  readonly record: Uint8Array | undefined;
+};
+
+export class Replica {
+  readonly #parts: ReplicaParts;
+  readonly #limitedLog: ReturnType<typeof rateLimited>;
+  #births = 0;
+
+  constructor(parts: ReplicaParts) {
+    this.#parts = parts;
+    this.#limitedLog = rateLimited(1, parts.clock);
+  }
+
+  /**
+   * A2, A4, A7: mints the dot of one put and buffers the new record, or refuses and writes nothing.
+   * `known` is what the coordinator has read of the key (A11).
+   */
+  mint(put: PutCommand, known = EMPTY_RECORD): MintReply {
+    const { clock, clocks, digest, limits, self, ring, store } = this.#parts;
+    const nowMs = clock.wallMs();
+    const diskRefusal = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
+    if (diskRefusal !== undefined) return refuse(diskRefusal.code, diskRefusal.message);
+    const untimely = timeRefusal(put, clocks, nowMs, limits);
+    if (untimely !== undefined) return untimely;
+    const context = this.#contextOf(put);
+    if (context instanceof CoterieError) return { type: 'refused', error: context };
+
+    const slot = this.#open(put.key, 'lent');
+    const held = slot.held === 'nothing' ? NOTHING : slot.held;
+    const record = withoutExpired(merge(held.record, known, limits.record), clocks.passedMs());
+    const living = this.#livingMe(held.me, record);
+    if (living !== undefined && (entryOf(context.vector, living.actor)?.n ?? 0) > living.n) {
+      return refuse(
+        'BAD_CONTEXT',
+        `the context of ${showKey(put.key)} is ahead of its own replica`,
+      );
+    }
+    const actor = living?.actor ?? this.#newborn();
+    const { value, putId, writtenAt, mode } = put;
+    const expiresAt = value === 'tombstone' ? undefined : put.expiresAt;
+    const isRetry = put.attempt > 1;
+    const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
+    const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
+    const result = write(record, context, mint, limits.record);
+    if (result.type === 'reused') {
+      return refuse('PUT_ID_REUSED', `put id ${putId} already wrote other bytes`);
+    }
+    if (result.type === 'minted') {
+      const refusal =
+        conditionRefusal(put, record, context, clocks) ??
+        siblingRefusal(put.key, result.record, limits);
+      if (refusal !== undefined) return refusal;
+    }
+    const form = encodeForm(result.record, 'with-values');
+    const isMadeOfHeld = result.type === 'minted' && known === EMPTY_RECORD;
+    const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
+    const hash = isMadeOfHeld ? hashOfForm(digest, put.key, form) : undefined;
+    // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
+    if (result.type === 'minted' || !sameRecord(result.record, held.record)) {
+      const owners = ring.ownersIn(slot.place.partition);
+      const others = owners.includes(self) ? [] : owners;
+      if (!store.hints.hasRoomFor(others, put.key)) {
+        return refuse('OVERLOADED', 'this node is no owner of the key and its hint store is full');
+      }
+      const me = result.type === 'minted' ? { actor, n: result.dot.n } : held.me;
+      store.change(() => {
+        store.put(slot, { form, me, hash });
+        for (const owner of others) store.hints.keep(owner, put.key, clocks.nowMs());
+      });
+    }
+    const time = result.record.vector.reduce((latest, dot) => Math.max(latest, dot.time), nowMs);
+    return {
+      type: 'minted',
+      record: form.bytes,
+      over,
+      hash,
+      context: sealContext(
+        contextAfter(context, putId, time, limits.record),
+        self,
+        this.#sealOf(put.key),
+      ),
+    };
+  }
+
+  /** Handles a request of a coordinator, here or on another node. */
+  receive(message: ReplicaRequest, reply: (reply: ReplicaReply) => void): void {
+    const { request, key } = message;
+    const { ring, rounds, store } = this.#parts;
+    const round = rounds.current;
+    switch (message.type) {
+      case 'write': {
+        // Read before the fence (A9): it might bring back what was forgotten since.
+        if (message.round < rounds.floor) return;
+        const refusal = store.refusalOf('delete')?.code ?? this.#merge(message, this.#takes());
+        if (refusal !== undefined) {
+          reply({ type: 'refused', request, code: refusal });
+          return;
+        }
+        if (!ring.isSeenAs(key, message)) {
+          // Kept, but not acknowledged: the coordinator and this node disagree about the owners (C2).
+          reply({ type: 'refused', request, code: 'NOT_READY' });
+          return;
+        }
+        if (!message.durable) reply({ type: 'written', request, durable: false });
+        else store.whenDurable(key, () => reply({ type: 'written', request, durable: true }));
+        return;
+      }
+      case 'sync': {
+        // After a crash the record may be older than the put that should become durable.
+        const held = this.read(key);
+        if (held === undefined) return;
+        if (message.putId !== undefined && !knowsPut(held, message.putId)) return;
+        store.whenDurable(key, () => reply({ type: 'written', request, durable: true }));
+        return;
+      }
+      case 'read': {
+        const answer = this.answerOf(key, message.want);
+        if (answer === 'not-ready') return reply({ type: 'refused', request, code: 'NOT_READY' });
+        const { role, record } = answer;
+        if (record === undefined) return reply({ type: 'answer', request, role, round });
+        return reply({ type: 'answer', request, role, round, record });
+      }
+    }
+  }
+
+  answerOf(key: Key, want: 'with-values' | 'header'): ReadAnswer | 'not-ready' {
+    const { completeness, ring, clocks, store } = this.#parts;
+    const { partition, bytes } = store.encoded(key);
+    // `#open` gives a damaged row up, to be refilled.
+    if (bytes === 'corrupt') this.#open(key);
+    else if (bytes === 'nothing' && completeness.isComplete(partition)) this.#parts.missed?.(key);
+    const isHeld = bytes !== 'corrupt' && bytes !== 'nothing';
+    const record = isHeld ? asAnswer(bytes, want, clocks.passedMs()) : undefined;
+    const role = ring.isOwner(partition) ? 'owner' : 'fallback';
+    // C7: an owner that may lack what it once acknowledged never says "not found".
+    const mayLack = role === 'owner' && !completeness.isComplete(partition);
+    return mayLack ? 'not-ready' : { role, record };
+  }
+
+  /**
+   * Merges records of other replicas; false if one cannot be taken now, or ever (A9). Below the
+   * free-space floor the deletes among them are taken even so.
+   */
+  takeAll({ entries, round }: Delivery): boolean {
+    const { rounds, store } = this.#parts;
+    // Take nothing without room: a batch cut short comes again, perhaps for ever.
+    if (round < rounds.floor || store.refusalOf('delete') !== undefined) return false;
+    const takes = this.#takes();
+    let isAllTaken = true;
+    for (const { key, record } of entries) {
+      const refusal = this.#merge({ key, record }, takes);
+      if (refusal === 'INSUFFICIENT_STORAGE') isAllTaken = false;
+      else if (refusal !== undefined) return false;
+    }
+    return isAllTaken;
+  }
+
+  #takes(): Takes {
+    return this.#parts.store.refusal === undefined ? 'all' : 'deletes';
+  }
+
+  /** The record of `key`, buffered or stored. */
+  read(key: Key): RecordOfKey | undefined {
+    const { held } = this.#open(key);
+    return held === 'nothing'
+      ? undefined
+      : withoutExpired(held.record, this.#parts.clocks.passedMs());
+  }
+
+  /** Reads `key` from disk, where its row was found damaged: this gives the row up. */
+  readDamaged(key: Key): RecordOfKey | undefined {
+    this.#parts.store.distrustRows();
+    return this.read(key);
+  }
+
+  /** The context of a whole record, as a get returns it. */
+  readerContext(key: Key, record: RecordOfKey, fastest: NodeId): Uint8Array {
+    return sealContext(contextOf(record), fastest, this.#sealOf(key));
+  }
+
+  /** The node that answered the preceding read fastest, if the context of `put` names it (paper § 5). */
+  fastestIn(put: PutCommand): NodeId | undefined {
+    for (const bytes of put.contexts) {
+      const opened = openContext(bytes, this.#sealOf(put.key));
+      if (opened.type === 'context' && opened.fastest !== undefined) return opened.fastest;
+    }
+    return undefined;
+  }
+
+  /**
+   * Keeps a hint that `owner` lacks `key`, for a coordinator that found no fallback. If this node's
+   * copy has gone to the owners in the meantime, they tell one another.
+   */
+  keepHint(key: Key, owner: NodeId): void {
+    const { clocks, trace, store } = this.#parts;
+    if (store.open(key).held === 'nothing') return;
+    if (!store.hints.hasRoomFor([owner], key)) {
+      // A full store refuses a hint with every write.
+      this.#limitedLog((unsaid) =>
+        trace.log('warn', 'hint.refused', { peer: owner, key, ...unsaid }),
+      );
+      return;
+    }
+    store.change(() => store.hints.keep(owner, key, clocks.nowMs()));
+  }
+
+  #merge({ key, record: bytes, hintFor, over, hash }: Write, takes: Takes): ErrorCode | undefined {
+    const { ring, clocks, limits, store } = this.#parts;
+    const slot = this.#open(key, 'lent');
+    // Rings may disagree: a record that is not ours and came without a hint is kept for its owners.
+    const isStray = hintFor === undefined && !ring.isHolder(slot.place.partition);
+    const unhinted = isStray ? ring.ownersIn(slot.place.partition) : [];
+    const targets = hintFor === undefined ? unhinted : [hintFor];
+    if (!store.hints.hasRoomFor(targets, key)) return 'OVERLOADED';
+    const endedMs = clocks.passedMs();
+    const stored = slot.held === 'nothing' ? NOTHING : slot.held;
+    // A record that was made from the one stored here contains it, and needs no merge.
+    const isNext = takes === 'all' && over !== undefined && over === store.hashOf(slot);
+    let incoming: Incoming;
+    try {
+      incoming = (isNext ? formToKeep(bytes, endedMs) : undefined) ?? decodeForm(bytes);
+    } catch {
+      return 'BAD_ARGUMENT';
+    }
+    // A header lacks the values, so it cannot be stored.
+    if ('record' in incoming && isHeader(incoming.record)) return 'BAD_ARGUMENT';
+    if (takes === 'deletes' && 'record' in incoming) {
+      const after = merge(stored.record, withoutExpired(incoming.record, endedMs), limits.record);
+      if (addsValue(stored.record, after)) return 'INSUFFICIENT_STORAGE';
+    }
+    const merged =
+      'record' in incoming
+        ? mergedWith(stored, incoming, limits.record, endedMs)
+        : { form: incoming, me: stored.me, hash };
+    store.change(() => {
+      if (merged !== 'the same') store.put(slot, merged);
+      for (const target of targets) store.hints.keep(target, key, clocks.nowMs());
+    });
+    return undefined;
+  }
+
+  /**
+   * Deletes a damaged row and, in the same commit, unmarks its partition as complete: the other
+   * owners refill it before it is read here again.
+   */
+  #open(key: Key, how?: Handed): SoundSlot {
+    const { store, completeness } = this.#parts;
+    const slot = store.open(key, how);
+    if (isSound(slot)) return slot;
+    store.distrustRows();
+    store.change(() => {
+      store.put(slot, 'removed');
+      completeness.forget([slot.place.partition]);
+    });
+    return { ...slot, held: 'nothing' };
+  }
+
+  #contextOf(put: PutCommand): CausalContext | CoterieError {
+    let context = BLIND;
+    for (const bytes of put.contexts) {
+      const opened = openContext(bytes, this.#sealOf(put.key));
+      if (opened.type === 'refused') {
+        return new CoterieError(
+          opened.code,
+          opened.code === 'BAD_CONTEXT'
+            ? 'expected a context that a get or put of this cluster returned'
+            : `the context belongs to another key than ${showKey(put.key)}`,
+        );
+      }
+      context = joinContexts(context, opened.context);
+    }
+    return context;
+  }
+
+  /** A4: an actor goes on only if it was born in this start and the vector still ends with its dot. */
+  #livingMe(me: StoredRecord['me'], record: RecordOfKey): StoredRecord['me'] {
+    if (me === undefined || startOf(me.actor) !== this.#parts.start) return undefined;
+    return entryOf(record.vector, me.actor)?.n === me.n ? me : undefined;
+  }
+
+  #newborn(): ActorId {
+    return actorId(this.#parts.start, this.#births++);
+  }
+
+  #sealOf(key: Key): ContextSeal {
+    const { digest, ring, contextSecret } = this.#parts;
+    return {
+      // The MD5 that places the key is already known.
+      keyTag: () => ring.placeOf(key).position,
+      sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
+    };
+  }
+}
+
+type Write = Pick<
+  Extract<ReplicaRequest, { readonly type: 'write' }>,
+  'key' | 'record' | 'hintFor' | 'over' | 'hash'
+>;
+
+/** Which writes the disk has room for (A14). */
+type Takes = 'all' | 'deletes';
+
+/**
+ * Whether `after` has a value that `before` lacks. One that comes beside a delete does not count if
+ * the record gets no larger: otherwise a concurrent put would keep the deleted value here.
+ */
+const addsValue = (before: RecordOfKey, after: RecordOfKey): boolean => {
+  const added = after.siblings.filter(({ dot }) =>
+    before.siblings.every((held) => compareDots(held.dot, dot) !== 0),
+  );
+  if (added.every(({ value }) => typeof value === 'string')) return false;
+  const hasDelete = added.some(({ value }) => value === 'tombstone');
+  return !hasDelete || valueBytesIn(after) > valueBytesIn(before);
+};
+
+type Decoded = ReturnType<typeof decodeForm>;
+/** An incoming record; only its form if it simply replaces the one stored here. */
+type Incoming = Decoded | RecordForm;
+
+const isHeader = ({ siblings }: RecordOfKey): boolean =>
+  siblings.some(({ value }) => value === 'withheld');
+
+const mergedWith = (
+  { record: held, me }: StoredRecord,
+  incoming: Decoded,
+  limits: RecordLimits,
+  nowMs: number,
+): StoredRecord | StoredForm | 'the same' => {
+  const record = merge(held, withoutExpired(incoming.record, nowMs), limits);
+  if (sameRecord(held, record)) return 'the same';
+  // Mostly the incoming record simply replaces the one stored here.
+  return isJust(record, incoming.record) ? { form: incoming.form, me } : { record, me };
+};
+
+/** Whether `record` equals `other` and shares its values. */
+const isJust = (record: RecordOfKey, other: RecordOfKey): boolean =>
+  record.siblings.every((sibling, at) => sibling === other.siblings[at]) &&
+  sameRecord(record, other);
+
+type Delivery = { readonly entries: readonly KeyedRecord[]; readonly round: Round };
+
+const NOTHING: StoredRecord = { record: EMPTY_RECORD };
+
+type SoundSlot = Slot & { readonly held: Exclude<Slot['held'], 'corrupt'> };
+
+const isSound = (slot: Slot): slot is SoundSlot => slot.held !== 'corrupt';

@@ -1,0 +1,71 @@
+/** Commits when the write-buffer actor says so. */
+import type { Tell } from '../../../actors/node.ts';
+import type { WriteBufferPorts, Waiting } from '../../../actors/write-buffer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Config } from '../config/config.ts';
+import type { RecordStore } from './record-store.ts';
+
+export type CommitterParts = {
+  readonly store: Pick<RecordStore, 'waiting' | 'commit' | 'releaseDurable'>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly config: Pick<Config, 'flushIntervalMs' | 'groupCommitMs'>;
+  readonly tell: Tell;
+  /** Fail-stop: no more acks, and the process ends. */
+  readonly failed: (reason: string) => void;
+};
+
+/** The longest rest after a commit, in windows of a group commit. */
+const REST_WINDOWS = 5;
+
+export class Committer implements WriteBufferPorts {
+  readonly #parts: CommitterParts;
+  /** When the commit under way began, if there is one. */
+  #begunMs: number | undefined;
+  /** How long the last commit took. */
+  #tookMs = 0;
+
+  constructor(parts: CommitterParts) {
+    this.#parts = parts;
+  }
+
+  /** How long the commit under way has been waiting for the disk, ms; 0 without one. */
+  get waitsForMs(): number {
+    return this.#begunMs === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#begunMs;
+  }
+
+  waiting(): Waiting {
+    return this.#parts.store.waiting;
+  }
+
+  commit(): void {
+    const { store, clock, tell, failed } = this.#parts;
+    this.#begunMs = clock.monotonicMs();
+    const ended = (failure?: string): void => {
+      this.#tookMs = this.waitsForMs;
+      this.#begunMs = undefined;
+      tell('writeBuffer', { type: failure === undefined ? 'commit.done' : 'commit.failed' });
+      if (failure !== undefined) failed(`commit failed: ${failure}`);
+    };
+    try {
+      store.commit(ended);
+    } catch (error) {
+      // An unreadable page, for example. Restarting the actor would lose the sealed changes.
+      ended(String(error));
+    }
+  }
+
+  committed(): void {
+    this.#parts.store.releaseDurable();
+  }
+
+  flushAfterMs(): number {
+    const { config, random } = this.#parts;
+    return config.flushIntervalMs * (1 - random.fraction() / 2);
+  }
+
+  restMs(): number {
+    return Math.min(this.#tookMs, REST_WINDOWS * this.#parts.config.groupCommitMs);
+  }
+}

@@ -1,0 +1,404 @@
+/**
+ * The records and hints of this node: read through the memory buffer, written in batches together
+ * with the Merkle branches they change (paper §§ 4.7, 6.1). The store knows where things are and
+ * when they are durable; the replica knows what they mean.
+ *
+ *   open ──▶ Slot ──put──▶ Memtable, Forest ──(write-buffer actor: commit)──▶ Storage
+ *                             └──────────────── whenDurable ◀───────────────────┘
+ */
+import type { BufferEvent, Waiting } from '../../../actors/write-buffer.ts';
+import { kept } from '../../core/base/bytes.ts';
+import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { NO_HASH } from '../../core/merkle/merkle.ts';
+import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
+import { withoutExpired } from '../../core/record/record.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { Storage, StorageOp } from '../../ports/storage.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { Audit } from './audit.ts';
+import { ExpirySweep } from './expiry-sweep.ts';
+import { Forest, leafHash } from './forest.ts';
+import { DISK_REFUSALS, FreeSpace } from './free-space.ts';
+import type { DiskRefusal } from './free-space.ts';
+import { HintStore } from './hint-store.ts';
+import { rowsOfLeaves } from './leaf-rows.ts';
+import type { ReplicaLimits } from '../config/config.ts';
+import type { LeafRows, RowParts } from './leaf-rows.ts';
+import { Memtable } from './memtable.ts';
+import type { Layer } from './memtable.ts';
+import { passedTimeOps } from './passed-time.ts';
+import { pageOf, someOf } from './record-pages.ts';
+import type { KeyHash, Most, RecordPage, Sieve } from './record-pages.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import { RowCache } from './row-cache.ts';
+import type { RowCacheCounts } from '../telemetry/status.ts';
+import type { Witness } from './witness.ts';
+import {
+  Row,
+  decodeStored,
+  eachEntry,
+  encodeHint,
+  encodeStored,
+  hashOfRow,
+  hintKey,
+  partitionRange,
+  placeOf,
+  recordBytesIn,
+  recordKey,
+} from './stored.ts';
+import type { Place, StoredForm, StoredRecord } from './stored.ts';
+
+export type RecordStoreParts = {
+  readonly storage: Storage;
+  readonly digest: Digest;
+  readonly trace: Trace;
+  readonly ring: RingView;
+  /** Counts commits; not needed by tools that only read. */
+  readonly witness?: Witness;
+  /** The time that has passed for certain (A7). Without it nothing expires here. */
+  readonly passedMs?: () => number;
+  readonly limits: ReplicaLimits;
+  /** The record of `key` has changed, or is gone. */
+  readonly changed: (key: Key, place: Place) => void;
+  /** Called only while no commit is under way: after one the write buffer looks by itself. */
+  readonly tellBuffer: (event: BufferEvent) => void;
+};
+
+/** What is stored under a key; `corrupt`: its row fails the checksum. */
+export type Slot = {
+  readonly key: Key;
+  readonly place: Place;
+  readonly held: Row | 'nothing' | 'corrupt';
+};
+
+/**
+ * `lent` spares a copy: a row's bytes, and so the values and seen puts of its record, may be the
+ * cache's own, which the next `put` or `encoded` overwrites. `put` takes what it needs first.
+ */
+export type Handed = 'kept' | 'lent';
+
+type EncodedRecord = {
+  readonly partition: PartitionId;
+  readonly bytes: Uint8Array | 'nothing' | 'corrupt';
+};
+
+export class RecordStore {
+  readonly hints: HintStore;
+  readonly forest: Forest;
+  readonly audit: Audit;
+  readonly #expiry = new ExpirySweep(this);
+  readonly #parts: RecordStoreParts;
+  readonly #memtable = new Memtable();
+  readonly #rows: RowCache;
+  readonly #space: FreeSpace;
+  readonly #looking: RowParts;
+  readonly #waiting: { readonly sequence: number; readonly task: () => void }[] = [];
+  /** The write buffer has been told to hurry with the open layer. */
+  #hurried = false;
+  /** Something other than a change waits for the next commit. */
+  #wanted = false;
+  #corruptFound = 0;
+
+  constructor(parts: RecordStoreParts) {
+    this.#parts = parts;
+    this.#rows = new RowCache(parts.limits.rowCacheBytes);
+    this.forest = new Forest(parts.storage);
+    this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
+    this.#looking = { ...parts, memtable: this.#memtable };
+    this.audit = new Audit({ ...this.#looking, forest: this.forest });
+    this.#space = new FreeSpace(parts.storage, parts.trace, parts.limits.freeBytesMin);
+    this.#space.measure(0);
+  }
+
+  /** Changes that are not durable yet. */
+  get buffered(): number {
+    return this.#memtable.size;
+  }
+
+  /** What waits for the next commit. */
+  get waiting(): Waiting {
+    const { openSize } = this.#memtable;
+    if (openSize >= this.#parts.limits.bufferedObjectsMax) return 'full';
+    if (this.#hurried) return 'hurry';
+    return openSize > 0 || this.#wanted ? 'writes' : 'nothing';
+  }
+
+  /** Asks for a commit by the next flush, even without a change. */
+  wantCommit(): void {
+    this.#wanted = true;
+    this.#tellBuffer('buffer.filled');
+  }
+
+  /** Why no puts are taken now, if so: the disk is full, or far behind. */
+  get refusal(): DiskRefusal['code'] | undefined {
+    return this.refusalOf('put')?.code;
+  }
+
+  /** Why such a write is not taken now, if so. A `delete` is any write that adds no value (A14). */
+  refusalOf(write: 'put' | 'delete'): DiskRefusal | undefined {
+    const { bytes } = this.#memtable;
+    const level = this.#space.level(bytes);
+    if (level === 'exhausted' || (level === 'low' && write === 'put')) return DISK_REFUSALS[level];
+    return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_REFUSALS.behind : undefined;
+  }
+
+  /** Reads that found a row with a wrong checksum. */
+  get corruptFound(): number {
+    return this.#corruptFound;
+  }
+
+  get rowCache(): RowCacheCounts {
+    return this.#rows.counts;
+  }
+
+  /** Empties the row cache, which could hide that the disk lost other rows, too. */
+  distrustRows(): void {
+    this.#rows.clear();
+  }
+
+  open(key: Key, how: Handed = 'kept'): Slot {
+    const change = this.#memtable.record(key);
+    if (change !== undefined) {
+      const { place, row } = change;
+      return { key, place, held: row === 'removed' ? 'nothing' : row };
+    }
+    const cached = this.#rows.find(key);
+    if (cached !== undefined) {
+      const place = placeOf(this.#rows.nameIn(cached), this.#parts.ring.inForce.partitions);
+      const bytes = this.#rows.rowIn(cached);
+      return { key, place, held: new Row(how === 'lent' ? bytes : kept(bytes)) };
+    }
+    const slot = this.#onDisk(key);
+    if (slot.held !== 'corrupt') return slot;
+    this.#corruptFound += 1;
+    const { trace } = this.#parts;
+    trace.log('error', 'record.corrupt', { key, partition: slot.place.partition });
+    return slot;
+  }
+
+  #onDisk(key: Key): Slot {
+    const { ring, storage, digest } = this.#parts;
+    const { partition, position } = ring.placeOf(key);
+    const place = placeOf(recordKey(partition, position, key), ring.inForce.partitions);
+    const row = storage.get('records', place.name);
+    return { key, place, held: row === undefined ? 'nothing' : decodeStored(digest, row) };
+  }
+
+  /** The record of `key` in binary form, to be passed on without decoding it. */
+  encoded(key: Key): EncodedRecord {
+    const change = this.#memtable.record(key);
+    if (change !== undefined) {
+      const { place, row } = change;
+      const bytes = row === 'removed' ? 'nothing' : recordBytesIn(row.bytes);
+      return { partition: place.partition, bytes };
+    }
+    const cached = this.#rows.find(key);
+    if (cached !== undefined) {
+      const partition = this.#rows.partitionIn(cached);
+      return { partition, bytes: kept(recordBytesIn(this.#rows.rowIn(cached))) };
+    }
+    const { place, held } = this.#onDisk(key);
+    const { partition, name } = place;
+    if (typeof held === 'string') return { partition, bytes: held };
+    this.#rows.keep(key, name, held.bytes);
+    return { partition, bytes: recordBytesIn(held.bytes) };
+  }
+
+  /**
+   * Replaces the record of a slot that was opened since its key last changed; only within `change`.
+   * Row, tree and cache change now: by the commit, all this has left the processor's caches.
+   */
+  put(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): void {
+    const row = this.#replace(slot, stored);
+    if (row !== undefined) {
+      this.#expiry.expires(slot.place.partition, earliestExpiryIn(recordBytesIn(row.bytes)));
+    }
+    this.#parts.changed(slot.key, slot.place);
+  }
+
+  /** Takes a step of the sweep for expired values (expiry-sweep.ts). */
+  sweepExpired(): 'more' | 'rest' {
+    return this.#expiry.step(this.#passedMs());
+  }
+
+  /**
+   * Drops the bytes of the values of `key` that had expired by `passedMs` (A15). The record keeps its
+   * hash and does not count as changed, so it can be reaped no later than otherwise.
+   */
+  dropExpired(key: Key, passedMs: number): void {
+    const slot = this.open(key);
+    if (typeof slot.held === 'string') return;
+    const { record: held, me } = slot.held;
+    const record = withoutExpired(held, passedMs);
+    if (record !== held) this.change(() => this.#replace(slot, { record, me }));
+  }
+
+  #replace(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): Row | undefined {
+    const { key, place, held } = slot;
+    if (held === 'corrupt') this.#recount(place);
+    const row = stored === 'removed' ? undefined : encodeStored(this.#parts.digest, key, stored);
+    const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
+    this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes);
+    this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
+    this.#rows.keep(key, place.name, row?.bytes);
+    return row;
+  }
+
+  /** Replaces a row of the meta table, in the commit of the changes around it; only within `change`. */
+  putMeta(name: Uint8Array, value: Uint8Array): void {
+    this.#memtable.putMeta(name, value);
+  }
+
+  /** Makes changes in memory, and tells the write buffer if they are the first or too many. */
+  change(make: () => void): void {
+    const { limits } = this.#parts;
+    const before = this.#memtable.openSize;
+    make();
+    const after = this.#memtable.openSize;
+    if (before === 0 && after > 0) this.#tellBuffer('buffer.filled');
+    if (before < limits.bufferedObjectsMax && after >= limits.bufferedObjectsMax) {
+      this.#tellBuffer('buffer.full');
+    }
+  }
+
+  /**
+   * Commits all that is buffered; `done` is called once, with the reason of a failure. After an
+   * exception there must be no further commit: it would be taken for this one.
+   */
+  commit(done: (failure: string | undefined) => void): void {
+    this.#hurried = this.#wanted = false;
+    const { storage, witness } = this.#parts;
+    const layer = this.#memtable.seal();
+    const carries = layer.records.size + layer.hints.size > 0 ? 'records' : 'none';
+    const counted = witness?.commit(carries);
+    storage.commit([...this.#opsOf(layer), ...(counted?.ops ?? [])], (result) => {
+      if (result.type === 'durable') {
+        this.#memtable.settle();
+        counted?.durable();
+        done(undefined);
+      } else done(result.reason);
+    });
+  }
+
+  /** Runs the tasks whose writes are durable. If one throws, the others stay in line. */
+  releaseDurable(): void {
+    this.#space.measure(this.#memtable.bytes);
+    while ((this.#waiting[0]?.sequence ?? Infinity) <= this.#memtable.durableSequence) {
+      this.#waiting.shift()!.task();
+    }
+  }
+
+  /**
+   * Calls `task` once the record of `key` and its hints are durable, perhaps at once. `in-time`:
+   * the next regular flush is soon enough.
+   */
+  whenDurable(key: Key, task: () => void, when: 'hurried' | 'in-time' = 'hurried'): void {
+    this.#whenSequenceDurable(this.#memtable.sequenceOf(key), task, when);
+  }
+
+  /** Calls `task` once all present changes are durable. */
+  whenAllDurable(task: () => void): void {
+    this.#whenSequenceDurable(this.#memtable.lastSequence, task, 'hurried');
+  }
+
+  /** Hashes of the records in some leaves of a partition (leaf-rows.ts). */
+  hashesIn(partition: PartitionId, leaves: readonly number[], rowsMax = Infinity): LeafRows {
+    return rowsOfLeaves(this.#looking, partition, leaves, rowsMax);
+  }
+
+  /** The hash of the record in a slot; NO_HASH if there is none. */
+  hashOf({ held }: Slot): bigint {
+    return typeof held === 'string' ? NO_HASH : held.hash;
+  }
+
+  /** Bytes of records longer than SHARING_BYTES_MAX; undefined where storage does not tell. */
+  get largeBytes(): number | undefined {
+    const tables = this.#parts.storage.pages?.();
+    return tables?.find(({ table }) => table === 'records')?.largeBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.partitionsHeld().size === 0;
+  }
+
+  /** Partitions with at least one record here, buffered or stored. */
+  partitionsHeld(): ReadonlySet<PartitionId> {
+    return new Set(this.forest.partitions());
+  }
+
+  /** Some records of a partition, with their hashes (record-pages.ts). */
+  someOf(partition: PartitionId, most: Most, sieve: Sieve): readonly KeyHash[] {
+    return someOf(this.#looking, partition, most, sieve);
+  }
+
+  /** A partition's Merkle root, as stored and as recomputed from its rows; equal when idle. */
+  rootsOf(partition: PartitionId): { readonly kept: bigint; readonly rebuilt: bigint } {
+    const { storage, digest } = this.#parts;
+    const hashes: bigint[] = [];
+    for (const { value } of eachEntry(storage, 'records', partitionRange(partition))) {
+      const hash = hashOfRow(digest, value);
+      if (hash !== 'corrupt') hashes.push(hash);
+    }
+    return { kept: this.forest.tree(partition).root, rebuilt: leafHash(hashes) };
+  }
+
+  /** Records of a partition behind a ring key (record-pages.ts). */
+  recordsFrom(
+    partition: PartitionId,
+    after: Uint8Array | undefined,
+    limit: number,
+    prefix?: Key,
+  ): RecordPage {
+    return pageOf(this.#looking, partition, after, limit, prefix);
+  }
+
+  #whenSequenceDurable(sequence: number, task: () => void, when: 'hurried' | 'in-time'): void {
+    if (sequence <= this.#memtable.durableSequence) {
+      task();
+      return;
+    }
+    const at = this.#waiting.findLastIndex((other) => other.sequence <= sequence);
+    this.#waiting.splice(at + 1, 0, { sequence, task });
+    if (when === 'in-time' || this.#hurried || sequence <= this.#memtable.sealedSequence) return;
+    this.#hurried = true;
+    this.#tellBuffer('sync.wanted');
+  }
+
+  #passedMs(): number {
+    return this.#parts.passedMs?.() ?? -Infinity;
+  }
+
+  #tellBuffer(event: BufferEvent): void {
+    if (!this.#memtable.isCommitting) this.#parts.tellBuffer(event);
+  }
+
+  #opsOf(layer: Layer): readonly StorageOp[] {
+    const ops: StorageOp[] = [];
+    for (const { place, row, replacedBytes } of layer.records.values()) {
+      const key = place.name;
+      if (row === 'removed') ops.push({ type: 'remove', table: 'records', key, replacedBytes });
+      else ops.push({ type: 'put', table: 'records', key, value: row.bytes, replacedBytes });
+    }
+    ops.push(...this.forest.takeOps());
+    for (const { hint, state } of layer.hints.values()) {
+      const name = hintKey(hint.target, hint.key);
+      if (state === 'removed') {
+        ops.push({ type: 'remove', table: 'hints', key: name });
+      } else {
+        const value = encodeHint(this.#parts.digest, hint);
+        ops.push({ type: 'put', table: 'hints', key: name, value });
+      }
+    }
+    for (const { name, value } of layer.meta.values()) {
+      ops.push({ type: 'put', table: 'meta', key: name, value });
+    }
+    ops.push(...passedTimeOps(this.#passedMs()));
+    return ops;
+  }
+
+  /** Recomputes a leaf without its corrupt rows, whose hashes nobody knows. */
+  #recount({ partition, leaf }: Place): void {
+    const { hashes } = this.hashesIn(partition, [leaf]);
+    this.audit.recount(partition, leaf, leafHash(hashes.values()));
+  }
+}

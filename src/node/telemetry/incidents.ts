@@ -1,0 +1,129 @@
+/**
+ * Counts trouble that no request reports to an operator, and shows it in the log, the notes of the
+ * status and the metrics from the first time on.
+ */
+import { ageText } from '../../core/base/age-text.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Metric } from '../../ports/metric.ts';
+import type { LogEvent, Trace, TraceFacts } from '../../ports/trace.ts';
+import { counter, total } from './metric-kinds.ts';
+
+/** Since the start of the node. */
+export type IncidentCounts = {
+  /** Lines that the reader of the log did not take. */
+  readonly logLinesDropped: number;
+  /** Checks that found too few free file descriptors; there is one a second. */
+  readonly descriptorsLow: number;
+  /** Clients refused for want of file descriptors. */
+  readonly refusedForDescriptors: number;
+  /** Connections dropped at `links.connectionsMax`. */
+  readonly refusedAtLimit: number;
+  /** Reads of the data file that ended with an error. */
+  readonly readsFailed: number;
+};
+
+export type Incident = keyof IncidentCounts;
+
+const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
+const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
+
+/** Dropped lines are reported by the log itself, once it takes lines again. */
+const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts]>>> = {
+  descriptorsLow: ['node.descriptors.low', { advice: MORE_DESCRIPTORS }],
+  refusedForDescriptors: ['node.connection.refused', { why: 'too few file descriptors' }],
+  refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
+  readsFailed: ['disk.unreadable', {}],
+};
+
+/** An incident that goes on is logged again after this long. */
+const LOG_AGAIN_MS = 60_000;
+/** The status has a note for this long after the last incident of a kind. */
+const NOTED_MS = 5 * 60_000;
+
+export class Incidents {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #trace: Trace;
+  readonly #counts = {
+    logLinesDropped: 0,
+    descriptorsLow: 0,
+    refusedForDescriptors: 0,
+    refusedAtLimit: 0,
+    readsFailed: 0,
+  };
+  readonly #lastAtMs = new Map<Incident, number>();
+  readonly #loggedAtMs = new Map<Incident, number>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>, trace: Trace) {
+    this.#clock = clock;
+    this.#trace = trace;
+  }
+
+  get counts(): IncidentCounts {
+    return { ...this.#counts };
+  }
+
+  add(incident: Incident, facts: TraceFacts = {}): void {
+    const nowMs = this.#clock.monotonicMs();
+    const count = (this.#counts[incident] += 1);
+    this.#lastAtMs.set(incident, nowMs);
+    const logged = LOGGED[incident];
+    const sinceLoggedMs = nowMs - (this.#loggedAtMs.get(incident) ?? -Infinity);
+    if (logged === undefined || sinceLoggedMs < LOG_AGAIN_MS) return;
+    this.#loggedAtMs.set(incident, nowMs);
+    this.#trace.log('error', logged[0], { ...logged[1], ...facts, count });
+  }
+
+  /** Sentences on recent incidents. Failed reads are noted with other damage (disk-damage.ts). */
+  notes(self: NodeId): readonly string[] {
+    const { logLinesDropped, refusedForDescriptors, refusedAtLimit } = this.#counts;
+    const note = (incidents: readonly Incident[], what: string, advice: string): string[] => {
+      const lastAtMs = Math.max(...incidents.map((each) => this.#lastAtMs.get(each) ?? -Infinity));
+      const agoMs = this.#clock.monotonicMs() - lastAtMs;
+      return agoMs < NOTED_MS ? [`${self} ${what}, last ${ageText(agoMs)} ago: ${advice}`] : [];
+    };
+    return [
+      ...note(
+        ['logLinesDropped'],
+        `has dropped ${logLinesDropped} lines of its log`,
+        'the reader of the log does not keep up, or its disk is full',
+      ),
+      ...note(
+        ['descriptorsLow', 'refusedForDescriptors'],
+        `ran out of file descriptors (${refusedForDescriptors} connections refused)`,
+        MORE_DESCRIPTORS,
+      ),
+      ...note(
+        ['refusedAtLimit'],
+        `reached its limit of connections (${refusedAtLimit} refused)`,
+        MORE_CONNECTIONS,
+      ),
+    ];
+  }
+}
+
+export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
+  total(
+    'coterie_log_lines_dropped_total',
+    'Lines of the log that its reader did not take.',
+    counts.logLinesDropped,
+  ),
+  total(
+    'coterie_descriptors_low_total',
+    'Checks, one a second, that found too few free file descriptors to admit a client.',
+    counts.descriptorsLow,
+  ),
+  counter(
+    'coterie_connections_refused_total',
+    'Connections refused for want of file descriptors, or at the limit links.connectionsMax.',
+    [
+      { labels: { reason: 'descriptors' }, value: counts.refusedForDescriptors },
+      { labels: { reason: 'limit' }, value: counts.refusedAtLimit },
+    ],
+  ),
+  total(
+    'coterie_storage_read_errors_total',
+    'Reads of the data file that ended with an error: a page of it is damaged.',
+    counts.readsFailed,
+  ),
+];

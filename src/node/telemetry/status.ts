@@ -1,0 +1,188 @@
+/** What one node knows of the cluster and of itself: the answer to `status`, and all that is in it. */
+import type { BackgroundTask, Pressure } from '../../core/load/admission.ts';
+import type { Behind } from '../../core/ring/features.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { Health } from '../../core/ring/suspicion.ts';
+import type { IncidentCounts } from './incidents.ts';
+
+export const NODE_STATES = [
+  'joining',
+  'serving',
+  'removed',
+  'left',
+  'draining',
+  'stopped',
+] as const;
+export type NodeState = (typeof NODE_STATES)[number];
+
+export type NodeStatus = {
+  readonly id: NodeId;
+  /**
+   * Its own word for the answering node; `unknown` where only a link would tell. `leaving` and
+   * `removed`: no member any more, but an owner until its partitions have moved.
+   */
+  readonly state: NodeState | 'leaving' | 'unknown';
+  /** As the answering node sees it. */
+  readonly health: Health;
+  readonly zone: string;
+  readonly weight: number;
+  readonly address: string;
+  /** Partitions it owns a replica of. */
+  readonly partitions: number;
+  /** Hints kept *for* this node by the answering one; for the answering node, all it keeps. */
+  readonly hints: number;
+};
+
+export type Status = {
+  /** The answering node. */
+  readonly node: NodeId;
+  readonly cluster: string;
+  /** Replicas of each key, where there are as many nodes. */
+  readonly n: number;
+  readonly partitions: number;
+  readonly nodes: readonly NodeStatus[];
+  /** Requests that it coordinates now. */
+  readonly coordinators: number;
+  /** Connections of clients. */
+  readonly clients: number;
+  /** Records in memory that are not on its disk yet. */
+  readonly buffered: number;
+  /** Messages to other nodes that were dropped since the start, because a link was lost or full. */
+  readonly peerMailDropped: number;
+  /** Partitions it owns but may not answer reads of: they are being refilled. */
+  readonly incomplete: number;
+  /** Reads that found a damaged row since the start. */
+  readonly damaged: number;
+  /** Dropped log lines, refused connections and failed reads of the disk, since the start. */
+  readonly incidents: IncidentCounts;
+  /** Partitions on the move as the answering node takes part in it. */
+  readonly transfers: {
+    /** It fills itself to become their owner. */
+    readonly arriving: number;
+    /** It keeps records of them without owning them, and gives them away. */
+    readonly departing: number;
+    /** In the whole cluster, partitions whose owners are not yet those of the plan. */
+    readonly moving: number;
+    readonly recordsGiven: number;
+    readonly paused: boolean;
+    /** Nodes that are down and hold up moves, or the refill of the answering node. */
+    readonly waitsFor: readonly Awaited[];
+  };
+  /** Anti-entropy with each co-owner since the start. */
+  readonly repair: readonly ExchangeReport[];
+  /** How often its gets and puts found a stored row in memory. */
+  readonly rowCache: RowCacheCounts;
+  /** Rounds over all rows of the answering node. */
+  readonly scrub: ScrubReport;
+  /** What its reads found behind. */
+  readonly readRepairs: ReadRepairReport;
+  /** Deletes forgotten by agreement, and what keeps others. */
+  readonly reaping: ReapReport;
+  /** What clients waited for of late, and the slices background work has for it. */
+  readonly admission: AdmissionReport;
+  /** Whether the others have refused this node since its start: its secret or certificate is wrong. */
+  readonly shutOut: boolean;
+  readonly features: FeaturesReport;
+  /** What an operator should know, in sentences. */
+  readonly notes: readonly string[];
+};
+
+export type FeaturesReport = {
+  /** The cluster features that may be used. */
+  readonly enabled: readonly string[];
+  /** Features that the answering node supports and the cluster has not enabled. */
+  readonly pending: readonly { readonly feature: string; readonly behind: readonly Behind[] }[];
+};
+
+/** A node that is down and holds up moves or a refill. */
+export type Awaited = {
+  readonly node: NodeId;
+  /** That do not move on before it is back, or removed. */
+  readonly partitions: number;
+  /** For so long the answering node has found it down, ms. */
+  readonly downForMs: number;
+};
+
+/** What is known of the exchanges with one co-owner since this node started. */
+export type ExchangeReport = {
+  readonly peer: NodeId;
+  readonly exchanges: number;
+  readonly abandoned: number;
+  /** Milliseconds since the last one ended with nothing left to do; undefined: none has. */
+  readonly equalSinceMs: number | undefined;
+  /** Records taken from and given to this peer because they differed. */
+  readonly pulled: number;
+  readonly pushed: number;
+  readonly pulledBytes: number;
+  readonly pushedBytes: number;
+  /** Differences seen once: repaired if the next look finds them unchanged. */
+  readonly pending: number;
+};
+
+/** Since the start. */
+export type RowCacheCounts = {
+  readonly hits: number;
+  readonly misses: number;
+  /** Memory that rows have taken. It grows up to `replica.rowCacheBytes`, and never shrinks. */
+  readonly bytes: number;
+};
+
+export type ScrubReport = {
+  readonly state: 'resting' | 'checking';
+  /** Partitions not looked at yet in the round under way. */
+  readonly left: number;
+  /** Since the node started: whole rounds, rows looked at, and what was wrong with them. */
+  readonly rounds: number;
+  readonly rows: number;
+  readonly damaged: number;
+  readonly misplaced: number;
+  /** Leaves of Merkle trees that did not count what was there. */
+  readonly miscounted: number;
+  /** Rows of the log that were not what was written, and written anew. */
+  readonly logged: number;
+  /** Hints that were not what was written: kept anew, or dropped. */
+  readonly hints: number;
+  /** Milliseconds since the last whole round ended; undefined: none has. */
+  readonly roundEndedMs: number | undefined;
+};
+
+export type ReadRepairReport = {
+  /** Records sent to owners that a read found behind, since the start. */
+  readonly sent: number;
+  /** Such owners that were left to anti-entropy because there were too many. */
+  readonly skipped: number;
+};
+
+export type ReapReport = {
+  /** The round in force here, and the lowest of which records are taken. */
+  readonly round: number;
+  readonly floor: number;
+  /** Records seen that could be forgotten once everybody has held them long enough. */
+  readonly candidates: number;
+  /** Deleted records forgotten, and living ones rid of what nobody needs, since the start. */
+  readonly reaped: number;
+  readonly pruned: number;
+  /** Why the last round came to nothing, in words, and for how long that has been so. */
+  readonly blockedBy: string | undefined;
+  readonly blockedForMs: number;
+};
+
+export type AdmissionReport = {
+  readonly pressure: Pressure;
+  readonly thresholdMs: number;
+  /** 99th percentiles of the trailing minute, ms; undefined: no request. */
+  readonly readP99Ms: number | undefined;
+  readonly writeP99Ms: number | undefined;
+  /** Hundredths of the time that background tasks share. */
+  readonly slices: number;
+  readonly tasks: readonly {
+    readonly task: BackgroundTask;
+    /** Whether it worked within the last seconds. */
+    readonly active: boolean;
+    /** Its part of the slices: now, or if it began. */
+    readonly slices: number;
+    readonly steps: number;
+    readonly workedMs: number;
+    readonly restedMs: number;
+  }[];
+};

@@ -1,0 +1,103 @@
+/** A node's admin listener: the inspector's page and feeds, health checks, metrics. */
+import { openAdminListener } from '../adapters/admin-listener.ts';
+import { nodeDigest } from '../adapters/node-digest.ts';
+import { prometheus } from '../adapters/prometheus.ts';
+import { staticRoutes } from '../adapters/static-files.ts';
+import { isWildcard } from '../adapters/strangers.ts';
+import { systemRandom } from '../adapters/system-random.ts';
+import { allows } from '../core/access/access.ts';
+import type { TokenEntry } from '../core/access/access.ts';
+import { hexOf } from '../core/base/ids.ts';
+import type { Inspector } from '../inspector/inspector.ts';
+import { hostsOf, isLoopback, parseListen } from './listen.ts';
+import type { NodeOptions } from './node-options.ts';
+import { tokenHash } from '../node/client-api/client-access.ts';
+import { healthRoutes } from '../node/admin/health.ts';
+import { certificateMetrics } from '../node/metrics.ts';
+import type { Node } from '../node/node.ts';
+import type { AdminRoute } from '../ports/admin.ts';
+import type { Credentials } from '../ports/credentials.ts';
+import type { Trace } from '../ports/trace.ts';
+
+/** Does not exist in a program bundled as CommonJS: there only the page is missing. */
+const INSPECTOR_PAGE = `${import.meta.dirname}/../inspector/page`;
+
+export type Admin = { readonly inspectorUrl: string; close(): void };
+
+/** Opens the admin listener. Beyond loopback it asks for a token drawn at this start. */
+export const openAdmin = async (
+  options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise'>,
+  node: Node,
+  inspector: Inspector | undefined,
+  credentials: Credentials,
+  trace: Trace,
+): Promise<Admin | undefined> => {
+  if (options.admin === undefined || inspector === undefined) return undefined;
+  const { host, port } = parseListen(options.admin, 'admin');
+  const token = isLoopback(host) ? undefined : hexOf(systemRandom.bytes(16));
+  const viewers = inspector.attach(node);
+  const pages = staticRoutes(INSPECTOR_PAGE, '/inspector');
+  const listener = await openAdminListener({
+    host,
+    port,
+    routes: {
+      pages: new Map([...pages, ...watchRoutes(node, credentials)]),
+      sockets: viewers.sockets,
+    },
+    failed: (path, error) => trace.log('error', 'admin.failed', { path, error: String(error) }),
+    admits: (bearer, path) => mayWatch(credentials.tokens(), bearer, path),
+    ...(token === undefined ? {} : { token }),
+    // On all addresses health checks come by address, whatever the names are.
+    ...(isWildcard(host) ? {} : hostsOf(host, options)),
+  });
+  const query = token === undefined ? '' : `?token=${token}`;
+  const inspectorUrl = `${listener.address()}/inspector${query}`;
+  trace.log('info', 'admin.listening', { inspector: inspectorUrl });
+  return {
+    inspectorUrl,
+    close: () => {
+      viewers.close();
+      listener.close(() => undefined);
+    },
+  };
+};
+
+/** Health and metrics. */
+const watchRoutes = (node: Node, credentials: Credentials): ReadonlyMap<string, AdminRoute> => {
+  const health = healthRoutes({
+    state: () => node.state,
+    status: () => node.status(),
+    missingForQuorum: () => node.missingForQuorum,
+  });
+  const metrics = prometheus(node.status().node, () => [
+    ...node.metrics(),
+    ...certificateMetrics(credentials.certificateEndsMs()),
+  ]);
+  return new Map([...health, ['/metrics', { access: 'token', serve: metrics.serve }]]);
+};
+
+/** Any valid token may read the metrics; the rest is for admins. */
+const mayWatch = (tokens: readonly TokenEntry[], bearer: string, path: string): boolean => {
+  const entry = tokens.find(({ hash }) => hash === tokenHash(nodeDigest, bearer));
+  if (entry === undefined || (entry.expiresAtMs ?? Infinity) <= Date.now()) return false;
+  return path === '/metrics' || allows(entry.grants, { type: 'role', role: 'admin' });
+};
+
+/** Serves the inspector's page with `recording`, the text of one; by default on loopback. */
+export const serveRecording = async (
+  recording: string,
+  listen = '127.0.0.1:0',
+): Promise<{ readonly url: string; close(done: () => void): void }> => {
+  const body = { status: 200, type: 'application/json', body: recording } as const;
+  const route = { access: 'token', serve: () => body } as const;
+  const pages = staticRoutes(INSPECTOR_PAGE, '/inspector');
+  const listener = await openAdminListener({
+    ...parseListen(listen),
+    routes: {
+      pages: new Map([...pages, ['/inspector/recording.json', route]]),
+      sockets: new Map(),
+    },
+  });
+  const { close } = listener;
+  return { url: `${listener.address()}/inspector?recording`, close };
+};

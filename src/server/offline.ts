@@ -1,0 +1,110 @@
+/** Works on the files of a stopped node: verifies and compacts its data directory. */
+import { rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
+import { problemOf } from '../adapters/lmdb-file.ts';
+import { compactLmdbFile } from '../adapters/lmdb-storage.ts';
+import { nodeDigest } from '../adapters/node-digest.ts';
+import { carryMarks } from '../node/replica/completeness.ts';
+import { liveRows } from '../node/storage/live-rows.ts';
+import { loadPassedMs } from '../node/storage/passed-time.ts';
+import { verifyStorage } from '../node/scrub/verify-storage.ts';
+import type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
+import { LOG_TABLE } from '../ports/storage.ts';
+import type { CommitResult, Storage } from '../ports/storage.ts';
+import { openStorage, underLog } from './storage.ts';
+
+export type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
+
+/**
+ * Checks all of `dataDir`, partition by partition. Throws DataDirectoryError if it is in use, absent
+ * or holds no data.
+ */
+export const verifyDataDirectory = async (
+  dataDir: string,
+  seen?: PartitionSeen,
+): Promise<StorageReport> =>
+  withLock(dataDir, async () => {
+    const storage = openStorage(dataDir);
+    try {
+      return verifyStorage(storage, nodeDigest, seen);
+    } finally {
+      await new Promise<void>((resolve) => storage.close(resolve));
+    }
+  });
+
+/**
+ * Writes what the node stores into a new file, verifies that, and then replaces the data file. The
+ * new file has no free pages, no write log, and no bytes of deleted, overwritten or expired values.
+ * Throws DataDirectoryError, and then leaves the old file.
+ */
+export const compactDataDirectory = async (
+  dataDir: string,
+  seen?: PartitionSeen,
+): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> =>
+  withLock(dataDir, async () => {
+    const draft = join(dataDir, 'compacted');
+    rmSync(draft, { recursive: true, force: true });
+    try {
+      return await compactLmdbFile(dataDir, draft, async (file, copy) => {
+        await copyRows(dataDir, underLog(dataDir, file), copy);
+        const { damaged, findings } = verifyStorage(copy, nodeDigest, seen);
+        if (damaged > 0) throw unusable(dataDir, `the copy is damaged: ${findings[0]}`);
+        await committed(dataDir, (done) => carryMarks(copy, file.birthmark(), done));
+      });
+    } finally {
+      rmSync(draft, { recursive: true, force: true });
+    }
+  });
+
+/** Row by row: a copy of the pages would bring along what old values left in their unused parts. */
+const copyRows = async (dataDir: string, original: Storage, copy: Storage): Promise<void> => {
+  // The stored time may come from a clock that was ahead and has been set since.
+  const passedMs = Math.min(loadPassedMs(original), Date.now());
+  for (const ops of liveRows(original, nodeDigest, passedMs)) {
+    await committed(dataDir, (done) => copy.commit(ops, done));
+  }
+  // A damaged page can hide rows. For records the Merkle trees show that, for the others their count.
+  const copied = copy.pages?.() ?? [];
+  for (const { table, entries } of original.pages?.() ?? []) {
+    if (table === 'records' || table === LOG_TABLE) continue;
+    const found = copied.find((each) => each.table === table)?.entries;
+    if (found !== entries) {
+      throw unusable(
+        dataDir,
+        `the copy is damaged: it has ${found} of ${entries} rows of ${table}`,
+      );
+    }
+  }
+};
+
+const committed = async (
+  dataDir: string,
+  commit: (done: (result: CommitResult) => void) => void,
+): Promise<void> => {
+  const result = await new Promise<CommitResult>(commit);
+  if (result.type === 'durable') return;
+  const reason = `its copy, which needs room for the live data, could not be written: ${result.reason}`;
+  throw unusable(dataDir, reason);
+};
+
+const withLock = async <T>(dataDir: string, task: () => Promise<T>): Promise<T> => {
+  // Locking would create the directory.
+  if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) {
+    throw unusable(dataDir, 'there is no such directory');
+  }
+  if (statSync(join(dataDir, 'coterie.mdb'), { throwIfNoEntry: false }) === undefined) {
+    throw unusable(dataDir, 'it holds no coterie.mdb');
+  }
+  const unlock = lockDataDirectory(dataDir);
+  try {
+    return await task();
+  } catch (error) {
+    throw problemOf(dataDir, error);
+  } finally {
+    unlock();
+  }
+};
+
+const unusable = (path: string, reason: string): DataDirectoryError =>
+  new DataDirectoryError({ type: 'unusable', path, reason });

@@ -1,0 +1,38 @@
+/** A node's data directory as a storage port: LMDB under a write log. */
+import { DataDirectoryError } from '../adapters/data-lock.ts';
+import { problemOf } from '../adapters/lmdb-file.ts';
+import { openLmdbStorage } from '../adapters/lmdb-storage.ts';
+import { nodeDigest } from '../adapters/node-digest.ts';
+import { withWriteLog } from '../node/storage/write-log.ts';
+import type { Storage } from '../ports/storage.ts';
+
+/** Throws DataDirectoryError if the data in `dataDir` is damaged, and leaves it untouched. */
+export const openStorage = (dataDir: string): Storage =>
+  underLog(dataDir, openLmdbStorage(dataDir));
+
+/** The storage `base` with its write log. Throws DataDirectoryError if the log is damaged. */
+export const underLog = (dataDir: string, base: Storage): Storage => {
+  try {
+    return readStored(dataDir, () => withWriteLog(base, nodeDigest));
+  } catch (error) {
+    base.close(() => undefined);
+    throw error;
+  }
+};
+
+/** Returns what `read` makes of the data in `dataDir`. Throws DataDirectoryError if that fails. */
+export const readStored = <T>(dataDir: string, read: () => T): T => {
+  try {
+    return read();
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    // LMDB and the system give their errors a code. Rows that cannot be decoded have none.
+    if (code !== undefined) throw problemOf(dataDir, error);
+    // More likely ours than the disk's, and nobody should empty a sound directory for it.
+    if (error instanceof TypeError || error instanceof ReferenceError) {
+      const reason = `a bug, unless \`coterie verify\` finds damage: ${error.stack}`;
+      throw new DataDirectoryError({ type: 'unusable', path: dataDir, reason });
+    }
+    throw new DataDirectoryError({ type: 'corrupt', path: dataDir, found: message });
+  }
+};

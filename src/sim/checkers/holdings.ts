@@ -1,0 +1,124 @@
+/**
+ * Checks, during the faults, what all nodes together hold, including the disks of dead ones: every
+ * acknowledged write must be somewhere, and no strict read may be able to miss a strict write.
+ */
+import { bytesOfKey, keyOfText } from '../../core/base/ids.ts';
+import { partitionOf } from '../../core/ring/ring.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import { decodeStored, recordKey } from '../../node/storage/stored.ts';
+import { recordThroughLog } from '../../node/storage/write-log.ts';
+import type { Digest } from '../../ports/digest.ts';
+import { namesIn, servingHosts } from './checks.ts';
+import type { History, WriteFate } from '../world/history.ts';
+import { demand } from '../runtime/invariants.ts';
+import type { RingsSeen } from './rings-seen.ts';
+import type { Scenario } from '../world/scenario.ts';
+import { PARTITIONS } from '../world/world.ts';
+import type { Host, World } from '../world/world.ts';
+
+/** A node that has seen all others for this many seconds has heard how far its disk once was. */
+const TOLD_AFTER = 3;
+
+export type HoldingsParts = {
+  readonly world: World;
+  readonly scenario: Scenario;
+  readonly history: History;
+  readonly digest: Digest;
+  readonly rings: RingsSeen;
+};
+
+export class Holdings {
+  readonly #parts: HoldingsParts;
+  /** Of nodes with a rolled-back disk: how many seconds in a row they have seen all others. */
+  readonly #together = new Map<Host, number>();
+
+  constructor(parts: HoldingsParts) {
+    this.#parts = parts;
+  }
+
+  /** Throws InvariantBroken. */
+  check(): void {
+    const { world, scenario } = this.#parts;
+    // A node that is stopping no longer answers for what it holds.
+    if (world.hosts.some(({ node }) => node?.state === 'draining' || node?.state === 'stopped')) {
+      return;
+    }
+    for (const host of world.hosts) if (host.isRolledBack) this.#lookAround(host);
+    for (const key of scenario.keys) this.#checkKey(key);
+  }
+
+  /** A rolled-back disk does not show it: nothing is promised until other nodes have told. */
+  #lookAround(host: Host): void {
+    const view = host.node?.ringView;
+    const seesAll = view?.nodes().every((node) => view.healthOf(node) === 'healthy') === true;
+    const seconds = seesAll ? (this.#together.get(host) ?? 0) + 1 : 0;
+    this.#together.set(host, seconds);
+    host.isRolledBack = seconds < TOLD_AFTER;
+  }
+
+  /** What a power loss now would leave of a key. */
+  onPlatter({ disk }: Host, key: string): RecordOfKey | undefined {
+    const { digest } = this.#parts;
+    const name = keyOfText(key);
+    const position = digest.md5(bytesOfKey(name));
+    const at = recordKey(partitionOf(position, PARTITIONS), position, name);
+    const row = recordThroughLog(disk.platter, digest, at);
+    const found = row === undefined ? 'corrupt' : decodeStored(digest, row);
+    return found === 'corrupt' ? undefined : found.record;
+  }
+
+  #checkKey(key: string): void {
+    const { world, history } = this.#parts;
+    const writes = history.ofKey(key).filter(({ outcome }) => outcome === 'applied');
+    if (writes.length === 0) return;
+    const held = world.hosts
+      .filter(({ gone, node }) => !gone && node?.state !== 'removed')
+      .map((host) => host.node?.recordOf(keyOfText(key)) ?? this.onPlatter(host, key));
+    const there = namesIn(held, history);
+    const past = history.pastOf(there);
+    for (const write of writes) {
+      if (past.has(write.name) || history.isForgiven(write)) continue;
+      demand(
+        history.isAccountedFor(write, there),
+        'no acknowledged write lost',
+        key,
+        () => `${write.name} is nowhere; there is ${there.join() || 'nothing'}`,
+      );
+    }
+    this.#checkOverlap(key, writes);
+  }
+
+  /** C4: of the owners that may answer reads, fewer than R lack what W owners acknowledged. */
+  #checkOverlap(key: string, writes: readonly WriteFate[]): void {
+    const { history, scenario, rings, world } = this.#parts;
+    if (scenario.limits === 'tiny') return;
+    const { defaultR: r, defaultW: w } = scenario.config;
+    const strict = writes.filter(
+      (write) => write.strict && write.w >= w && !history.isForgiven(write),
+    );
+    if (strict.length === 0) return;
+    const owners = rings.ownersNow(key);
+    const readable = servingHosts(world).filter(({ id, node, isRolledBack }) => {
+      if (isRolledBack) return false;
+      const view = node!.ringView;
+      const { partition } = view.placeOf(keyOfText(key));
+      const isOwner = owners.includes(id) && view.inForce.table[partition]?.includes(id) === true;
+      return isOwner && !node!.incomplete().includes(partition);
+    });
+    const pasts = readable.map(({ node }) => {
+      const there = namesIn([node!.recordOf(keyOfText(key))], history);
+      return { there, past: history.pastOf(there) };
+    });
+    for (const write of strict) {
+      const lacking = pasts.filter(
+        ({ there, past }) => !past.has(write.name) && !history.isAccountedFor(write, there),
+      );
+      demand(
+        lacking.length < Math.max(r, owners.length - w + 1),
+        'quorums overlap',
+        key,
+        () => `${lacking.length} complete owners of ${owners.join()} lack ${write.name}`,
+      );
+    }
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Runs one seed: a cluster under a workload, first with faults, then in calm. Everything must
+ * converge, and nothing acknowledged may be lost.
+ */
+import type { ActorHost } from '../../node/coordinator/nursery.ts';
+import type { Digest } from '../../ports/digest.ts';
+import { Baskets } from '../checkers/baskets.ts';
+import type { Basket } from '../checkers/baskets.ts';
+import { killForGood, settle, stopAll } from './calm.ts';
+import { FAULTS, endFaults } from '../world/faults.ts';
+import { History } from '../world/history.ts';
+import { InvariantBroken } from '../runtime/invariants.ts';
+import { OnlineJudge } from '../checkers/judge.ts';
+import type { Observer } from '../world/events.ts';
+import { Paths } from '../checkers/paths.ts';
+import { FAULTS_MS, scenarioOf } from '../world/scenario.ts';
+import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
+import { withoutRealTime } from '../runtime/sandbox.ts';
+import { Stepper } from './stepper.ts';
+import { Workload } from './workload.ts';
+import { World } from '../world/world.ts';
+import type { WatchOf } from '../world/world.ts';
+
+export type RunOptions = ScenarioOptions & {
+  readonly seed: number;
+  readonly digest: Digest;
+  readonly actorHost?: ActorHost | undefined;
+  /** Records the run for the inspector. */
+  readonly watch?: WatchOf | undefined;
+  /** The merger on trial, which makes the values. */
+  readonly basket?: Basket | undefined;
+  /** Hears every event as it happens; it must change nothing. */
+  readonly observe?: Observer;
+};
+
+export type Phase = 'start' | 'faults' | 'calm' | 'end';
+
+export type RunResult = {
+  readonly seed: number;
+  readonly scenario: Scenario;
+  readonly virtualMs: number;
+  readonly operations: number;
+  readonly transcript: readonly string[];
+  /** How often each path was visited, and each fault struck. */
+  readonly counters: ReadonlyMap<string, number>;
+  readonly broken?: InvariantBroken;
+  /** The phase in which it broke, or `end`. */
+  readonly phase: Phase;
+};
+
+/** How long the founders get to find each other before the faults, at least, virtual ms. */
+const WARM_UP_MS = 3000;
+
+export const runSeed = (options: RunOptions): RunResult => withoutRealTime(() => run(options));
+
+const run = (options: RunOptions): RunResult => {
+  const { seed, digest, actorHost, watch, observe, basket, ...wishes } = options;
+  const scenario = scenarioOf(seed, { ...wishes, baskets: basket !== undefined });
+  const { founders, spares, zones, n, config, network } = scenario;
+  const nodes = founders + spares;
+  const world = new World({ seed, nodes, founders, zones, n, digest, config, actorHost, watch });
+  if (observe !== undefined) world.observe(observe);
+  const paths = new Paths(world);
+  const history = new History(scenario.limits);
+  const judge = new OnlineJudge(world, scenario, history, digest);
+  const baskets = basket && new Baskets(basket, world.random('baskets'));
+  const workload = new Workload(world, scenario, history, judge, baskets);
+  let phase: Phase = 'start';
+  const stepper = new Stepper(world, judge);
+  const enter = (next: Phase): void => {
+    phase = next;
+    world.say(`phase: ${next}`);
+  };
+  let thrown: InvariantBroken | undefined;
+  try {
+    for (const host of world.hosts) world.start(host);
+    stepper.advance(WARM_UP_MS);
+    stepper.advanceUntil('the founders have found each other', () => isFounded(world, founders));
+    enter('faults');
+    world.usualNetwork = network;
+    workload.start();
+    for (const strike of scenario.strikes) {
+      world.clock.schedule(() => {
+        if (phase !== 'faults') return;
+        paths.add(strike.kind);
+        FAULTS[strike.kind].strike(world, strike);
+      }, strike.atMs);
+    }
+    stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
+    endFaults(world);
+    killForGood(world, scenario);
+    enter('calm');
+    settle(stepper, workload, scenario, paths, digest);
+    enter('end');
+    stopAll(stepper);
+  } catch (error) {
+    if (!(error instanceof InvariantBroken)) throw error;
+    thrown = error;
+  }
+  const broken = judge.broken ?? thrown;
+  for (const [name, count] of workload.counters) paths.add(name, count);
+  paths.add('record at its limits', judge.atLimits);
+  paths.add('expired value read', judge.expiredReads);
+  if (baskets !== undefined) {
+    paths.add('items put in', baskets.items);
+    paths.add('siblings merged', baskets.merges);
+  }
+  return {
+    seed,
+    scenario,
+    virtualMs: world.clock.nowMs,
+    operations: workload.operations,
+    transcript: world.transcript,
+    counters: paths.counts,
+    phase,
+    ...(broken === undefined ? {} : { broken }),
+  };
+};
+
+const isFounded = ({ hosts }: World, founders: number): boolean =>
+  hosts
+    .slice(0, founders)
+    .every(({ node }) => node?.state === 'serving' && node.incomplete().length === 0);

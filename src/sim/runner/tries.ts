@@ -1,0 +1,111 @@
+/**
+ * How a simulated client asks: one node after another until one gives a final answer. Sometimes it
+ * asks two at once, or repeats a put that was applied, or does not hear the answer.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Random } from '../../ports/random.ts';
+import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
+import { TRIES_MAX } from '../world/scenario.ts';
+import type { OperationPlan } from '../world/scenario.ts';
+import type { Host, World } from '../world/world.ts';
+
+/** The timeout sent with each request, ms. */
+export const TRY_TIMEOUT_MS = 1500;
+/** How long a client waits for an answer: a little longer. */
+const SILENCE_MS = TRY_TIMEOUT_MS + 200;
+
+export type Request = {
+  readonly plan: OperationPlan;
+  /** The first of the plan's fractions that this request uses. */
+  readonly from: number;
+  readonly build: (attempt: number) => HandledRequest;
+  /** Called before each node is asked. */
+  readonly asked?: () => void;
+  /** Called within the node's own call, before the answer travels. */
+  readonly answered?: (host: Host, reply: HandledReply) => void;
+  /** `mayBeWritten`: some try was not refused for certain. */
+  readonly done: (reply: HandledReply | undefined, host: Host, mayBeWritten: boolean) => void;
+};
+
+export type TriesParts = {
+  readonly world: World;
+  readonly random: Random;
+  readonly count: (name: string) => void;
+};
+
+export class Tries {
+  readonly #parts: TriesParts;
+
+  constructor(parts: TriesParts) {
+    this.#parts = parts;
+  }
+
+  /** Sends a put again, through another node, once it was applied: that must change nothing. */
+  repeated(request: Request): Request {
+    return {
+      ...request,
+      done: (reply, host, mayBeWritten) => {
+        if (reply?.type !== 'applied') return request.done(reply, host, mayBeWritten);
+        this.#parts.count('put again');
+        this.#send(request, TRIES_MAX + 2, () => request.done(reply, host, mayBeWritten));
+      },
+    };
+  }
+
+  /** Tries one node after another until one gives a final answer. */
+  begin(request: Request, attempt = 1, maybeBefore = false): void {
+    this.#send(request, attempt, (reply, host, mayBeWritten) => {
+      const maybe = maybeBefore || mayBeWritten;
+      const ends =
+        attempt >= TRIES_MAX ||
+        (reply !== undefined && (reply.type !== 'failed' || !errorOf(reply).retryable));
+      if (ends) return request.done(reply, host, maybe);
+      this.#parts.count('retried');
+      const pauseMs = this.#parts.random.fraction() * 100;
+      this.#parts.world.clock.schedule(() => this.begin(request, attempt + 1, maybe), pauseMs);
+    });
+  }
+
+  /** One try, at one node or at two at once; the first answer that is no failure counts. */
+  #send(request: Request, attempt: number, ended: Request['done']): void {
+    const { plan, from, build, answered } = request;
+    const { clock } = this.#parts.world;
+    const hosts = this.#parts.world.hosts.filter(({ gone }) => !gone);
+    const nth = (attempt - 1) % TRIES_MAX;
+    const first = Math.floor(plan.via[from + nth]! * hosts.length);
+    const targets = [hosts[first]!];
+    if (plan.twice === 'hedged' && attempt === 1) {
+      this.#parts.count('hedged');
+      targets.push(hosts[(first + 1) % hosts.length]!);
+    }
+    let awaited = targets.length;
+    let mayBeWritten = false;
+    let isOver = false;
+    const finish = (reply: HandledReply | undefined, host: Host): void => {
+      if (isOver) return;
+      isOver = true;
+      silence.cancel();
+      ended(reply, host, mayBeWritten || awaited > 0);
+    };
+    const silence = clock.schedule(() => finish(undefined, targets[0]!), SILENCE_MS);
+    targets.forEach((host, i) => {
+      request.asked?.();
+      this.#parts.world.ask(
+        host,
+        build(attempt + i),
+        (reply) => {
+          // A lost answer makes the client retry what may already be done.
+          if (plan.deaf[from + nth] === true || isOver) return;
+          awaited -= 1;
+          if (reply.type !== 'failed') return finish(reply, host);
+          mayBeWritten ||= errorOf(reply).outcome === 'unknown';
+          if (awaited === 0) finish(reply, host);
+        },
+        (reply) => answered?.(host, reply),
+      );
+    });
+  }
+}
+
+const errorOf = ({ code, message, details }: Extract<HandledReply, { type: 'failed' }>) =>
+  new CoterieError(code, message, details);

@@ -1,0 +1,309 @@
+/**
+ * The storage port on a simulated disk. The platter outlives the process:
+ *
+ *     commit ──▶ under way ──▶ durable, visible, answered     power loss, wipe take what they can
+ *                    │ crash
+ *                    ▼
+ *                in the page cache, some of it ──▶ synced by the next open
+ *
+ * When the process dies, a commit under way survives whole or not at all, and none without those
+ * before it.
+ */
+import { sameBytes } from '../../core/base/bytes.ts';
+import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import type { StorageReader } from '../../node/storage/write-log.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import { checkStorageKey } from '../../ports/storage.ts';
+import type {
+  CommitResult,
+  Storage,
+  StorageEntry,
+  StorageOp,
+  StorageRange,
+  StorageTable,
+} from '../../ports/storage.ts';
+import { demand } from './invariants.ts';
+
+/** The adapter's deadline: a slower commit has failed, though it may still reach the platter. */
+const COMMIT_DEADLINE_MS = 10_000;
+
+export type DiskFaults = {
+  /** How long a commit takes, ms: from, to. */
+  commitMs: readonly [number, number];
+  /** A commit of more bytes than this fails: the disk is full. */
+  freeBytes: number;
+  /** The next commit fails, and every later one of the same life. */
+  failing: boolean;
+};
+
+type Commit = {
+  /** As they were when the commit began. */
+  readonly ops: readonly StorageOp[];
+  /** The caller's own, which the port forbids it to change meanwhile. */
+  readonly given: readonly StorageOp[];
+  readonly tookMs: number;
+  readonly done: (result: CommitResult) => void;
+};
+
+/** Commits of one life of the process, oldest first. Once it has ended they change nothing. */
+type Life = { readonly underWay: Commit[]; closing: (() => void) | undefined };
+
+export class SimDisk {
+  readonly faults: DiskFaults = { commitMs: [0.2, 3], freeBytes: 2 ** 40, failing: false };
+  /** Commits begun in all lives. */
+  commits = 0;
+  /** Hears the result of each commit. */
+  observe: ((ops: readonly StorageOp[], result: CommitResult) => void) | undefined;
+  #tables = new Map<StorageTable, SortedTable>();
+  /** The size of a file that never shrinks, once `fillUp` was called. */
+  #grownBytes: number | undefined;
+  /** Files made on this disk, each with a birthmark of its own. */
+  #births = 1;
+  /** Commits written but not synced when their process died: readable until a power loss. */
+  #pageCache: (readonly StorageOp[])[] = [];
+  #life: Life = { underWay: [], closing: undefined };
+
+  /** Opens the disk for a new life of the process; the life before has ended. */
+  open(clock: Clock, random: Random): Storage {
+    for (const ops of this.#pageCache.splice(0)) this.#apply(ops);
+    const life: Life = { underWay: [], closing: undefined };
+    this.#life = life;
+    let lastDue = 0;
+    let failure: string | undefined;
+    const endOldest = (): void => {
+      const oldest = life.underWay.shift();
+      if (this.#life !== life || oldest === undefined) return;
+      const { ops, given, tookMs, done } = oldest;
+      demand(
+        ops.every((op, i) => isSameOp(op, given[i]!)),
+        'no crash',
+        '',
+        () => 'the bytes of a commit changed before it was done',
+      );
+      const failedBefore = failure !== undefined;
+      failure ??= this.#failureOf(ops, tookMs);
+      let result: CommitResult = { type: 'durable' };
+      if (failure === undefined) this.#apply(ops);
+      else {
+        result = { type: 'failed', reason: failure };
+        // The next process may still find a failed commit; later ones were never tried.
+        if (!failedBefore && random.fraction() < 0.5) this.#pageCache.push(ops);
+      }
+      this.observe?.(ops, result);
+      done(result);
+      if (life.underWay.length === 0) life.closing?.();
+    };
+    return {
+      get: (table, key) => {
+        checkStorageKey(key);
+        return this.#table(table).get(byteString(key))?.slice();
+      },
+      range: (table, range) => this.#table(table).range(range),
+      commit: (ops, done) => {
+        for (const { key } of ops) checkStorageKey(key);
+        if (this.#life !== life) return;
+        this.commits += 1;
+        const [least, most] = this.faults.commitMs;
+        const begunMs = clock.monotonicMs();
+        const tookMs = least + random.fraction() * (most - least);
+        life.underWay.push({ ops: ops.map(copyOf), given: ops, tookMs, done });
+        lastDue = Math.max(lastDue, begunMs + Math.min(tookMs, COMMIT_DEADLINE_MS));
+        // A timer ends the oldest commit, not its own: the clock rounds, but commits end in order.
+        clock.setTimeout(endOldest, lastDue - begunMs);
+      },
+      birthmark: () => String(this.#births),
+      usage: () => ({
+        fileBytes: this.#grownBytes ?? this.#fileBytes(),
+        freeBytes: this.faults.freeBytes,
+      }),
+      reusableBytes: () => this.#reusableBytes(),
+      close: (done) => {
+        const finish = (): void => {
+          life.closing = undefined;
+          clock.endOfTurn(done);
+        };
+        if (life.underWay.length === 0 || this.#life !== life) finish();
+        else life.closing = finish;
+      },
+    };
+  }
+
+  /**
+   * Leaves `freeBytes` on the disk. From now on the file behaves like a real one: it takes free
+   * space as it grows, and keeps what is freed in it for later commits.
+   */
+  fillUp(freeBytes: number): void {
+    this.faults.freeBytes = freeBytes;
+    this.#grownBytes ??= this.#fileBytes();
+  }
+
+  /** Commits that a power loss now would undo. */
+  get unsynced(): number {
+    return this.#pageCache.length + this.#life.underWay.length;
+  }
+
+  /** What a power loss now would leave. */
+  readonly platter: StorageReader = {
+    get: (table, key) => this.#table(table).get(byteString(key))?.slice(),
+    range: (table, range) => this.#table(table).range(range),
+  };
+
+  /** The process dies, the machine runs on: some of the oldest commits under way survive. */
+  crash(random: Random): void {
+    const { underWay } = this.#life;
+    const made = random.integer(underWay.length + 1);
+    this.#pageCache.push(...underWay.slice(0, made).map(({ ops }) => ops));
+    this.#endLife();
+  }
+
+  /** The machine loses power: everything unsynced is gone, including what an earlier crash left. */
+  powerLoss(): void {
+    this.#pageCache = [];
+    this.#endLife();
+  }
+
+  /** Replaces the disk with an empty one. */
+  wipe(): void {
+    this.#births += 1;
+    this.#tables = new Map();
+    this.#grownBytes = undefined;
+    this.#pageCache = [];
+    this.#life.underWay.length = 0;
+  }
+
+  /** Flips a bit in each value whose key is `chosen`, or in the key; or loses the value. */
+  damage(
+    table: StorageTable,
+    chosen: (key: Uint8Array) => boolean,
+    how: 'flip' | 'flip-key' | 'lose' = 'flip',
+  ): void {
+    for (const { key, value } of this.#table(table).range({ limit: Infinity })) {
+      if (!chosen(key)) continue;
+      if (how !== 'flip') this.#table(table).delete(byteString(key));
+      if (how === 'lose') continue;
+      const bytes = how === 'flip' ? value : key;
+      const at = bytes.length >> 1;
+      bytes[at] = bytes[at]! ^ 1;
+      this.#table(table).set(byteString(key), value);
+    }
+  }
+
+  /**
+   * Copies the platter. The function returned puts the copy back: as a copied file, or in place,
+   * block by block, which nothing on the disk shows.
+   */
+  snapshot(): (how?: 'copied' | 'in-place') => void {
+    const copyAll = (tables: ReadonlyMap<StorageTable, SortedTable>) =>
+      new Map([...tables].map(([name, table]) => [name, table.copy()]));
+    const copy = copyAll(this.#tables);
+    return (how = 'in-place') => {
+      if (how === 'copied') this.#births += 1;
+      this.#tables = copyAll(copy);
+      this.#pageCache = [];
+    };
+  }
+
+  #endLife(): void {
+    this.#life = { underWay: [], closing: undefined };
+  }
+
+  #failureOf(ops: readonly StorageOp[], tookMs: number): string | undefined {
+    if (this.faults.failing) return 'EIO';
+    if (tookMs > COMMIT_DEADLINE_MS) return `a commit took longer than ${COMMIT_DEADLINE_MS} ms`;
+    return bytesIn(ops) > this.faults.freeBytes + this.#reusableBytes() ? 'ENOSPC' : undefined;
+  }
+
+  #apply(ops: readonly StorageOp[]): void {
+    for (const op of ops) {
+      if (op.type === 'put') this.#table(op.table).set(byteString(op.key), op.value);
+      else this.#table(op.table).delete(byteString(op.key));
+    }
+    if (this.#grownBytes === undefined) return;
+    const growth = Math.max(0, this.#fileBytes() - this.#grownBytes);
+    this.#grownBytes += growth;
+    this.faults.freeBytes -= growth;
+  }
+
+  #reusableBytes(): number {
+    return this.#grownBytes === undefined ? 0 : Math.max(0, this.#grownBytes - this.#fileBytes());
+  }
+
+  #fileBytes(): number {
+    let total = 0;
+    for (const table of this.#tables.values()) total += table.bytes;
+    return total;
+  }
+
+  #table(name: StorageTable): SortedTable {
+    let table = this.#tables.get(name);
+    if (table === undefined) this.#tables.set(name, (table = new SortedTable()));
+    return table;
+  }
+}
+
+/** Values by name. Names are sorted again only after one has come or gone. */
+class SortedTable {
+  readonly #values = new Map<string, Uint8Array>();
+  #sorted: readonly string[] | undefined;
+  /** Of all names and values. */
+  bytes = 0;
+
+  get(name: string): Uint8Array | undefined {
+    return this.#values.get(name);
+  }
+
+  set(name: string, value: Uint8Array): void {
+    const before = this.#values.get(name);
+    if (before === undefined) this.#sorted = undefined;
+    this.bytes += value.length + (before === undefined ? name.length : -before.length);
+    this.#values.set(name, value);
+  }
+
+  delete(name: string): void {
+    const before = this.#values.get(name);
+    if (before === undefined) return;
+    this.#values.delete(name);
+    this.bytes -= before.length + name.length;
+    this.#sorted = undefined;
+  }
+
+  range({ from, to, limit }: StorageRange): readonly StorageEntry[] {
+    const sorted = (this.#sorted ??= [...this.#values.keys()].sort());
+    const start = from === undefined ? 0 : firstAtLeast(sorted, byteString(from));
+    const end = to === undefined ? sorted.length : firstAtLeast(sorted, byteString(to));
+    return sorted.slice(start, Math.max(start, Math.min(end, start + limit))).map((name) => ({
+      key: bytesOfString(name),
+      value: this.#values.get(name)!.slice(),
+    }));
+  }
+
+  copy(): SortedTable {
+    const copy = new SortedTable();
+    for (const [name, value] of this.#values) copy.set(name, value);
+    return copy;
+  }
+}
+
+const firstAtLeast = (sorted: readonly string[], name: string): number => {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (sorted[middle]! < name) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+};
+
+const bytesIn = (ops: readonly StorageOp[]): number =>
+  ops.reduce((sum, op) => sum + (op.type === 'put' ? op.key.length + op.value.length : 0), 0);
+
+const isSameOp = (a: StorageOp, b: StorageOp): boolean =>
+  sameBytes(a.key, b.key) &&
+  (a.type !== 'put' || (b.type === 'put' && sameBytes(a.value, b.value)));
+
+/** Not slice(), which copies nothing of a Buffer. */
+const copyOf = (op: StorageOp): StorageOp =>
+  op.type === 'put'
+    ? { ...op, key: new Uint8Array(op.key), value: new Uint8Array(op.value) }
+    : { ...op, key: new Uint8Array(op.key) };

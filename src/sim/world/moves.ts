@@ -1,0 +1,121 @@
+/**
+ * Membership changes in the swarm: operators join, retire, remove and replace nodes in the middle
+ * of everything else. They take care of one thing only: no more nodes die for good than the
+ * durability budget of most writes allows.
+ */
+import type { MembershipChange } from '../../core/ring/members.ts';
+import type { Fault } from './faults.ts';
+import type { Strike } from './scenario.ts';
+import type { Host, World } from './world.ts';
+
+/** Operators leave at least this many members. */
+const MEMBERS_MIN = 3;
+const REMOVED_MAX = 1;
+
+export const MOVES = {
+  /** A waiting node becomes a member, sometimes with twice the weight. */
+  join: {
+    perSecondMax: 0.2,
+    strike: (world, { where, other, chance }) => {
+      const host = pickOf(spares(world), where);
+      if (host === undefined) return;
+      const weight = chance < 0.2 ? 2 : 1;
+      operator(world, other, { type: 'join', node: host.id, zone: world.zoneOf(host), weight });
+    },
+  },
+  leave: {
+    perSecondMax: 0.15,
+    strike: (world, { where, other }) => {
+      const host = pickOf(members(world), where);
+      if (host === undefined || members(world).length <= MEMBERS_MIN) return;
+      operator(world, other, { type: 'leave', node: host.id });
+    },
+  },
+  /** A node dies for good and is removed a while later; sometimes it only seemed dead. */
+  remove: {
+    perSecondMax: 0.08,
+    strike: (world, strike) => {
+      const host = pickOf(members(world), strike.where);
+      if (host === undefined || !mayLose(world) || members(world).length <= MEMBERS_MIN) return;
+      buryLater(world, host, strike, { type: 'remove', node: host.id });
+    },
+  },
+  replace: {
+    perSecondMax: 0.08,
+    strike: (world, strike) => {
+      const host = pickOf(members(world), strike.where);
+      const by = pickOf(spares(world), strike.other);
+      if (host === undefined || by === undefined || !mayLose(world)) return;
+      buryLater(world, host, strike, { type: 'replace', node: host.id, by: by.id });
+    },
+  },
+  /** More copies of everything, or fewer; never fewer than three where there were three at first. */
+  'set-n': {
+    perSecondMax: 0.15,
+    strike: (world, { other, size }) => {
+      const n = world.n === 3 ? 3 + Math.floor(size * 3) : 1 + Math.floor(size * 5);
+      const now = Math.max(...world.hosts.map(({ node }) => node?.ringView.inForce.n ?? 0));
+      if (n !== now) operator(world, other, { type: 'set-n', n });
+    },
+  },
+  weigh: {
+    perSecondMax: 0.1,
+    strike: (world, { where, other, size }) => {
+      const host = pickOf(members(world), where);
+      if (host === undefined) return;
+      const weight = 1 + Math.floor(size * 3);
+      operator(world, other, { type: 'set-weight', node: host.id, weight });
+    },
+  },
+} as const satisfies Readonly<Record<string, Fault>>;
+
+/** Asks a serving node, chosen by the fraction `at`, for a change. */
+export const operator = (world: World, at: number, change: MembershipChange): void => {
+  const asked = pickOf(
+    world.hosts.filter(({ node }) => node?.state === 'serving'),
+    at,
+  );
+  if (asked === undefined) return;
+  const refusal = asked.node!.changeMembership(change);
+  const goes = change.type === 'leave' || change.type === 'remove' || change.type === 'replace';
+  if (goes && refusal === undefined) world.toldToGo.add(change.node);
+  const words = Object.values(change).join(' ');
+  world.say(`operator at ${asked.id}: ${words}${refusal === undefined ? '' : `: ${refusal}`}`);
+};
+
+/** Whether any node sees it as a member. */
+export const isMember = (world: World, host: Host): boolean =>
+  world.hosts.some(({ node }) => node?.ringView.inForce.members.some(({ id }) => id === host.id));
+
+/** Whether any node sees it as a member, or as an owner that still has to hand over. */
+export const isWaitedFor = (world: World, host: Host): boolean =>
+  isMember(world, host) ||
+  world.hosts.some(({ node }) =>
+    node?.ringView.inForce.table.some((owners) => owners.includes(host.id)),
+  );
+
+/** Members that stay: not those told to go, though some nodes may not have heard of that. */
+const members = (world: World): readonly Host[] =>
+  world.hosts.filter((host) => !host.gone && !world.toldToGo.has(host.id) && isMember(world, host));
+
+/** Nodes waiting to join; former members may not come back. */
+const spares = (world: World): readonly Host[] =>
+  world.hosts.filter(({ gone, node }) => !gone && node?.state === 'joining');
+
+const mayLose = ({ givenUp }: World): boolean => givenUp < REMOVED_MAX;
+
+const buryLater = (
+  world: World,
+  host: Host,
+  { other, size, chance }: Strike,
+  change: MembershipChange,
+): void => {
+  world.givenUp += 1;
+  if (chance < 0.8) world.killForGood(host);
+  // A node removed by mistake counts as a lost disk, also for what it takes until it hears of that.
+  else world.lose(host, 'disk', 'from now on');
+  world.during(size * 4000, () => operator(world, other, change));
+};
+
+const pickOf = (hosts: readonly Host[], fraction: number): Host | undefined =>
+  hosts[Math.floor(fraction * hosts.length)];

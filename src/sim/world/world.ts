@@ -1,0 +1,370 @@
+/**
+ * A whole cluster in one process: the same nodes as in production, on simulated clocks, disks and
+ * network, in one synchronous, deterministic loop.
+ */
+import type { FeatureSupport } from '../../core/ring/features.ts';
+import { bytesOfKey, keyOfText, nodeId } from '../../core/base/ids.ts';
+import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { partitionOf } from '../../core/ring/ring.ts';
+import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import type { Config } from '../../node/config/config.ts';
+import type { NodeParts } from '../../node/node-parts.ts';
+import { Node } from '../../node/node.ts';
+import type { ActorHost } from '../../node/coordinator/nursery.ts';
+import type { PrefixDefaults } from '../../node/coordinator/prefix-defaults.ts';
+import { withWriteLog } from '../../node/storage/write-log.ts';
+import type { WriteLogLimits } from '../../node/storage/write-log.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Storage } from '../../ports/storage.ts';
+import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
+import { LifeClock, WorldClock } from '../runtime/clock.ts';
+import { SimDisk } from '../runtime/disk.ts';
+import type { Observer, SimEvent } from './events.ts';
+import type { Loss } from './history.ts';
+import { CALM_NETWORK, SimNetwork } from '../runtime/network.ts';
+import type { NetworkFaults } from '../runtime/network.ts';
+import { randomStream } from '../runtime/random.ts';
+
+/** Makes the observer of one life of a node. */
+export type WatchOf = (node: NodeId, nowMs: () => number) => NonNullable<NodeParts['watch']>;
+
+export type WorldOptions = {
+  readonly seed: number;
+  readonly nodes: number;
+  /** How many of them found the cluster; the others wait to join. Default: all. */
+  readonly founders?: number;
+  /** Nodes are assigned to this many zones in turn. */
+  readonly zones?: number;
+  /** N as the cluster is founded with. Default: 3. */
+  readonly n?: number;
+  readonly partitions?: number;
+  readonly config?: Partial<Config>;
+  readonly prefixDefaults?: PrefixDefaults;
+  readonly digest: Digest;
+  /** Records the run, by the time of the world. */
+  readonly watch?: WatchOf | undefined;
+  /** What coordinators run in; every host must give the same transcript. */
+  readonly actorHost?: ActorHost | undefined;
+  /** Default: HASTY_LOG. */
+  readonly writeLog?: WriteLogLimits;
+};
+
+/** A node's place in the world, which outlives its processes. */
+export type Host = {
+  readonly id: NodeId;
+  /** As the network knows it. */
+  name: string;
+  address: string;
+  readonly disk: SimDisk;
+  clock: LifeClock;
+  /** Undefined while the process is dead. */
+  node: Node | undefined;
+  lives: number;
+  /** It died for good. */
+  gone: boolean;
+  /** Its disk was put back in place to an older state, which only other nodes can tell it. */
+  isRolledBack: boolean;
+  /** The cluster features of the release that it starts with next; by default this release's. */
+  featureSupport?: FeatureSupport;
+};
+
+/** Unless a story wants another number. */
+export const PARTITIONS = 8;
+
+/** Room for a dozen small rows, so that some reads hit the cache and some miss. */
+const ROW_CACHE_BYTES = 2048;
+
+/** So small that a handful of records passes through every stage of the log. */
+export const HASTY_LOG: WriteLogLimits = {
+  heldRows: 4,
+  logBytes: 8000,
+  logRows: 12,
+  sliceRows: 2,
+  rowBytesMax: 300,
+  blockBytes: 512,
+};
+
+const CLIENT_DELAY_MS = 0.3;
+
+export class World {
+  readonly clock = new WorldClock();
+  readonly network: SimNetwork;
+  readonly hosts: readonly Host[];
+  /** What happened, line by line: equal for equal seeds. */
+  readonly transcript: string[] = [];
+  /** Members that operators gave up, dead or not. */
+  givenUp = 0;
+  /** Nodes that operators told to leave or declared dead. */
+  readonly toldToGo = new Set<NodeId>();
+  readonly #options: WorldOptions;
+  readonly #observers: Observer[] = [];
+  readonly #partitionOf = new Map<string, PartitionId>();
+  readonly #ends = new Set<() => void>();
+  #usualNetwork = CALM_NETWORK;
+  #atNextAck: (() => void) | undefined;
+
+  constructor(options: WorldOptions) {
+    this.#options = options;
+    this.network = new SimNetwork(this.clock, this.random('network'));
+    this.hosts = Array.from({ length: options.nodes }, (_, i) => ({
+      id: nodeId(`n${i + 1}`),
+      name: `n${i + 1}:1`,
+      address: `ws://n${i + 1}:1`,
+      disk: new SimDisk(),
+      clock: new LifeClock(this.clock),
+      node: undefined,
+      lives: 0,
+      gone: false,
+      isRolledBack: false,
+    }));
+    // Looked up each time: a node may move to another address.
+    const named = (name: string) => this.hosts.find((host) => host.name === name);
+    this.network.pausedForMs = (name) => named(name)?.clock.pausedForMs ?? 0;
+    this.network.observe = (from, to, frame, fate) => {
+      const [sender, receiver] = [named(from), named(to)];
+      if (sender === undefined || receiver === undefined) return;
+      this.#tell({ type: 'frame', from: sender.id, to: receiver.id, frame, fate });
+    };
+    for (const host of this.hosts) {
+      host.disk.observe = (ops) => this.#tell({ type: 'written', host, ops });
+    }
+  }
+
+  /** How the network treats frames while no fault makes it worse. */
+  get usualNetwork(): NetworkFaults {
+    return this.#usualNetwork;
+  }
+
+  set usualNetwork(faults: NetworkFaults) {
+    this.#usualNetwork = faults;
+    Object.assign(this.network.faults, faults);
+  }
+
+  /** From now on `observer` hears every event; it must change nothing. */
+  observe(observer: Observer): void {
+    this.#observers.push(observer);
+  }
+
+  /** The random stream of this name. */
+  random(name: string): Random {
+    return randomStream(this.#options.seed, name);
+  }
+
+  /** N as the cluster is founded with. */
+  get n(): number {
+    return this.#options.n ?? 3;
+  }
+
+  get #founders(): number {
+    return this.#options.founders ?? this.hosts.length;
+  }
+
+  get commits(): number {
+    return this.hosts.reduce((sum, { disk }) => sum + disk.commits, 0);
+  }
+
+  say(line: string): void {
+    this.transcript.push(`${this.clock.nowMs.toFixed(3)} ${line}`);
+    this.#tell({ type: 'said', text: line });
+  }
+
+  /** `newcomer`: without the founding list, so that it learns the members from its seeds. */
+  start(
+    host: Host,
+    as: 'founder' | 'newcomer' = this.hosts.indexOf(host) < this.#founders ? 'founder' : 'newcomer',
+  ): void {
+    const { digest, config = {}, partitions = PARTITIONS } = this.#options;
+    const { actorHost, watch, prefixDefaults = [] } = this.#options;
+    if (host.gone) return;
+    const { skewMs } = host.clock;
+    const life = ++host.lives;
+    const clock = new LifeClock(this.clock, skewMs);
+    host.clock = clock;
+    const random = this.random(`${host.id} life ${life}`);
+    this.say(`${host.id} starts, life ${life}`);
+    this.#tell({ type: 'started', host });
+    const replica = {
+      ...(config.replica ?? DEFAULT_CONFIG.replica),
+      rowCacheBytes: ROW_CACHE_BYTES,
+    };
+    host.node = new Node({
+      self: host.id,
+      config: { ...DEFAULT_CONFIG, ...config, replica },
+      clock,
+      random,
+      digest,
+      prefixDefaults,
+      actorHost,
+      watch: watch?.(host.id, () => this.clock.nowMs),
+      storage: this.#storageOf(host, clock, random),
+      links: this.network.linksOf(host.name),
+      trace: {
+        log: (level, event, facts) =>
+          this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`),
+      },
+      advertise: host.address,
+      featureSupport: host.featureSupport,
+      seeds: this.hosts.map(({ address }) => address),
+      founding: as === 'newcomer' ? undefined : this.#founding(partitions),
+      failed: (reason) => {
+        this.say(`${host.id} fails: ${reason}`);
+        this.crash(host);
+      },
+    });
+    host.node.start();
+  }
+
+  /**
+   * The process dies and its memory is gone. `power-loss`: so is every unsynced commit, and the
+   * others notice only its silence.
+   */
+  crash(host: Host, how: 'kill' | 'power-loss' = 'kill'): void {
+    if (host.node === undefined) return;
+    this.say(`${host.id} dies (${how})`);
+    const { buffered } = host.node.status();
+    const { unsynced } = host.disk;
+    host.node = undefined;
+    host.clock.end();
+    if (how === 'power-loss') host.disk.powerLoss();
+    else host.disk.crash(this.random(`${host.id} crash ${host.lives}`));
+    this.network.dropHost(host.name, how === 'kill' ? 'reset' : 'silent');
+    this.#tell({ type: 'died', host, buffered, unsynced });
+    this.lose(host, 'memory');
+  }
+
+  /** Stops the node cleanly, with nothing lost, then calls `stopped`. */
+  stop(host: Host, stopped: () => void): void {
+    const { node, lives } = host;
+    if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
+    this.say(`${host.id} stops in good order`);
+    node.stop(() => {
+      if (host.node !== node || host.lives !== lives) return;
+      this.say(
+        `${host.id} has stopped with ${node.status().buffered} unwritten, ${host.disk.unsynced} unsynced`,
+      );
+      host.node = undefined;
+      host.clock.end();
+      host.disk.crash(this.random(`${host.id} stop ${host.lives}`));
+      this.network.dropHost(host.name);
+      stopped();
+    });
+  }
+
+  /** Reports that a node lost its memory, or some of its disk, for the durability budget. */
+  lose({ id: node }: Host, of: Loss['of'], since: 'now' | 'from now on' = 'now'): void {
+    const atMs = since === 'from now on' ? Infinity : this.clock.nowMs;
+    this.#tell({ type: 'lost', node, of, atMs });
+  }
+
+  /** Machine and disk are gone: the node never starts again. */
+  killForGood(host: Host): void {
+    this.crash(host, 'power-loss');
+    host.gone = true;
+    this.say(`${host.id} is dead for good`);
+    this.lose(host, 'disk');
+  }
+
+  partitionOf(key: string): PartitionId {
+    let partition = this.#partitionOf.get(key);
+    if (partition === undefined) {
+      const { digest, partitions = PARTITIONS } = this.#options;
+      partition = partitionOf(digest.md5(bytesOfKey(keyOfText(key))), partitions);
+      this.#partitionOf.set(key, partition);
+    }
+    return partition;
+  }
+
+  /** Throws RangeError if there is no such node. */
+  hostOf(id: NodeId): Host {
+    const found = this.hosts.find((host) => host.id === id);
+    if (found === undefined) throw new RangeError(`no node ${id} in this world`);
+    return found;
+  }
+
+  /** Runs `end` after `ms`, or when the phase of faults ends. */
+  during(ms: number, end: () => void): void {
+    const once = (): void => {
+      if (this.#ends.delete(once)) end();
+    };
+    this.#ends.add(once);
+    this.clock.schedule(once, ms);
+  }
+
+  /** Runs `strike` at the instant of the next acknowledgement of a write. */
+  atNextAck(strike: () => void): void {
+    this.#atNextAck = strike;
+  }
+
+  /** The zone of `host`, or the one it will join in. */
+  zoneOf(host: Host): string {
+    const { zones = 1 } = this.#options;
+    return zones === 1 ? 'default' : `zone${this.hosts.indexOf(host) % zones}`;
+  }
+
+  /** Events tell what the node commits to the write log, which is under test itself. */
+  #storageOf(host: Host, clock: LifeClock, random: Random): Storage {
+    const { digest, writeLog = HASTY_LOG } = this.#options;
+    const log = withWriteLog(host.disk.open(clock, random), digest, writeLog);
+    return {
+      ...log,
+      commit: (ops, done) => {
+        this.#tell({ type: 'committing', host, ops });
+        log.commit(ops, (result) => {
+          this.#tell({ type: 'committed', host, ops, result });
+          done(result);
+        });
+      },
+    };
+  }
+
+  #founding(partitions: number): NodeParts['founding'] {
+    const first = this.hosts.slice(0, this.#founders);
+    const founders = first.map((each) => ({ id: each.id, zone: this.zoneOf(each), weight: 1 }));
+    return { clusterName: 'sim', n: this.n, partitions, founders };
+  }
+
+  /** Ends every fault that is under way. */
+  endFaults(): void {
+    this.#atNextAck = undefined;
+    for (const end of [...this.#ends]) end();
+  }
+
+  /**
+   * Sends a client's request to a node over a lossless connection with some delay. `answered` is
+   * called within the node's own call, `reply` when the answer arrives.
+   */
+  ask(
+    host: Host,
+    request: HandledRequest,
+    reply: (reply: HandledReply) => void,
+    answered: (reply: HandledReply) => void = () => undefined,
+  ): void {
+    const { lives } = host;
+    const arrive = (): void => {
+      if (host.node === undefined || host.lives !== lives) return;
+      const { pausedForMs } = host.clock;
+      if (pausedForMs > 0) {
+        this.clock.schedule(arrive, pausedForMs);
+        return;
+      }
+      this.#tell({ type: 'asked', host, request });
+      host.node.handler.handle(request, (answer) => {
+        this.#tell({ type: 'answered', host, request, reply: answer });
+        answered(answer);
+        if (answer.type === 'applied' && this.#atNextAck !== undefined) {
+          // Not within the node's own call: a process dies between two of its turns.
+          this.clock.schedule(this.#atNextAck, 0);
+          this.#atNextAck = undefined;
+        }
+        // The answer has left the node, and arrives even if the node dies.
+        this.clock.schedule(() => reply(answer), CLIENT_DELAY_MS);
+      });
+    };
+    this.clock.schedule(arrive, CLIENT_DELAY_MS);
+  }
+
+  #tell(event: SimEvent): void {
+    for (const observer of this.#observers) observer(event, this.clock.nowMs);
+  }
+}

@@ -1,0 +1,35 @@
+/** A key's escaped text names that key and no other. */
+import * as assert from 'node:assert/strict';
+import * as fc from 'fast-check';
+import { keyOfBytes, keyOfText, showKey } from '../../../src/core/base/ids.ts';
+import { unescapeKey } from '../../../src/core/base/key-text.ts';
+import { suite } from '../../suite.ts';
+
+const test = suite('keys as text');
+
+test('every key is printable, and reads back as itself', () => {
+  const text = fc.string({ unit: 'binary', minLength: 1 }).map((each) => Buffer.from(each));
+  const pieces = fc.array(fc.oneof(text, fc.uint8Array({ minLength: 1 })), { minLength: 1 });
+  fc.assert(
+    fc.property(pieces, (parts) => {
+      const bytes = new Uint8Array(Buffer.concat(parts));
+      const shown = showKey(keyOfBytes(bytes));
+      assert.doesNotMatch(shown, /\p{C}/u);
+      assert.deepEqual(unescapeKey(shown), bytes);
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test('text stays text, and a byte-order mark is not dropped', () => {
+  assert.equal(showKey(keyOfText('\ufeffcafé 日本 😀\n')), String.raw`\u{feff}café 日本 😀\n`);
+  assert.equal(showKey(keyOfBytes(Uint8Array.of(0x61, 0xe9))), String.raw`a\xe9`);
+});
+
+test('a backslash that begins no escape is refused', () => {
+  for (const text of ['a\\', '\\q', '\\x1', '\\u{110000}', '\\ud800']) {
+    assert.equal(unescapeKey(text), undefined, text);
+  }
+});
+
+test.run();

@@ -1,0 +1,124 @@
+/** What is drawn of one request: whether each message has arrived. */
+import * as assert from 'node:assert/strict';
+import type { InspectionRecord } from '../../../src/inspector/data/records.ts';
+import { stepsOf } from '../../../src/inspector/data/steps.ts';
+import { suite } from '../../suite.ts';
+
+const steps = suite('the steps of one request');
+
+let seq = 0;
+const record = (
+  node: string,
+  type: InspectionRecord['type'],
+  what: string,
+  more: Partial<InspectionRecord> = {},
+): InspectionRecord => {
+  seq += 1;
+  return { seq, atMs: seq, node, type, what, actor: 'put 1', cause: 'n1.1', ...more };
+};
+
+const certaintyOf = (label: string, ...given: Parameters<typeof stepsOf>) =>
+  stepsOf(...given).find((step) => step.label === label)?.certainty;
+
+steps('a write is lost if its replica tells, and told nothing of it', () => {
+  const story = [
+    record('n1', 'born', 'put'),
+    record('n1', 'sent', 'write', { peer: 'n3' }),
+    record('n1', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('write', story), 'assumed');
+  assert.equal(certaintyOf('write', story, ['n3']), 'lost');
+});
+
+steps('nothing is lost of a request whose beginning was not recorded', () => {
+  const story = [
+    record('n3', 'heard', 'read', { peer: 'n1' }),
+    record('n3', 'sent', 'answer', { peer: 'n1' }),
+    record('n1', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('answer', story, ['n1']), 'assumed');
+  // Forwarded by n1, which was not recording.
+  const forwarded = [
+    record('n2', 'born', 'put'),
+    record('n2', 'sent', 'forwarded', { peer: 'n1' }),
+    record('n2', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('forwarded', forwarded, ['n1']), 'assumed');
+});
+
+steps('what its node may still tell of is not lost', () => {
+  const story = [
+    record('n1', 'born', 'put'),
+    record('n1', 'sent', 'write', { peer: 'n2' }),
+    record('n1', 'sent', 'sync', { peer: 'n2' }),
+    record('n2', 'heard', 'write', { peer: 'n1' }),
+    record('n1', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('sync', story), 'assumed');
+  assert.equal(certaintyOf('sync', story, ['n2']), 'lost');
+});
+
+steps('the pages of a scan are not lost: whoever is asked for one does not tell', () => {
+  const story = [
+    record('n1', 'born', 'scan'),
+    record('n1', 'sent', 'list', { peer: 'n2' }),
+    record('n1', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('list', story, ['n2']), 'assumed');
+});
+
+steps('a timer that fires again and again is one step', () => {
+  const timer = (name: string) => record('n1', 'event', `after ${name}`);
+  const told = stepsOf([
+    record('n1', 'born', 'put'),
+    ...[timer('patience'), timer('patience'), timer('patience')],
+    record('n1', 'sent', 'sync', { peer: 'n2' }),
+    ...[timer('patience'), timer('timeout')],
+  ]);
+  assert.deepEqual(
+    told.slice(2).map(({ label, times }) => [label, times]),
+    [
+      ['after patience', 3],
+      ['sync', undefined],
+      ['after patience', undefined],
+      ['after timeout', undefined],
+    ],
+  );
+});
+
+steps('the answer to a forwarded put arrives, whoever has it on disk', () => {
+  const answered = { node: 'n2', outcome: 'applied', durable: ['n2', 'n3'] };
+  const story = [
+    record('n1', 'born', 'forward'),
+    record('n1', 'sent', 'forward', { peer: 'n2' }),
+    record('n2', 'heard', 'forward', { peer: 'n1' }),
+    record('n2', 'sent', 'forwarded', { peer: 'n1' }),
+    record('n1', 'event', 'put.answered', { facts: answered }),
+    record('n1', 'ended', 'done'),
+  ];
+  assert.equal(certaintyOf('forwarded', story), 'known');
+});
+
+steps('a read repair arrives, and nobody waits for its answer', () => {
+  const story = [
+    record('n1', 'born', 'get'),
+    record('n1', 'sent', 'repair', { peer: 'n2' }),
+    record('n1', 'ended', 'done'),
+    record('n2', 'heard', 'write', { peer: 'n1' }),
+    record('n2', 'sent', 'written', { peer: 'n1' }),
+  ];
+  assert.equal(certaintyOf('repair', story), 'known');
+  assert.equal(certaintyOf('written', story, ['n1']), 'assumed');
+});
+
+steps('what was refused at once had no coordinator', () => {
+  const story = [
+    record('n1', 'born', 'put'),
+    record('n1', 'did', 'reply', { facts: { outcome: 'QUORUM_NOT_MET' } }),
+    record('n1', 'ended', 'refused'),
+  ];
+  const labels = stepsOf(story).map(({ label }) => label);
+  assert.deepEqual(labels, ['put', 'QUORUM_NOT_MET', 'no coordinator was born']);
+});
+
+steps.run();

@@ -1,0 +1,169 @@
+/** What is remembered of requests, and that it stays cheap when all of them are worth a look. */
+import * as assert from 'node:assert/strict';
+import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
+import { Recorder } from '../../../src/inspector/recorder/recorder.ts';
+import type { StorySummary } from '../../../src/inspector/data/records.ts';
+import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
+import type { RequestId } from '../../../src/wire/peer-messages.ts';
+import { suite } from '../../suite.ts';
+
+const recorders = suite('what is remembered of requests');
+
+const STORIES_PER_SECOND = 20;
+
+const setup = () => {
+  const world = new WorldClock();
+  const recorder = new Recorder({ self: nodeId('n1'), clock: new LifeClock(world) });
+  let requests = 0;
+  const fail = (count: number): void => {
+    for (let i = 0; i < count; i++) {
+      const input = { key: keyOfText(`k${i}`), ports: {} };
+      const ear = recorder.born(++requests as RequestId, 'get', input);
+      ear.replied({ type: 'failed', code: 'TIMEOUT' });
+      ear.ended('done');
+    }
+  };
+  return { world, recorder, fail };
+};
+
+recorders('requests that fail one by one are all remembered', () => {
+  const { world, recorder, fail } = setup();
+  for (let second = 0; second < 10; second++) {
+    fail(STORIES_PER_SECOND);
+    world.advance(1000);
+  }
+  assert.equal(recorder.stories().length, 10 * STORIES_PER_SECOND);
+});
+
+recorders('of thousands that fail at once a few are', () => {
+  const { world, recorder, fail } = setup();
+  fail(5000);
+  assert.equal(recorder.stories().length, STORIES_PER_SECOND);
+  world.advance(1000);
+  fail(5000);
+  assert.equal(recorder.stories().length, 2 * STORIES_PER_SECOND);
+});
+
+recorders('each one that is recorded is, however many there are', () => {
+  const { recorder, fail } = setup();
+  fail(1000);
+  recorder.sample(1);
+  fail(100);
+  assert.equal(recorder.stories().length, STORIES_PER_SECOND + 100);
+});
+
+recorders('and each one whose name was told', () => {
+  const { recorder, fail } = setup();
+  fail(1000);
+  recorder.named(1500 as RequestId);
+  fail(1000);
+  const names = recorder.stories().map(({ cause }) => cause);
+  assert.equal(names.length, STORIES_PER_SECOND + 1);
+  assert.ok(names.includes('n1.1500'));
+});
+
+recorders('a request refused before anything was born is told to who watches', () => {
+  const { recorder } = setup();
+  const refuse = (): void =>
+    recorder.refused('put', keyOfText('k'), { type: 'failed', code: 'QUORUM_NOT_MET' });
+  refuse();
+  assert.deepEqual(recorder.backlog(), []);
+  const told: StorySummary[] = [];
+  recorder.subscribe({ record: () => undefined, story: (story) => told.push(story) });
+  refuse();
+  recorder.within('n2.page1', refuse);
+  assert.deepEqual(
+    told.map(({ key, outcome, why }) => [key, outcome, why]),
+    [1, 2].map(() => ['k', 'QUORUM_NOT_MET', 'failed']),
+  );
+  const causes = told.map(({ cause }) => cause);
+  assert.equal(causes[1], 'n2.page1');
+  assert.deepEqual(
+    recorder.backlog().map(({ type, cause }) => `${type} ${cause}`),
+    causes.flatMap((cause) => ['born', 'did', 'ended'].map((type) => `${type} ${cause}`)),
+  );
+});
+
+recorders('refusals, however many, leave room for what is slow or fails', () => {
+  const { recorder } = setup();
+  recorder.subscribe({ record: () => undefined, story: () => undefined });
+  for (let i = 0; i < 1000; i++) {
+    recorder.refused('get', keyOfText('k'), { type: 'failed', code: 'OVERLOADED' });
+  }
+  assert.ok(recorder.hasRoomFor(false));
+});
+
+recorders('a new life of a node gives its stories no name of the last one', () => {
+  const world = new WorldClock();
+  const firstNumber = (): number =>
+    new Recorder({ self: nodeId('n1'), clock: new LifeClock(world) }).nextNumber();
+  const before = firstNumber();
+  world.advance(1000);
+  assert.notEqual(firstNumber(), before);
+});
+
+recorders('they bear the right time after a sleep, and once a wrong clock is set', () => {
+  const world = new WorldClock();
+  const clock = new LifeClock(world, -7_200_000);
+  const recorder = new Recorder({ self: nodeId('n1'), clock });
+  clock.skewMs = 0;
+  assert.equal(recorder.nowMs(), clock.wallMs());
+  clock.sleep(60_000);
+  world.advance(60_000);
+  assert.equal(recorder.nowMs(), clock.wallMs());
+  const beforeMs = recorder.nowMs();
+  clock.skewMs = -500;
+  assert.equal(recorder.nowMs(), beforeMs, 'a little back does not mix them up');
+});
+
+recorders('latencies are counted while somebody watches', () => {
+  const { recorder, fail } = setup();
+  fail(10);
+  assert.deepEqual(recorder.gauges().latencies, {});
+  const leave = recorder.subscribe({ record: () => undefined, story: () => undefined });
+  fail(10);
+  assert.equal(recorder.gauges().latencies['get']?.count, 10);
+  leave();
+  fail(10);
+  assert.equal(recorder.gauges().latencies['get']?.count, 10);
+  assert.equal(recorder.gauges().coordinators['get'], 0);
+});
+
+recorders('latencies are those of the last five to ten seconds, short ones too', () => {
+  const { world, recorder } = setup();
+  recorder.subscribe({ record: () => undefined, story: () => undefined });
+  for (let i = 0; i < 99; i++) recorder.replied('get', 0.04);
+  recorder.replied('get', 9000);
+  world.advance(5000);
+  const { count, p50, p99, p999 } = recorder.gauges().latencies['get']!;
+  assert.deepEqual([count, p50.toFixed(2), p99.toFixed(2)], [100, '0.04', '0.04']);
+  assert.ok(Math.abs(p999 / 9000 - 1) < 0.07, String(p999));
+  world.advance(5000);
+  assert.deepEqual(recorder.gauges().latencies['get'], { count: 0, p50: 0, p99: 0, p999: 0 });
+});
+
+recorders('hot keys are those of the last minutes, a forwarded put counted once', () => {
+  const { recorder } = setup();
+  recorder.subscribe({ record: () => undefined, story: () => undefined });
+  const input = { key: keyOfText('k'), ports: {} };
+  recorder.born(1 as RequestId, 'forward', input);
+  recorder.born(2 as RequestId, 'put', input);
+  assert.deepEqual(recorder.gauges().hotKeys, [{ key: 'k', hex: '6b', count: 1 }]);
+  for (let turn = 0; turn < 24; turn++) recorder.turn();
+  assert.deepEqual(recorder.gauges().hotKeys, []);
+});
+
+recorders('of gets and puts that take turns both are sampled', () => {
+  const { recorder } = setup();
+  recorder.sample(10);
+  const input = { key: keyOfText('k'), ports: {} };
+  const machines = ['get', 'put'];
+  for (let i = 0; i < 2000; i++) recorder.born(i as RequestId, machines[i % 2]!, input);
+  const born = recorder.backlog().map(({ what }) => what);
+  for (const machine of machines) {
+    const count = born.filter((each) => each === machine).length;
+    assert.ok(count > 70 && count < 130, `${count} of 1000 ${machine}s`);
+  }
+});
+
+recorders.run();

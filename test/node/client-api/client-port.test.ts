@@ -1,0 +1,548 @@
+/** One session per client connection: greeting, caps, cancelling, slow readers, going away. */
+import * as assert from 'node:assert/strict';
+import { CoterieError } from '../../../src/core/base/errors.ts';
+import { keyOfText, nodeId, putId } from '../../../src/core/base/ids.ts';
+import { ClientPort } from '../../../src/node/client-api/client-port.ts';
+import type { ClientPortParts } from '../../../src/node/client-api/client-port.ts';
+import type { Clock } from '../../../src/ports/clock.ts';
+import type { ConnectionEvents } from '../../../src/ports/links.ts';
+import { encodeCbor } from '../../../src/wire/cbor.ts';
+import type {
+  ClientRequest,
+  HandledReply,
+  HandledRequest,
+  PutRequest,
+  ServerReply,
+  ValueReply,
+} from '../../../src/wire/client-messages.ts';
+import { decodeServerReply } from '../../../src/wire/reply-codec.ts';
+import { encodeClientRequest } from '../../../src/wire/request-encoder.ts';
+import { suite } from '../../suite.ts';
+
+const port = suite('the client port');
+
+const CONFIG = {
+  valueBytesMax: 1000,
+  requestTimeoutMs: 5000,
+  inFlightMax: 3,
+  requestsPerSecondMax: 1000,
+  clientBufferBytesMax: 1000,
+  helloTimeoutMs: 5000,
+};
+
+/** Time passes only by `advance`. */
+class FakeClock implements Clock {
+  #nowMs = 0;
+  readonly #timers = new Map<object, { dueMs: number; task: () => void }>();
+
+  wallMs = (): number => this.#nowMs;
+  monotonicMs = (): number => this.#nowMs;
+  setTimeout(task: () => void, delayMs: number): object {
+    const timer = {};
+    this.#timers.set(timer, { dueMs: this.#nowMs + delayMs, task });
+    return timer;
+  }
+  clearTimeout(timer: object): void {
+    this.#timers.delete(timer);
+  }
+  endOfTurn(task: () => void): void {
+    this.setTimeout(task, 0);
+  }
+  get pending(): number {
+    return this.#timers.size;
+  }
+  advance(ms: number): void {
+    this.#nowMs += ms;
+    for (const [timer, { dueMs, task }] of [...this.#timers]) {
+      if (dueMs <= this.#nowMs && this.#timers.delete(timer)) task();
+    }
+  }
+}
+
+type Handled = {
+  readonly request: HandledRequest;
+  readonly reply: (reply: HandledReply) => void;
+};
+
+/** A port with its handler and clock; `connect` makes one connection to it. */
+const world = (parts: Partial<ClientPortParts> = {}) => {
+  const clock = new FakeClock();
+  const handled: Handled[] = [];
+  const clientPort = new ClientPort({
+    clock,
+    config: CONFIG,
+    handler: {
+      welcome: () => ({
+        node: nodeId('n1'),
+        cluster: 'c1',
+        limits: { inFlightMax: 3 },
+        ringVersion: 4,
+        addresses: ['ws://10.0.0.1:7400'],
+        nowMs: 1_760_000_000_000,
+      }),
+      handle: (request, reply) => void handled.push({ request, reply }),
+    },
+    ...parts,
+  });
+  const connect = () => {
+    const inbox: (readonly [number, ServerReply])[] = [];
+    const state = { end: 'open', bufferedBytes: 0, isGreeted: false };
+    const events: ConnectionEvents = clientPort.accept({
+      remote: 'fake',
+      send: (frame) => {
+        const decoded = decodeServerReply(Uint8Array.from(frame));
+        assert.ok(decoded.type === 'reply', JSON.stringify(decoded));
+        inbox.push([decoded.id, decoded.reply]);
+      },
+      greeted: () => void (state.isGreeted = true),
+      bufferedBytes: () => state.bufferedBytes,
+      close: (code) => (state.end = `closed ${code}`),
+      terminate: () => (state.end = 'terminated'),
+    });
+    const say = (id: number, request: ClientRequest): void =>
+      events.received(encodeClientRequest(id, request));
+    return { inbox, state, events, say };
+  };
+  const greeted = () => {
+    const connection = connect();
+    connection.say(1, HELLO);
+    connection.inbox.length = 0;
+    return connection;
+  };
+  return { clock, handled, clientPort, connect, greeted };
+};
+
+const HELLO: ClientRequest = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };
+const GET: ClientRequest = { type: 'get', key: keyOfText('k'), strict: false, timeoutMs: 100 };
+const NONSENSE = new Uint8Array([0xff]);
+const VALUE: HandledReply = {
+  type: 'value',
+  state: 'never-seen',
+  values: [],
+  context: new Uint8Array([1]),
+};
+
+/** What was answered: ids with the type, and with the code of failures. */
+const short = (inbox: readonly (readonly [number, ServerReply])[]): string[] =>
+  inbox.map(([id, reply]) => `${id} ${reply.type === 'failed' ? reply.code : reply.type}`);
+
+port('welcomes whoever says HELLO in time', () => {
+  const { connect, clock, clientPort } = world();
+  const { say, inbox, state } = connect();
+  say(7, HELLO);
+  assert.deepEqual(inbox, [
+    [
+      7,
+      {
+        type: 'welcome',
+        version: 1,
+        node: 'n1',
+        cluster: 'c1',
+        limits: { inFlightMax: 3 },
+        ringVersion: 4,
+        addresses: ['ws://10.0.0.1:7400'],
+        nowMs: 1_760_000_000_000,
+      },
+    ],
+  ]);
+  clock.advance(10_000);
+  assert.equal(state.end, 'open');
+  assert.equal(clientPort.sessions, 1);
+});
+
+port(
+  'closes with 4408 whoever stays silent for 5 s, or says anything but HELLO [bad input 4c]',
+  () => {
+    const { connect, clock } = world();
+    const [silent, chatty] = [connect(), connect()];
+    clock.advance(4000);
+    chatty.say(1, GET);
+    chatty.events.received(NONSENSE);
+    assert.deepEqual(short(chatty.inbox), ['1 BAD_ARGUMENT', '0 BAD_FRAME']);
+    clock.advance(999);
+    assert.equal(silent.state.end, 'open');
+    clock.advance(1);
+    assert.equal(silent.state.end, 'closed 4408');
+    assert.equal(chatty.state.end, 'closed 4408');
+  },
+);
+
+port(
+  'answers UNSUPPORTED_VERSION with the versions it speaks, and hears a second HELLO [bad input 9b]',
+  () => {
+    const { connect } = world();
+    const { say, inbox } = connect();
+    say(1, { type: 'hello', versionMin: 2, versionMax: 9, client: 'future' });
+    say(2, { type: 'hello', versionMin: 1, versionMax: 9, client: 'future' });
+    say(3, HELLO);
+    assert.deepEqual(short(inbox), ['1 UNSUPPORTED_VERSION', '2 welcome', '3 BAD_ARGUMENT']);
+    const [, refusal] = inbox[0]!;
+    assert.ok(refusal.type === 'failed');
+    assert.equal(refusal.details['versionMax'], 1);
+  },
+);
+
+port('closes with 4401 whose token is wrong [bad input 3a]', () => {
+  const admit = (token: string | undefined) =>
+    token === 'right'
+      ? { name: 'shop', isValid: () => true, refusalOf: () => undefined }
+      : ('unauthorized' as const);
+  const { connect } = world({ admit });
+  const [right, wrong, none] = [connect(), connect(), connect()];
+  right.say(1, { ...HELLO, token: 'right' } as ClientRequest);
+  wrong.say(1, { ...HELLO, token: 'wrong' } as ClientRequest);
+  none.say(1, HELLO);
+  assert.deepEqual(short(right.inbox), ['1 welcome']);
+  assert.deepEqual([wrong.state.end, none.state.end], ['closed 4401', 'closed 4401']);
+  // It lifts the limit on what a stranger may send.
+  assert.deepEqual(
+    [right, wrong, none].map(({ state }) => state.isGreeted),
+    [true, false, false],
+  );
+  assert.deepEqual([...wrong.inbox, ...none.inbox], []);
+});
+
+port('refuses what a token does not grant, and closes with 4401 once it is taken back', () => {
+  let refusal: CoterieError | 'unauthorized' = new CoterieError('FORBIDDEN', 'not this key');
+  const admit = () => ({ name: 'shop', isValid: () => true, refusalOf: () => refusal });
+  const { connect, handled } = world({ admit });
+  const { say, inbox, state } = connect();
+  say(1, HELLO);
+  say(2, GET);
+  assert.deepEqual(short(inbox), ['1 welcome', '2 FORBIDDEN']);
+  refusal = 'unauthorized';
+  say(3, GET);
+  assert.deepEqual([state.end, handled.length], ['closed 4401', 0]);
+});
+
+port('closes with 4401 whoever is idle, or only pings, once the token is good no more', () => {
+  const valid = new Set(['kept', 'expired', 'removed']);
+  const admit = (token = '') => ({
+    ...{ name: token, isValid: () => valid.has(token), refusalOf: () => undefined },
+  });
+  const { connect, clientPort } = world({ admit });
+  const [kept, expired, removed] = [...valid].map((token) => {
+    const connection = connect();
+    connection.say(1, { ...HELLO, token } as ClientRequest);
+    return connection;
+  });
+  valid.delete('expired');
+  expired!.say(2, { type: 'ping' });
+  assert.deepEqual(short(expired!.inbox), ['1 welcome']);
+  valid.delete('removed');
+  clientPort.checkTokens();
+  const ends = [kept, expired, removed].map((each) => each!.state.end);
+  assert.deepEqual(ends, ['open', 'closed 4401', 'closed 4401']);
+});
+
+port('answers OVERLOADED to more than its requests a second, and when to come back', () => {
+  const { greeted, clock } = world({ config: { ...CONFIG, requestsPerSecondMax: 2 } });
+  const { say, inbox } = greeted();
+  for (const id of [2, 3, 4]) say(id, { type: 'ping' });
+  assert.deepEqual(short(inbox), ['2 pong', '3 pong', '4 OVERLOADED']);
+  clock.advance(500);
+  say(5, { type: 'ping' });
+  assert.equal(short(inbox).at(-1), '5 pong');
+});
+
+port('cuts a stranger who goes on sending nonsense, whatever its kind', () => {
+  const { connect } = world();
+  const { say, events, inbox, state } = connect();
+  for (let id = 1; id <= 4; id++) {
+    events.received(NONSENSE);
+    say(id, GET);
+  }
+  assert.deepEqual([inbox.length, state.end], [8, 'open']);
+  events.received(NONSENSE);
+  say(9, HELLO);
+  assert.deepEqual([inbox.length, state.end], [8, 'terminated']);
+});
+
+port('counts nonsense and a second HELLO among the requests of a second', () => {
+  const { greeted } = world({ config: { ...CONFIG, requestsPerSecondMax: 2 } });
+  const { say, events, inbox } = greeted();
+  events.received(NONSENSE);
+  say(2, HELLO);
+  events.received(NONSENSE);
+  say(3, HELLO);
+  assert.deepEqual(short(inbox), ['0 BAD_FRAME', '2 BAD_ARGUMENT', '0 OVERLOADED', '3 OVERLOADED']);
+});
+
+port('closes with 4403 on a frame of the protocol between nodes [bad input 18a]', () => {
+  const { connect } = world();
+  const { events, state } = connect();
+  events.received(encodeCbor([[0, 1, 'cluster', 'n2', 'start']]));
+  assert.equal(state.end, 'closed 4403');
+});
+
+port('hands requests on and answers by id, in any order', () => {
+  const { greeted, handled } = world();
+  const { say, inbox } = greeted();
+  say(10, GET);
+  say(11, { type: 'status' });
+  say(12, { type: 'ping' });
+  assert.deepEqual(
+    handled.map(({ request }) => request),
+    [GET, { type: 'status' }],
+  );
+  handled[1]!.reply({ type: 'status-is', status: {} });
+  handled[0]!.reply(VALUE);
+  assert.deepEqual(short(inbox), ['12 pong', '11 status-is', '10 value']);
+});
+
+port('hears a handler that answers within the call, and only its first answer', () => {
+  const handler = {
+    welcome: () => ({
+      node: nodeId('n1'),
+      cluster: 'c1',
+      limits: {},
+      ringVersion: 0,
+      addresses: [],
+    }),
+    handle: (_request: HandledRequest, reply: (reply: HandledReply) => void) => {
+      reply(VALUE);
+      reply(VALUE);
+    },
+  };
+  const { greeted } = world({ handler });
+  const { say, inbox, events } = greeted();
+  say(5, GET);
+  say(5, GET);
+  events.closed(1000, '');
+  assert.deepEqual(short(inbox), ['5 value', '5 value']);
+});
+
+port('answers INTERNAL when the handler crashes, logs it, and lives on', () => {
+  const logged: string[] = [];
+  const { greeted } = world({
+    trace: { log: (_level, event) => logged.push(event) },
+    handler: {
+      welcome: () => ({
+        node: nodeId('n1'),
+        cluster: 'c1',
+        limits: {},
+        ringVersion: 0,
+        addresses: [],
+      }),
+      handle: () => {
+        throw new TypeError('a bug');
+      },
+    },
+  });
+  const { say, inbox, state } = greeted();
+  say(5, GET);
+  say(6, GET);
+  assert.deepEqual(short(inbox), ['5 INTERNAL', '6 INTERNAL']);
+  assert.equal(logged.length, 2);
+  assert.equal(state.end, 'open');
+});
+
+port('refuses an id that is in flight, and the first request goes on [bad input 9d]', () => {
+  const { greeted, handled, clock } = world({ config: { ...CONFIG, requestsPerSecondMax: 3 } });
+  const { say, events, inbox } = greeted();
+  say(10, GET);
+  say(10, GET);
+  events.received(encodeCbor([2, 10, new Uint8Array(), {}]));
+  say(10, GET);
+  // Under its own id each would be taken for the answer to the first.
+  assert.deepEqual(short(inbox), ['0 DUPLICATE_REQUEST', '0 KEY_EMPTY', '0 OVERLOADED']);
+  handled[0]!.reply(VALUE);
+  clock.advance(1000);
+  say(10, GET);
+  assert.deepEqual(short(inbox).slice(3), ['10 value']);
+  assert.equal(handled.length, 2);
+});
+
+port('answers OVERLOADED with a time to wait beyond the in-flight cap [bad input 15a]', () => {
+  const counted: string[] = [];
+  const { greeted, handled } = world({ turnedAway: (op, code) => counted.push(`${op} ${code}`) });
+  const { say, inbox } = greeted();
+  for (const id of [10, 11, 12, 13]) say(id, GET);
+  assert.deepEqual(short(inbox), ['13 OVERLOADED']);
+  const [, refusal] = inbox[0]!;
+  assert.ok(refusal.type === 'failed' && Number(refusal.details['retryAfterMs']) > 0);
+  assert.deepEqual(counted, ['get OVERLOADED'], 'the metrics show it');
+  handled[0]!.reply(VALUE);
+  say(13, GET);
+  assert.equal(handled.length, 4);
+});
+
+port('announces a large answer, which a page on a slow wire waits for', () => {
+  const { greeted, handled } = world();
+  const { say, inbox } = greeted();
+  say(10, GET);
+  handled[0]!.reply({ ...VALUE, state: 'found', values: [new Uint8Array(100_000)] });
+  assert.deepEqual(short(inbox), ['0 coming', '10 value']);
+  const [, announced] = inbox[0]!;
+  assert.ok(announced.type === 'coming' && announced.bytes > 100_000);
+});
+
+port('answers the pings of a client with much in flight or unread: it is alive', () => {
+  const { greeted } = world();
+  const { say, inbox, state } = greeted();
+  for (const id of [10, 11, 12]) say(id, GET);
+  say(13, { type: 'ping' });
+  state.bufferedBytes = 501;
+  say(14, { type: 'ping' });
+  say(12, { type: 'ping' });
+  assert.deepEqual(short(inbox), ['13 pong', '14 pong', '0 DUPLICATE_REQUEST']);
+});
+
+port('cancels by id: one CANCELLED, and a late answer is nobody’s', () => {
+  const { greeted, handled } = world();
+  const { say, inbox } = greeted();
+  say(10, GET);
+  say(10, { type: 'cancel' });
+  say(10, GET);
+  handled[0]!.reply(VALUE);
+  say(99, { type: 'cancel' });
+  assert.deepEqual(short(inbox), ['10 CANCELLED']);
+  handled[1]!.reply(VALUE);
+  assert.deepEqual(short(inbox), ['10 CANCELLED', '10 value']);
+});
+
+port(
+  'refuses new requests of a reader that is behind, and cuts it at the cap [bad input 7b]',
+  () => {
+    const { greeted, handled } = world();
+    const { say, inbox, state } = greeted();
+    say(10, GET);
+    state.bufferedBytes = 501;
+    say(11, GET);
+    assert.deepEqual(short(inbox), ['11 OVERLOADED']);
+    state.bufferedBytes = 1001;
+    handled[0]!.reply(VALUE);
+    assert.equal(state.end, 'terminated');
+    say(12, GET);
+    assert.equal(handled.length, 1);
+  },
+);
+
+port('asks who is owed much to come again for more values, and does not cut it off', () => {
+  const { greeted, handled } = world();
+  const { say, inbox, state } = greeted();
+  const keys = [keyOfText('a'), keyOfText('b')];
+  const requests = keys.map(
+    (key) => ({ type: 'get', key, strict: false, timeoutMs: 100 }) as const,
+  );
+  say(10, { type: 'get-many', requests });
+  say(11, GET);
+  say(12, { type: 'replica-get', key: keyOfText('c'), want: 'with-values' });
+  handled[0]!.reply({ type: 'part', index: 0, answer: VALUE as ValueReply });
+  state.bufferedBytes = 501;
+  handled[0]!.reply({ type: 'part', index: 1, answer: VALUE as ValueReply });
+  handled[0]!.reply({ type: 'done' });
+  handled[1]!.reply(VALUE);
+  handled[2]!.reply({ type: 'replica-is', role: 'owner', context: new Uint8Array([1]) });
+  const parts = inbox.map(([, reply]) => (reply.type === 'part' ? reply.answer : reply));
+  const words = parts.map((answer) => (answer.type === 'failed' ? answer.code : answer.type));
+  assert.deepEqual(words, ['value', 'OVERLOADED', 'done', 'OVERLOADED', 'OVERLOADED']);
+  assert.equal(state.end, 'open');
+});
+
+port('owes many clients no more in all than sixteen of them that are cut off', () => {
+  const { greeted } = world();
+  const clients = Array.from({ length: 41 }, greeted);
+  const [{ say, inbox, state }, ...others] = clients as [(typeof clients)[0], ...typeof clients];
+  state.bufferedBytes = 400;
+  say(10, GET);
+  assert.deepEqual(short(inbox), [], 'the others read what they are given');
+  for (const other of others) {
+    other.state.bufferedBytes = 400;
+    other.say(10, GET);
+  }
+  say(11, GET);
+  assert.deepEqual(short(inbox), ['11 OVERLOADED']);
+  for (const other of others) other.state.bufferedBytes = 0;
+  say(12, GET);
+  assert.equal(inbox.length, 1, 'they have read it, and ask for nothing');
+  for (const other of others) {
+    other.state.bufferedBytes = 400;
+    other.say(12, GET);
+  }
+  say(13, GET);
+  assert.deepEqual(short(inbox), ['11 OVERLOADED', '13 OVERLOADED']);
+  for (const other of others) other.events.closed(1000, '');
+  say(14, GET);
+  assert.equal(inbox.length, 2);
+});
+
+port('forgets what is in flight when the connection closes', () => {
+  const { greeted, handled, clientPort, clock } = world();
+  const { say, inbox, state, events } = greeted();
+  say(10, GET);
+  say(11, GET);
+  state.bufferedBytes = 900;
+  events.closed(1006, '');
+  handled[0]!.reply(VALUE);
+  assert.deepEqual(inbox, []);
+  assert.equal(clientPort.sessions, 0);
+  assert.equal(clientPort.behind.size, 0, 'it would count against all others for ever');
+  assert.equal(clock.pending, 0);
+});
+
+port('leaves no timer behind when a connection closes before HELLO', () => {
+  const { connect, clock } = world();
+  connect().events.closed(1006, '');
+  assert.equal(clock.pending, 0);
+});
+
+port('tells everyone that it goes away, refuses what is new and answers what is in flight', () => {
+  const { greeted, connect, handled, clientPort } = world();
+  const [serving, waiting] = [greeted(), connect()];
+  serving.say(10, GET);
+  clientPort.announceGoingAway();
+  serving.say(11, GET);
+  serving.say(12, { type: 'status' });
+  handled[0]!.reply(VALUE);
+  assert.deepEqual(short(serving.inbox), ['0 going-away', '11 GOING_AWAY', '10 value']);
+  assert.deepEqual(waiting.inbox, []);
+  waiting.say(1, HELLO);
+  assert.deepEqual(short(waiting.inbox), ['1 welcome', '0 going-away']);
+});
+
+port('sends clients away to connect anew once the time that WELCOME told has changed', () => {
+  const { greeted, clientPort, clock } = world();
+  const { inbox } = greeted();
+  clock.advance(60_000);
+  const toldMs = 1_760_000_060_000;
+  for (const nowMs of [toldMs, toldMs + 5000, undefined]) clientPort.checkTimes(nowMs);
+  assert.deepEqual(short(inbox), []);
+  clientPort.checkTimes(toldMs - 3_600_000);
+  clientPort.checkTimes(toldMs - 3_600_000);
+  assert.deepEqual(short(inbox), ['0 going-away'], 'once');
+});
+
+port('sends away whose puts show a wrong clock, if WELCOME could not tell the time', () => {
+  const welcome = () => ({
+    ...{ node: nodeId('n1'), cluster: 'c1', limits: {}, ringVersion: 4, addresses: [] },
+  });
+  const { greeted, clientPort, clock } = world({ handler: { welcome, handle: () => undefined } });
+  const nowMs = 1_760_000_000_000;
+  const put = (writtenAt: number): PutRequest => ({
+    ...{ type: 'put', key: keyOfText('k'), value: new Uint8Array(), contexts: [], attempt: 1 },
+    ...{ putId: putId('0123456789abcdef'), writtenAt, strict: false, timeoutMs: 100 },
+  });
+  const [right, wrong, wrongInMany, reader] = [greeted(), greeted(), greeted(), greeted()];
+  right.say(2, put(nowMs - 100));
+  wrong.say(2, put(nowMs - 7_200_000));
+  wrongInMany.say(2, { type: 'put-many', requests: [put(nowMs + 60_000)] });
+  reader.say(2, GET);
+  clock.advance(1000);
+  clientPort.checkTimes(undefined);
+  clientPort.checkTimes(nowMs + 1000);
+  clientPort.checkTimes(nowMs + 1000);
+  const told = [right, wrong, wrongInMany, reader].map(({ inbox }) => short(inbox));
+  assert.deepEqual(told, [[], ['0 going-away'], ['0 going-away'], []]);
+});
+
+port('tells the greeted of a new ring, and where its nodes are', () => {
+  const { greeted, connect, clientPort } = world();
+  const [serving, waiting] = [greeted(), connect()];
+  clientPort.announceRing(5);
+  const addresses = ['ws://10.0.0.1:7400'];
+  assert.deepEqual(serving.inbox, [[0, { type: 'ring-changed', ringVersion: 5, addresses }]]);
+  assert.deepEqual(waiting.inbox, []);
+});
+
+port.run();

@@ -1,0 +1,237 @@
+/** Puts that other nodes hand on, and what is wanted of a put that does not say. */
+import * as assert from 'node:assert/strict';
+import { forwardMachine } from '../../../actors/forward.ts';
+import type { ForwardInput } from '../../../actors/forward.ts';
+import type { GetInput, GetReply } from '../../../actors/get.ts';
+import { putMachine } from '../../../actors/put.ts';
+import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
+import type { NodeId } from '../../../src/core/base/ids.ts';
+import { planWrite } from '../../../src/core/quorum/quorum.ts';
+import { EMPTY_RECORD } from '../../../src/core/record/record.ts';
+import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+import { Crowds } from '../../../src/node/coordinator/crowds.ts';
+import type { Birth } from '../../../src/node/coordinator/nursery.ts';
+import { Router } from '../../../src/node/coordinator/router.ts';
+import type { RouterParts } from '../../../src/node/coordinator/router.ts';
+import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
+import type { PutCommand, PutReply } from '../../../src/wire/peer-messages.ts';
+import { suite } from '../../suite.ts';
+
+const routers = suite('the way of a put');
+
+const PLACE = { partition: 0, position: new Uint8Array(16) };
+
+routers('the requests for a key are counted apart from others, until each is answered', () => {
+  const crowds = new Crowds();
+  const [hot, other] = [new Uint8Array(16).fill(255), new Uint8Array(16).fill(1)];
+  const answers: string[] = [];
+  const [first, second] = ['first', 'second'].map((name) =>
+    crowds.joined(hot, (answer: string) => answers.push(`${name} ${answer}`)),
+  );
+  crowds.joined(other, () => undefined);
+  assert.deepEqual([crowds.of(hot), crowds.of(other)], [2, 1]);
+  second!('ok');
+  assert.equal(crowds.of(hot), 1);
+  first!('failed');
+  assert.deepEqual([crowds.of(hot), crowds.of(other)], [0, 1]);
+  assert.deepEqual(answers, ['second ok', 'first failed']);
+});
+
+routers('one that was handed on is taken once, though its message comes twice', () => {
+  const replies: string[] = [];
+  const refused: string[] = [];
+  const router = new Router({
+    ...{ clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
+    nursery: {
+      ...{ isFull: true, alive: 1, upcoming: 1 },
+      refused: (machine: string) => refused.push(machine),
+    },
+    ports: { putReplies: { size: 0 }, getReplies: { size: 0 } },
+  } as unknown as RouterParts);
+  const put = { key: keyOfText('k') } as PutCommand;
+  for (const [from, request] of [
+    ['a', 7],
+    ['a', 7],
+    ['a', 8],
+    ['b', 7],
+  ] as const) {
+    router.forwarded(nodeId(from), request, put, () => replies.push(`${from}${request}`));
+  }
+  assert.deepEqual(replies, ['a7', 'a8', 'b7']);
+  assert.deepEqual(refused, ['put', 'put', 'put']);
+});
+
+routers('nor is it handed on again, though this node is no owner either', () => {
+  const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
+  const born: unknown[] = [];
+  const router = new Router({
+    ...{
+      self,
+      clock: new LifeClock(new WorldClock()),
+      config: DEFAULT_CONFIG,
+      store: { refusalOf: () => undefined },
+    },
+    ...{ prefixDefaults: [], replica: { fastestIn: () => undefined } },
+    nursery: {
+      ...{ isFull: false, alive: 0, upcoming: 1 },
+      bear: (_request: number, { logic }: Birth) => born.push(logic),
+    },
+    ports: { putReplies: { size: 0, expect: () => 1 }, getReplies: { size: 0 } },
+    ring: {
+      ...{ ownersOf: () => [a, b], ownersIn: () => [a, b], healthOf: () => 'healthy' },
+      ...{ placeOf: () => PLACE, readersIn: () => [a, b], writePlanIn: () => planWrite([], []) },
+    },
+    admission: { timed: () => undefined },
+  } as unknown as RouterParts);
+  const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+  router.put(put as PutCommand, () => undefined);
+  router.forwarded(a, 1, put as PutCommand, () => undefined);
+  assert.ok(born.length === 2 && born[0] === forwardMachine && born[1] === putMachine);
+});
+
+routers('a strict put that names no disks wants as many as acks, and is no bad quorum', () => {
+  const [a, b, c] = ['a', 'b', 'c'].map(nodeId);
+  const router = new Router({
+    ...{ clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, prefixDefaults: [] },
+    nursery: { isFull: false, alive: 0, upcoming: 1, refused: () => undefined },
+    ports: { putReplies: { size: 0 }, getReplies: { size: 0 } },
+    // Nobody can be reached: what is wrong with the put itself would be said first.
+    ring: {
+      ...{ ownersOf: () => [a, b, c], ownersIn: () => [a, b, c] },
+      ...{ placeOf: () => PLACE, readersIn: () => [] },
+    },
+    store: { refusalOf: () => undefined },
+  } as unknown as RouterParts);
+  const put = { key: keyOfText('k'), value: 'tombstone', strict: true } as PutCommand;
+  const replies: PutReply[] = [];
+  router.put(put, (reply) => replies.push(reply));
+  assert.deepEqual(
+    replies.map((reply) => reply.type === 'failed' && [reply.code, reply.details['wanted']]),
+    [['QUORUM_NOT_MET', DEFAULT_CONFIG.defaultW]],
+  );
+});
+
+routers(
+  'a put that is handed on again has what is left of its time, and none when that is over',
+  () => {
+    const [self, a, b, c] = ['s', 'a', 'b', 'c'].map(nodeId);
+    const world = new WorldClock();
+    const handed: [string, number][] = [];
+    let input: ForwardInput | undefined;
+    const router = new Router({
+      ...{ self, clock: new LifeClock(world), config: DEFAULT_CONFIG, prefixDefaults: [] },
+      nursery: {
+        ...{ isFull: false, alive: 0, upcoming: 1 },
+        bear: (_request: number, birth: { input: ForwardInput }) => (input = birth.input),
+      },
+      ports: {
+        ...{ putReplies: { size: 0, expect: () => 1 }, getReplies: { size: 0 } },
+        forward: {
+          forward: (_request: number, { timeoutMs }: PutCommand, to: string) =>
+            handed.push([to, timeoutMs]),
+        },
+      },
+      ring: {
+        ...{ ownersOf: () => [a, b, c], ownersIn: () => [a, b, c], healthOf: () => 'healthy' },
+        ...{ placeOf: () => PLACE, readersIn: () => [a, b, c] },
+      },
+      ...{
+        store: { refusalOf: () => undefined },
+        replica: { fastestIn: () => undefined },
+        admission: { timed: () => undefined },
+      },
+    } as unknown as RouterParts);
+    const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+    router.put(put as PutCommand, () => undefined);
+    const { ports, put: given } = input!;
+    for (const to of [a!, b!, c!]) {
+      ports.forward(1, given, to);
+      world.advance(600);
+    }
+    assert.deepEqual(handed, [
+      ['a', 1000],
+      ['b', 400],
+    ]);
+  },
+);
+
+routers('a coordinator that crashes may have written a put, but never a get', () => {
+  const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
+  const outcomes: unknown[] = [];
+  const answer = (_request: number, reply: PutReply): void =>
+    void outcomes.push(reply.type === 'failed' && [reply.code, reply.details['outcome']]);
+  for (const owners of [
+    [self, a],
+    [a, b],
+  ]) {
+    const replies = { size: 0, expect: () => 1, answer };
+    const router = new Router({
+      ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
+      ...{
+        prefixDefaults: [],
+        store: { refusalOf: () => undefined },
+        replica: { fastestIn: () => undefined },
+      },
+      nursery: {
+        ...{ isFull: false, alive: 0, upcoming: 1 },
+        bear: (_request: number, birth: Birth) => birth.onCrash(new Error('broken')),
+      },
+      ports: { putReplies: replies, getReplies: replies, get: { reply: answer } },
+      ring: {
+        ...{ ownersOf: () => owners, ownersIn: () => owners, healthOf: () => 'healthy' },
+        ...{ placeOf: () => PLACE, readersIn: () => owners },
+        writePlanIn: () => planWrite([], []),
+      },
+      admission: { timed: () => undefined },
+    } as unknown as RouterParts);
+    const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+    router.put(put as PutCommand, () => undefined);
+    router.get({ key: keyOfText('k'), strict: false, timeoutMs: 1000 }, () => undefined);
+  }
+  const each = ['unknown', 'refused'].map((outcome) => ['INTERNAL', outcome]);
+  assert.deepEqual(outcomes, [...each, ...each]);
+});
+
+routers('a put that reads first is refused if it cannot, or has lost its place meanwhile', () => {
+  const [self, other] = ['s', 'a'].map(nodeId);
+  const strict: boolean[] = [];
+  const nursery = {
+    ...{ isFull: false, alive: 7, upcoming: 1, refused: () => undefined },
+    bear: (_request: number, { input }: { input: GetInput }) => strict.push(input.tally.strict),
+  };
+  let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
+  const router = new Router({
+    ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
+    ...{
+      prefixDefaults: [],
+      store: { refusalOf: () => undefined },
+      admission: { timed: <T>(_: string, reply: T) => reply },
+    },
+    ports: {
+      putReplies: { size: 0, expect: () => assert.fail('it was coordinated') },
+      getReplies: { size: 0, expect: (reply: typeof read) => (read = reply) },
+    },
+    ring: {
+      ...{ ownersOf: () => [self, other], ownersIn: () => [self, other] },
+      ...{ placeOf: () => PLACE, readersIn: () => [self, other] },
+    },
+  } as unknown as RouterParts);
+  const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
+  const replies: PutReply[] = [];
+  const ask = (change: Partial<PutCommand> = {}) =>
+    router.put({ ...put, onlyIf: 'absent', ...change } as PutCommand, (reply) =>
+      replies.push(reply),
+    );
+  ask({ strict: true });
+  read({ type: 'failed', code: 'QUORUM_NOT_MET', message: 'too few answers', details: {} });
+  ask();
+  nursery.isFull = true;
+  read({ type: 'value', record: EMPTY_RECORD, fastest: self! });
+  assert.deepEqual(
+    replies.map((reply) => reply.type === 'failed' && reply.code),
+    ['QUORUM_NOT_MET', 'OVERLOADED'],
+  );
+  assert.deepEqual(strict, [true, false], 'a strict one asks owners alone');
+});
+
+routers.run();
