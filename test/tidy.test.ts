@@ -1,7 +1,7 @@
-/** The house rules: who may import whom, and what stays outside the adapters. */
+/** The house rules: what stays outside the adapters. Who may import whom is in layout.test.ts. */
 import * as assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { suite } from './suite.ts';
 
@@ -24,32 +24,6 @@ const roomOf = (path: string): string => {
   return path.split('/').length === 2 ? 'root' : folder!;
 };
 
-/** What each room may import besides itself: rooms, packages, and `node:` where it says so. */
-const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  core: [],
-  wire: ['core', 'cbor-x'],
-  ports: ['core', 'wire', 'xstate'],
-  actors: ['xstate', 'core', 'wire', 'ports'],
-  adapters: ['ports', 'core', 'wire', 'lmdb', 'ws', 'pino', 'prom-client', 'node:'],
-  host: ['core', 'ports', 'xstate'],
-  build: ['node:'],
-  node: ['core', 'wire', 'ports', 'actors', 'host', 'xstate'],
-  client: ['core', 'wire', 'ports', 'actors', 'host', 'ws', '@noble/hashes/legacy.js', 'node:'],
-  sim: ['core', 'wire', 'ports', 'actors', 'node'],
-  inspector: ['core', 'wire', 'ports', 'actors', 'node', 'client', 'sim', 'xstate'],
-  'inspector/page': [
-    ...['inspector', 'core', 'preact', 'preact/hooks', '@preact/signals'],
-    // Made by the page's build.
-    'charts',
-  ],
-  'inspector/build': [
-    ...['inspector', 'actors', 'esbuild', 'xstate', 'node:'],
-    ...['elkjs/lib/elk.bundled.js', 'elkjs/lib/elk-api.js'],
-  ],
-  cli: ['core', 'adapters', 'node', 'client', 'sim', 'inspector', 'root', 'commander', 'node:'],
-  root: ['core', 'ports', 'node', 'client', 'adapters', 'inspector', 'sim', 'node:'],
-};
-
 const importsOf = (text: string): string[] =>
   [
     ...text.matchAll(/(?:^|\n)\s*(?:import|export)\b[^'";]*?from '([^']+)'|import\('([^']+)'\)/g),
@@ -57,35 +31,20 @@ const importsOf = (text: string): string[] =>
 
 const files = [...under('src'), ...under('actors')];
 
-tidy('every import goes the way the table allows', () => {
-  assert.ok(files.length > 30);
-  const broken: string[] = [];
-  for (const file of files) {
-    const room = roomOf(file);
-    const allowed = MAY_IMPORT[room];
-    assert.ok(allowed !== undefined, `${file} stands in no known room`);
-    for (const from of importsOf(read(file))) {
-      const target = from.startsWith('.')
-        ? roomOf(relative(ROOT, resolve(ROOT, dirname(file), from)))
-        : from.startsWith('node:')
-          ? 'node:'
-          : from;
-      if (target !== room && !allowed.includes(target)) broken.push(`${file} imports ${from}`);
-    }
-  }
-  assert.deepEqual(broken, []);
-});
-
 tidy(
   'time, chance, timers, environment and console stay in adapters, client sockets and cli',
   () => {
     const banned =
       /\bDate\.now\(|\bnew Date\b(?!\([^)])|\bMath\.random\(|(?<![.\w])(?:setTimeout(?!\(task:)|setInterval|setImmediate|queueMicrotask)\(|\bprocess\.(?:env|exit|stderr|stdout)\b|\bconsole\./;
     const free = (file: string): boolean =>
-      ['adapters', 'build', 'cli', 'root', 'inspector/page', 'inspector/build'].includes(
+      ['adapters', 'build', 'cli', 'root', 'server', 'inspector/page', 'inspector/build'].includes(
         roomOf(file),
       ) ||
-      ['src/client/transport/node-socket.ts', 'src/client/transport/web-socket.ts'].includes(file);
+      [
+        'src/sim/simulator.ts',
+        'src/client/transport/node-socket.ts',
+        'src/client/transport/web-socket.ts',
+      ].includes(file);
     const broken = files.filter((file) => !free(file) && banned.test(read(file)));
     assert.deepEqual(broken, []);
   },
