@@ -43,20 +43,20 @@ trouble('status --every-node names a cut link between two other nodes', async ()
   }
 });
 
-/** Connects one client after another until one is refused, and calls `look` with its error. */
-const crowd = async (url: string, look: (error: Error) => Promise<void>): Promise<void> => {
+/** Connects one client after another until one is refused with `reason`, then calls `look`. */
+const crowd = async (url: string, reason: RegExp, look: () => Promise<void>): Promise<void> => {
   const clients: Client[] = [];
   try {
-    while (clients.length < 100) {
-      const client = connect(url, { retriesMax: 0, timeoutMs: DEADLINE_MS });
+    await until(`a client is told ${reason}`, () => {
+      // A refused client dials again until its deadline, so that is short.
+      const client = connect(url, { timeoutMs: 500 });
       clients.push(client);
-      const error = await client.status().then(
-        () => undefined,
-        (refusal: Error) => refusal,
+      return client.status().then(
+        () => false,
+        ({ message }: Error) => reason.test(message),
       );
-      if (error !== undefined) return await look(error);
-    }
-    assert.fail('no client was refused');
+    });
+    await look();
   } finally {
     await Promise.all(clients.map((client) => client.close('now')));
   }
@@ -67,8 +67,7 @@ if (spawnSync('prlimit', ['--version']).error === undefined) {
     await using node = await startLoneNode(join(dir, 'descriptors'));
     await node.client.put('cart', 'milk');
     assert.equal(spawnSync('prlimit', ['--nofile=64', `--pid=${node.child.pid}`]).status, 0);
-    await crowd(node.url, async ({ message }) => {
-      assert.match(message, /out of file descriptors/);
+    await crowd(node.url, /out of file descriptors/, async () => {
       assert.match((await node.status()).notes.join('\n'), /n1 ran out of file descriptors/);
       await node.logged('node.connection.refused');
       assert.ok((await node.metric('coterie_connections_refused_total{reason="descriptors"')) > 0);
@@ -90,7 +89,7 @@ if (spawnSync('prlimit', ['--version']).error === undefined) {
 trouble('a node at its limit of connections says so', async () => {
   await using node = await startLoneNode(join(dir, 'limit'), ['--links-connections-max', '3']);
   await node.client.put('cart', 'milk');
-  await crowd(node.url, async () => {
+  await crowd(node.url, /hang up|ECONNRESET|EPIPE/, async () => {
     assert.match((await node.status()).notes.join('\n'), /n1 reached its limit of connections/);
     await node.logged('node.connection.refused');
     assert.ok((await node.metric('coterie_connections_refused_total{reason="limit"')) > 0);
