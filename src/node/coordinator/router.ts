@@ -309,11 +309,13 @@ export class Router {
       turnAt(clock.wallMs()),
     );
     const degradable = this.#degradable(get, partition);
+    const tooFew = reachRefusal(owners, candidates, r);
     const refusal =
-      quorumRefusal({ r }, n, false) ??
-      reachRefusal(owners, candidates, degradable === undefined ? r : 1);
+      quorumRefusal({ r }, n, false) ?? (degradable === undefined ? tooFew : undefined);
     if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
-    const request = ports.getReplies.expect(this.#counted('read', get.key, reply));
+    const hear =
+      tooFew === undefined ? reply : (result: GetReply) => reply(explained(result, tooFew));
+    const request = ports.getReplies.expect(this.#counted('read', get.key, hear));
     const input = {
       request,
       key: get.key,
@@ -376,3 +378,9 @@ const LOOK_MS = 1000;
 
 const looksFirst = ({ mode, onlyIf }: PutCommand): boolean =>
   mode === 'last-write-wins' || onlyIf !== undefined;
+
+/** A read that could not even degrade fails as one that may not: it names the owners out of reach. */
+const explained = (reply: GetReply, tooFew: FailedReply): GetReply =>
+  reply.type === 'failed' && reply.code === 'QUORUM_NOT_MET'
+    ? { ...tooFew, details: { ...reply.details, ...tooFew.details } }
+    : reply;
