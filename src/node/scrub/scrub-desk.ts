@@ -36,7 +36,7 @@ const PARTITIONS_PER_SLICE = 32;
 /** The first round comes soon, so that a node that restarts often is scrubbed, too. */
 const FIRST_ROUND_MS = 60_000;
 /** The rows a second that checks of missed keys may read, which bounds what they cost clients. */
-const MISS_ROWS_PER_SECOND = 10_000;
+const MISS_ROWS_PER_SECOND = 2500;
 /** A check costs as much as this many rows, besides those of its leaf. */
 const MISS_ROWS_EACH = 16;
 
