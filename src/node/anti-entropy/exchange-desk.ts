@@ -5,6 +5,9 @@
  *   exchange-turns.ts: with whom, and when     exchange-walk.ts: what is asked and answered
  *   exchange-looks.ts: which differences count exchange-repairs.ts: how they are mended
  *   exchange-log.ts: what is remembered        repair-run.ts: what operators asked for
+ *
+ * An exchange may also take a snapshot for a node that is being filled. Whether it does, and
+ * whether the snapshot counts, is decided in ../streaming.
  */
 import type { AntiEntropyEvent, AntiEntropyPorts } from '../../../actors/anti-entropy.ts';
 import type { ExchangeEvent, ExchangePorts } from '../../../actors/exchange.ts';
@@ -13,12 +16,13 @@ import { stepDone } from '../../core/merkle/exchange.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Handoff, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
+import { Rebuild } from '../streaming/rebuild.ts';
 import { ExchangeLog } from './exchange-log.ts';
 import type { ExchangeReport } from '../telemetry/status.ts';
 import { keepAllLooks, keepOtherLooks, stableDifferences } from './exchange-looks.ts';
 import { ExchangeRepairs } from './exchange-repairs.ts';
 import { ExchangeTurns } from './exchange-turns.ts';
-import { compareRecords, goDown, layOut, questionOf, seenAlike } from './exchange-walk.ts';
+import { compareRecords, goDown, layOut, questionOf } from './exchange-walk.ts';
 import type { Exchange, Numberless, WalkParts } from './exchange-walk.ts';
 import { RepairRun } from './repair-run.ts';
 import type { ExchangeEnd, RepairProgress, RepairState } from './repair-run.ts';
@@ -54,7 +58,10 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
   #run: RepairRun | undefined;
   #runs = 0;
 
-  constructor(parts: ExchangeDeskParts) {
+  constructor(
+    given: Omit<ExchangeDeskParts, 'rebuild'> & { readonly movesArePaused: () => boolean },
+  ) {
+    const parts = { ...given, rebuild: new Rebuild(given) };
     this.#parts = parts;
     this.#log = new ExchangeLog(parts.clock);
     this.#turns = new ExchangeTurns(parts, this.#log);
@@ -131,9 +138,8 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
       begunAtMs: tally.begunAtMs,
       moved: { pulled: tally.pulled, pushed: tally.pushed },
       awaited: 0,
-      snapshotAt: 'none',
+      snapshot: undefined,
       theirRoots: new Map(),
-      seenAs: new Map(),
       differing: 0,
       leftToPeer: 0,
       leftOut: 0,
@@ -148,13 +154,13 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
   askRoots(): void {
     const exchange = this.#exchange;
     if (exchange === undefined) return;
-    const { completeness, digest } = this.#parts;
+    const { rebuild, digest } = this.#parts;
     const tally = this.#log.of(exchange.peer);
     tally.exchanges += 1;
     exchange.looksBefore = tally.looks;
     tally.looks = new Map();
-    if (completeness.wants(exchange.peer)) {
-      exchange.snapshotAt = completeness.losses;
+    exchange.snapshot = rebuild.beginSnapshot(exchange.peer);
+    if (exchange.snapshot !== undefined) {
       this.#ask(exchange, { type: 'roots.ask' });
       return;
     }
@@ -169,7 +175,7 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
       const step = exchange.walk.at(-1);
       if (step === undefined) return this.#parts.tellExchange({ type: 'steps.done' });
       if (step.type === 'settled') {
-        this.#recordSnapshots(exchange, [step.partition]);
+        exchange.snapshot?.received([step.partition]);
         exchange.walk = stepDone(exchange.walk);
       } else if (step.type === 'repair') {
         const tally = this.#log.of(exchange.peer);
@@ -195,7 +201,7 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
       tally.equalAtMs = clock.monotonicMs();
     keepOtherLooks(exchange, tally);
     // Its ring may not show us as co-owners yet: try others first.
-    if (this.#parts.completeness.wants(exchange.peer)) this.#turns.passOver(exchange.peer);
+    if (this.#parts.rebuild.wants(exchange.peer)) this.#turns.passOver(exchange.peer);
     this.#end(exchange, exchange.isPartial ? 'abandoned' : 'finished', pending);
   }
 
@@ -212,9 +218,9 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
 
   /** For a snapshot the peer first makes durable all that it holds. */
   rootsTimeoutMs(): number {
-    const { completeness, config } = this.#parts;
+    const { rebuild, config } = this.#parts;
     const peer = this.#exchange?.peer;
-    return peer !== undefined && completeness.wants(peer)
+    return peer !== undefined && rebuild.wants(peer)
       ? config.exchangeRepairTimeoutMs
       : config.exchangeAnswerTimeoutMs;
   }
@@ -246,8 +252,8 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     exchange.awaited = 0;
     if (answer.type === 'roots') {
       const roots = answer.roots === undefined ? [] : decodeRoots(answer.roots);
-      exchange.seenAs = seenAlike(this.#parts, roots, answer.views);
-      layOut(this.#parts, exchange, roots, (same) => this.#recordSnapshots(exchange, same));
+      exchange.snapshot?.offered(roots, answer.views);
+      layOut(this.#parts, exchange, roots);
       this.#parts.tellExchange({ type: 'roots.heard' });
     } else if (answer.type === 'hashes') {
       goDown(this.#parts, exchange, answer);
@@ -288,23 +294,6 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
       pushed: pushed - moved.pushed,
     });
     if (next === 'again') this.#turns.want([peer]);
-  }
-
-  /** Records that this node has everything the peer held of these partitions, after a snapshot (C4). */
-  #recordSnapshots(
-    { snapshotAt, theirRoots, seenAs, peer }: Exchange,
-    partitions: readonly PartitionId[],
-  ): void {
-    const { completeness, ring, store } = this.#parts;
-    if (snapshotAt === 'none') return;
-    const isComplete = (partition: PartitionId) => theirRoots.get(partition)?.complete ?? false;
-    // A walk takes long. If our view of a partition has changed meanwhile, its snapshot is void.
-    const isSeenSo = (partition: PartitionId) => seenAs.get(partition) === ring.seenAs(partition);
-    // A record that was found equal, and so was not fetched, may be only buffered here (C3).
-    store.whenAllDurable(() => {
-      if (snapshotAt !== completeness.losses) return;
-      completeness.recordSnapshots(partitions.filter(isSeenSo), peer, isComplete);
-    });
   }
 
   #ask(exchange: Exchange, message: Numberless): void {

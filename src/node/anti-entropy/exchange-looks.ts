@@ -4,19 +4,18 @@
  * partition that is being refilled takes everything at once.
  */
 import type { Difference } from '../../core/merkle/exchange.ts';
-import type { DeskParts } from '../background/desk-parts.ts';
 import type { Tally } from './exchange-log.ts';
-import type { Exchange, RepairStep } from './exchange-walk.ts';
+import type { Exchange, RepairStep, WalkParts } from './exchange-walk.ts';
 
 /** The differences to repair now; `tally` remembers the others for their second look. */
 export const stableDifferences = (
-  { clock, config, completeness }: DeskParts,
+  { clock, config, rebuild }: WalkParts,
   exchange: Exchange,
   { partition, differences }: RepairStep,
   { looks }: Tally,
 ): readonly Difference[] => {
   const { complete = false } = exchange.theirRoots.get(partition) ?? {};
-  if (completeness.isFilling(partition) || !complete) return differences;
+  if (rebuild.isFilling(partition) || !complete) return differences;
   const nowMs = clock.monotonicMs();
   return differences.filter(({ key, ours, theirs }) => {
     const before = exchange.looksBefore.get(key);

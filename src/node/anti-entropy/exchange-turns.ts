@@ -12,9 +12,11 @@
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Random } from '../../ports/random.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import type { Rebuild } from '../streaming/rebuild.ts';
 import type { ExchangeLog } from './exchange-log.ts';
 
-type ExchangeTurnsParts = Pick<DeskParts, 'self' | 'ring' | 'completeness' | 'clock' | 'config'> & {
+type ExchangeTurnsParts = Pick<DeskParts, 'self' | 'ring' | 'clock' | 'config'> & {
+  readonly rebuild: Pick<Rebuild, 'wants'>;
   readonly random: Random;
 };
 
@@ -96,7 +98,7 @@ export class ExchangeTurns {
   }
 
   #isUrgent(peer: NodeId): boolean {
-    return this.#wanted.has(peer) || this.#parts.completeness.wants(peer);
+    return this.#wanted.has(peer) || this.#parts.rebuild.wants(peer);
   }
 
   #hasLooks(peer: NodeId): boolean {

@@ -15,6 +15,8 @@ import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { NO_HASH, decodeHashes, leafOf } from '../../core/merkle/merkle.ts';
 import type { Handoff, RequestId, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import type { Rebuild } from '../streaming/rebuild.ts';
+import type { Snapshot } from '../streaming/snapshot.ts';
 import type { Look } from './exchange-log.ts';
 import type { RepairRun } from './repair-run.ts';
 import { soundHashesIn } from './tree-answers.ts';
@@ -29,11 +31,9 @@ export type Exchange = {
   readonly moved: { readonly pulled: number; readonly pushed: number };
   /** The number of the question or batch under way. */
   awaited: RequestId;
-  /** If it takes a snapshot (C4), the losses counted at its beginning: another one makes it void. */
-  snapshotAt: number | 'none';
+  /** The snapshot that this exchange takes, if this node is filling partitions from the peer. */
+  snapshot: Snapshot | undefined;
   theirRoots: Map<PartitionId, Root>;
-  /** The digest of each partition's ring, where both sides agreed on it at the beginning (C3). */
-  seenAs: ReadonlyMap<PartitionId, bigint>;
   /** Partitions whose roots differed. */
   differing: number;
   /** Those of them that the peer is filling by itself. */
@@ -56,43 +56,35 @@ export type Numberless =
 type DistributiveOmit<T, K extends PropertyKey> = T extends unknown ? Omit<T, K> : never;
 
 export type WalkParts = DeskParts & {
-  /** An operator holds moves back (`coterie transfers pause`). */
-  readonly movesArePaused: () => boolean;
+  readonly rebuild: Rebuild;
   /** Leaves whose hashes differ although their records do not, so that a tree may be wrong. */
   readonly suspect: (partition: PartitionId, leaves: readonly number[]) => void;
 };
 
-/** Lays out the walk over the partitions that differ, and passes the others to `same`. */
+/** Lays out the walk over the partitions that differ. A snapshot has the others already. */
 export const layOut = (
-  { ring, self, store, completeness, movesArePaused }: WalkParts,
+  { ring, self, store, rebuild }: WalkParts,
   exchange: Exchange,
   roots: readonly Root[],
-  same: (partitions: readonly PartitionId[]) => void,
 ): void => {
   const { peer, run } = exchange;
   const only = run?.partition;
   const known = roots.filter(({ partition }) => {
     const holders = ring.holdersOf(partition);
     const wanted = only === undefined || only === partition;
-    // Paused moves hold newcomers back, but not an owner that refills a partition.
-    const moves = ring.newcomersOf(partition).some((n) => n === self || n === peer);
-    const isLost = ring.isOwner(partition) && !completeness.isComplete(partition);
-    if (moves && movesArePaused() && !isLost) return false;
+    if (rebuild.isPaused(partition, peer)) return false;
     return wanted && holders.includes(self) && holders.includes(peer);
   });
   const rootOf = (partition: PartitionId): bigint => store.forest.tree(partition).root;
   exchange.theirRoots = new Map(known.map((root) => [root.partition, root]));
   const differing = known.filter(({ partition, root }) => root !== rootOf(partition));
   exchange.differing = differing.length;
-  const ours = differing.filter(
-    ({ partition, complete }) =>
-      complete || run !== undefined || !completeness.isComplete(partition),
-  );
+  const ours = differing.filter((root) => run !== undefined || !rebuild.isLeftToPeer(root));
   exchange.leftToPeer = differing.length - ours.length;
   // What is still to be filled first, the last of a walk: an exchange may break off at any time, and under
   // steady writes what was filled before differs again.
   const [later, first] = [false, true].map((isLacking) =>
-    ours.filter(({ partition }) => completeness.lacks(partition, peer) === isLacking),
+    ours.filter(({ partition }) => rebuild.lacks(partition, peer) === isLacking),
   );
   exchange.walk = walkOver(
     [...later!, ...first!].map(({ partition, root }) => ({
@@ -100,22 +92,8 @@ export const layOut = (
       oneSideEmpty: root === NO_HASH || rootOf(partition) === NO_HASH,
     })),
   );
-  same(known.flatMap(({ partition, root }) => (root === rootOf(partition) ? [partition] : [])));
-};
-
-/** The partitions whose ring both sides see alike. An older node does not say, and is taken to agree. */
-export const seenAlike = (
-  { ring }: Pick<DeskParts, 'ring'>,
-  roots: readonly Root[],
-  views: Uint8Array | undefined,
-): ReadonlyMap<PartitionId, bigint> => {
-  const theirs = views === undefined ? undefined : decodeHashes(views);
-  const alike = new Map<PartitionId, bigint>();
-  for (const [i, { partition }] of roots.entries()) {
-    const ours = ring.seenAs(partition);
-    if (theirs === undefined || theirs[i] === ours) alike.set(partition, ours);
-  }
-  return alike;
+  const same = known.filter(({ partition, root }) => root === rootOf(partition));
+  exchange.snapshot?.received(same.map(({ partition }) => partition));
 };
 
 /** What a step asks of the peer. */
@@ -131,7 +109,7 @@ export const questionOf = (step: Exclude<Step, { type: 'settled' | 'repair' }>):
  * for.
  */
 export const goDown = (
-  { store, completeness }: DeskParts,
+  { store, rebuild }: WalkParts,
   exchange: Exchange,
   answer: Extract<TreeAnswer, { type: 'hashes' }>,
 ): void => {
@@ -139,7 +117,7 @@ export const goDown = (
   if (step?.type !== 'branches' && step?.type !== 'leaves') throw new RangeError(UNASKED);
   const tree = store.forest.tree(step.partition);
   const ours = step.type === 'branches' ? tree.branches() : tree.leavesOf(step.branch);
-  const how = completeness.isFilling(step.partition) ? 'wholesale' : 'by leaf';
+  const how = rebuild.isFilling(step.partition) ? 'wholesale' : 'by leaf';
   exchange.walk = descend(exchange.walk, ours, decodeHashes(answer.hashes), how);
 };
 
@@ -178,11 +156,15 @@ const UNASKED = 'an answer of another kind than its question';
 /** Marks an exchange that leaves differences unrepaired: it is no snapshot from here on (C4). */
 export const markPartial = (exchange: Exchange): void => {
   exchange.isPartial = true;
-  exchange.snapshotAt = 'none';
+  exchange.snapshot?.skipped();
 };
 
 /** The peer turned out to be incomplete in this partition. */
-export const forgetComplete = ({ theirRoots }: Exchange, partition: PartitionId): void => {
+export const forgetComplete = (
+  { theirRoots, snapshot }: Exchange,
+  partition: PartitionId,
+): void => {
+  snapshot?.sourceIncomplete(partition);
   const root = theirRoots.get(partition);
   if (root !== undefined) theirRoots.set(partition, { ...root, complete: false });
 };

@@ -19,6 +19,7 @@ import type { KeyedRecord, TreeAnswer, TreeQuestion } from '../../wire/peer-mess
 import type { LeafRows } from '../storage/leaf-rows.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import { encodeViews } from '../streaming/snapshot.ts';
 
 /** Whether the partition, branch and leaves of a question exist. */
 export const makesSense = ({ ring }: DeskParts, question: TreeQuestion): boolean => {
@@ -48,7 +49,7 @@ export const answerTreeQuestion = (
       // Without a digest the asker wants a snapshot, of which a crash here must take nothing back.
       store.whenAllDurable(() => {
         const roots = commonRoots(parts, from);
-        const views = encodeHashes(roots.map(({ partition }) => parts.ring.seenAs(partition)));
+        const views = encodeViews(parts.ring, roots);
         reply({ type: 'roots', request, roots: encodeRoots(roots), views });
       });
       return;

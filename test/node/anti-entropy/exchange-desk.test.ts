@@ -4,12 +4,11 @@ import { keyOfText, nodeId, partitionId } from '../../../src/core/base/ids.ts';
 import type { PartitionId } from '../../../src/core/base/ids.ts';
 import { encodeHashes } from '../../../src/core/merkle/merkle.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
-import type { DeskParts } from '../../../src/node/background/desk-parts.ts';
 import { ExchangeDesk } from '../../../src/node/anti-entropy/exchange-desk.ts';
 import type { ExchangeDeskParts } from '../../../src/node/anti-entropy/exchange-desk.ts';
 import type { Tally } from '../../../src/node/anti-entropy/exchange-log.ts';
 import { stableDifferences } from '../../../src/node/anti-entropy/exchange-looks.ts';
-import type { Exchange } from '../../../src/node/anti-entropy/exchange-walk.ts';
+import type { Exchange, WalkParts } from '../../../src/node/anti-entropy/exchange-walk.ts';
 import { encodeRoots } from '../../../src/node/anti-entropy/tree-answers.ts';
 import type { TreeQuestion } from '../../../src/wire/peer-messages.ts';
 import { suite } from '../../suite.ts';
@@ -92,8 +91,8 @@ exchanges('differences are repaired once two looks, some time apart, found the s
   const isStable = (ours: bigint, theirs: bigint, nowMs: number): boolean => {
     const parts = {
       clock: { monotonicMs: () => nowMs },
-      ...{ config: { lookAgainMs, looksMax: 1 }, completeness: { isFilling: () => false } },
-    } as unknown as DeskParts;
+      ...{ config: { lookAgainMs, looksMax: 1 }, rebuild: { isFilling: () => false } },
+    } as unknown as WalkParts;
     const exchange = {
       theirRoots: new Map([[P, { partition: P, root: 0n, complete: true }]]),
       looksBefore: new Map([[key, before]]),

@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { keyOfText, nodeId, partitionId } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
 import type { Health } from '../../../src/core/ring/suspicion.ts';
-import type { Completeness } from '../../../src/node/replica/completeness.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { ExchangeLog } from '../../../src/node/anti-entropy/exchange-log.ts';
 import { ExchangeTurns } from '../../../src/node/anti-entropy/exchange-turns.ts';
@@ -31,7 +30,7 @@ const bench = (health: Readonly<Record<string, Health>> = {}) => {
         coOwners: () => [a, b, c],
         healthOf: (node: NodeId) => health[node] ?? 'healthy',
       } as unknown as RingView,
-      completeness: { wants: (peer: NodeId) => refills.has(peer) } as unknown as Completeness,
+      rebuild: { wants: (peer: NodeId) => refills.has(peer) },
     },
     log,
   );

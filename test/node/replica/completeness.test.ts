@@ -5,7 +5,7 @@ import { keyOfText, nodeId, partitionId } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
 import type { Register } from '../../../src/core/ring/registers.ts';
 import type { Health } from '../../../src/core/ring/suspicion.ts';
-import { seenAlike } from '../../../src/node/anti-entropy/exchange-walk.ts';
+import { Snapshot, encodeViews } from '../../../src/node/streaming/snapshot.ts';
 import { NO_RING, RingView } from '../../../src/node/ring/ring-view.ts';
 import type { Ring } from '../../../src/node/ring/ring-view.ts';
 import { Completeness } from '../../../src/node/replica/completeness.ts';
@@ -273,18 +273,25 @@ marks('who sees another register or target than the peer counts no snapshot of i
     });
   const ours = seen({ version: 2, owners: [A, B, D] }, [A, B, D]);
   const roots = [{ partition: P, root: 1n, complete: true }];
-  const differs = (view: RingView) => {
-    const bytes = new Uint8Array(8);
-    new DataView(bytes.buffer).setBigUint64(0, view.seenAs(P));
-    return !seenAlike({ ring: ours }, roots, bytes).has(P);
+  const counts = (views: Uint8Array | undefined) => {
+    const counted: number[] = [];
+    const store = { whenAllDurable: (task: () => void) => task() };
+    const snapshot = new Snapshot(
+      { ring: ours, store, completeness: { losses: 0 } },
+      (partitions) => counted.push(...partitions),
+    );
+    snapshot.offered(roots, views);
+    snapshot.received([P]);
+    return counted.includes(P);
   };
+  const differs = (view: RingView) => !counts(encodeViews(view, roots));
   assert.ok(!differs(ours));
   assert.ok(!differs(seen({ version: 2, owners: [D, A, B] }, [B, D, A])), 'in any order');
   assert.ok(differs(seen({ version: 1, owners: [A, B, D] }, [A, B, D])), 'the version');
   assert.ok(differs(seen({ version: 2, owners: [A, B, C] }, [A, B, D])), 'the owners');
   assert.ok(differs(seen({ version: 2, owners: [A, B, D] }, [A, B, E])), 'the target');
-  assert.ok(!seenAlike({ ring: ours }, roots, new Uint8Array()).has(P), 'it says too little');
-  assert.ok(seenAlike({ ring: ours }, roots, undefined).has(P), 'an older node');
+  assert.ok(!counts(new Uint8Array()), 'it says too little');
+  assert.ok(counts(undefined), 'an older node');
 });
 
 marks('the partitions of each node are counted once for a ring, however many ask', () => {
