@@ -33,61 +33,67 @@ const count = (about: string, min: number, max: number): Option => ({
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
 
 export const OPTIONS = {
-  id: text('Stable name of this node. Default: the one in the data directory, else a random one.'),
-  data: path('Data directory; one process at a time. `coterie start` must be told.'),
+  id: text(
+    'Permanent id of this node. Default: the id stored in the data directory, or a random one.',
+  ),
+  data: path('Data directory, for one process at a time. Required by `coterie start`.'),
   listen: text(
     'host:port where clients and nodes connect; port 0 picks a free one.',
     '127.0.0.1:7400',
   ),
   admin: text(
-    'host:port of the admin listener, where the inspector lives; `off`: none. Port 0 picks a free one.',
+    'host:port for the inspector, metrics and health checks, or `off`. Port 0 picks a free one.',
     '127.0.0.1:0',
   ),
-  allowFaults: flag('Let the inspector break things on purpose, and write. For local clusters.'),
-  showValues: flag('Let the inspector show the bytes of values, not only how many there are.'),
+  allowFaults: flag(
+    'Allow `coterie fault`, and let the inspector inject faults and write keys. For test clusters.',
+  ),
+  showValues: flag('Let the inspector show the contents of values, not only their size.'),
   advertise: text(
-    'ws:// or wss:// address under which others reach this node. Default: where it listens.',
+    'ws:// or wss:// address at which other nodes and clients reach this node. Default: the listen address.',
   ),
   bootstrap: text(
-    'The founders of a new cluster: id[@zone][*weight],… The same on each of them; ignored after the first start.',
+    'The first nodes of a new cluster: id[@zone][*weight],… Give each of them the same list. Ignored after the first start.',
   ),
-  seed: list('ws:// addresses of other nodes. Seeds never found a cluster.'),
+  seed: list('ws:// addresses of other nodes to contact. Seeds alone never create a cluster.'),
   zone: text(
-    "A founder's failure domain; must agree with bootstrap. Others: `coterie node join --zone`.",
+    'Zone (rack or other failure domain) of a node listed in bootstrap; must match that list. Later nodes use `coterie node join --zone`.',
   ),
   weight: count(
-    "A founder's share of data; must agree with bootstrap. Others: `coterie node join --weight`.",
+    'Relative share of data of a node listed in bootstrap; must match that list. Later nodes use `coterie node join --weight`.',
     1,
     100,
   ),
   n: count(
-    'Replicas of each key when the cluster is founded (default 3); later `coterie node set-n`.',
+    'N: the number of replicas of each key in a new cluster (default 3). Change it later with `coterie node set-n`.',
     1,
     16,
   ),
   partitions: count(
-    'Partitions of the ring, a power of two, fixed when the cluster is founded. Default: 256.',
+    'Number of partitions in a new cluster: a power of two (default 256). It cannot be changed later.',
     1,
     65_536,
   ),
-  cluster: text('Name of the cluster; distinguishes clusters with equal founders.'),
-  'tls.cert': path('Certificate for the port of clients and nodes, PEM; with tls.key.'),
-  'tls.key': path('Its private key, PEM.'),
+  cluster: text('Name of the cluster. It tells apart clusters that have the same bootstrap list.'),
+  'tls.cert': path('TLS certificate (PEM) for the listen address. Requires tls.key.'),
+  'tls.key': path('Private key (PEM) of tls.cert.'),
   'tls.ca': path(
-    'Certificate authority of the nodes, PEM: every node must then show a certificate with its id.',
+    'Certificate authority (PEM) of the nodes. If set, every node must present a certificate that names its id.',
   ),
   secretFile: path(
-    'Cluster secret, at least 32 characters; two lines while it changes: the first proves, both are accepted.',
+    'File with the cluster secret, at least 32 characters. To rotate it, use two lines: the node uses the first and accepts both.',
   ),
-  tokensFile: path('Tokens of clients with their roles, as `coterie token add` writes them.'),
-  origins: list('Browser origins that may connect; a connection without an Origin always may.'),
+  tokensFile: path('File of client tokens and their roles, written by `coterie token add`.'),
+  origins: list(
+    'Browser origins that may connect. Connections without an Origin header are always allowed.',
+  ),
   hosts: list(
-    'Names this node answers to, besides loopback names and those it listens on and advertises.',
+    'Host names that this node accepts, besides loopback names and its listen and advertise addresses.',
   ),
   defaults: list('Defaults for requests by key prefix: cart:=r:2+w:2+dw:1, session:=lww+ttl:30m.'),
   logLevel: {
     ...{ kind: 'choice', value: 'info', choices: LOG_LEVELS, change: 'live' },
-    about: 'What is logged, as JSON lines on stderr.',
+    about: 'Lowest level that is logged. The log is JSON lines on stderr.',
   },
   logKeys: {
     ...{ kind: 'choice', value: 'escaped', choices: ['escaped', 'hashed'], change: 'restart' },
@@ -99,13 +105,13 @@ export const OPTIONS = {
     choices: ['compiled', 'xstate'],
     change: 'restart',
     about:
-      'What runs the state machines of requests and of the write buffer: code compiled from them, or XState itself, which gives the same results for more CPU.',
+      'How the state machines of requests and of the write buffer run: as compiled code, or in XState itself, which gives the same results but uses more CPU.',
   },
-  drain: flag('When stopped, deliver the hints kept for reachable nodes first.'),
+  drain: flag('On shutdown, first deliver the hints kept for reachable nodes.'),
   holdFeatures: flag(
-    'Keep the cluster from enabling new features, and so from ending rollback, until `coterie features enable`.',
+    'Do not enable new cluster features until `coterie features enable`, so that an upgrade can still be rolled back.',
   ),
   insecure: flag(
-    'Allow a listen address beyond loopback where strangers could join, read or write.',
+    'Allow listening beyond loopback even if anyone who can connect could join, read or write.',
   ),
 } as const satisfies Readonly<Record<string, Option>>;

@@ -17,7 +17,7 @@ const table = (): string => {
     return `| \`${name}\` | ${shown} | ${range} | ${change === 'live' ? 'yes' : ''} | ${about} |`;
   });
   return [
-    '| setting | default | range | live | what for |',
+    '| setting | default | range | live | description |',
     '|---|---|---|---|---|',
     ...rows,
     '',
@@ -26,40 +26,48 @@ const table = (): string => {
 
 const INTRODUCTION = `# Settings
 
-Each setting has one name and four places, the first one that has it wins:
+A setting can come from four places. The first that sets it wins:
 
 1. a flag of \`coterie start\`: \`--replica-hints-max 5000\`
 2. the environment: \`COTERIE_REPLICA_HINTS_MAX=5000\`
 3. the JSON file of \`--config\` or \`COTERIE_CONFIG\`: \`{"replica": {"hintsMax": 5000}}\`
 4. the default below
 
-Values are read alike in all four, in \`config set\`, in \`startNode\` and in the flags of other commands:
+## Values
+
+Values are written the same way everywhere, also in \`config set\`, \`startNode\` and the flags of other commands:
 
 | kind | examples | note |
 |---|---|---|
-| duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number is in the unit of the name; \`1M\` is refused (minutes or months?) |
-| size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is refused (which?) |
-| address | \`db1:7400\`, \`wss://db1:7400\`, \`7400\` | without a scheme \`ws:\`, but \`wss:\` in the settings of a node with \`tls.cert\`; a port alone is on loopback |
-| origin | \`https://shop.example\`, \`shop.example\` | without a scheme \`https:\`, and on loopback \`http:\` too; no \`*\` |
+| duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number is in the unit of the name; \`1M\` is refused as ambiguous |
+| size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is refused as ambiguous |
+| address | \`db1:7400\`, \`wss://db1:7400\`, \`7400\` | the default scheme is \`ws:\`, or \`wss:\` in the settings of a node with \`tls.cert\`; a port alone means loopback |
+| origin | \`https://shop.example\`, \`shop.example\` | the default scheme is \`https:\`, and on loopback also \`http:\`; \`*\` is not allowed |
 | list | \`a,b\`, \`a b\`, or an array | only commas separate \`defaults\` |
-| choice, flag | \`INFO\`; \`true\`, \`yes\`, \`on\`, \`1\` | in any case |
-| path | \`~/data\`, \`data\` | from the home or the working directory; a path that exists as written (\`./~/data\`) stays in use |
+| choice, flag | \`INFO\`; \`true\`, \`yes\`, \`on\`, \`1\` | upper or lower case |
+| path | \`~/data\`, \`data\` | relative to the home or the working directory; a path that exists as written (\`./~/data\`) stays in use |
 
 A key prefix is never a pattern: the node logs \`node.ambiguous-setting\` for a \`*\` in \`defaults\` or in a stored role.
 
-An unknown
-name, a value that cannot be read or is out of bounds, and a combination that cannot be end the
-command with exit code 2 and the name of what is wrong. \`coterie config --effective\` shows what would
-hold and where each value comes from; \`--json\` for programs.
+An unknown name, an invalid value or a conflict between settings ends the command with exit code 2 and names
+the setting. \`coterie config --effective\` shows each value and where it comes from; add \`--json\` for scripts.
 
-What is *live* may change while a node runs: \`coterie config set lingerMs 500ms --every-node\`; it holds until
-the process ends, and \`coterie config running\` shows it. \`logLevel.handoff debug\` sets the level of one actor
+## Changing a running node
+
+Settings marked *live* can change without a restart: \`coterie config set lingerMs 500ms --every-node\`. The change
+lasts until the process ends, and \`coterie config running\` shows it.
+
+\`coterie config set logLevel.handoff debug\` sets the log level of one actor
 (\`membership\`, \`failureDetector\`, \`writeBuffer\`, \`handoff\`, \`antiEntropy\`, \`exchange\`, \`transfer\`,
-\`scrub\`, \`reap\`, \`admission\`, \`node\`) or of the events that begin with a word (\`peer\`, \`request\`, \`hint\`), \`inherited\` takes it back.
+\`scrub\`, \`reap\`, \`admission\`, \`node\`) or of the events that begin with a word (\`peer\`, \`request\`, \`hint\`). The value \`inherited\` undoes that.
 
-In a program the limits (from \`replica.\` on) go to \`startNode({ config: { replica: { hintsMax: 5000 } } })\`;
-what stands above them are options of \`startNode\` itself, some by another name: \`dataDir\`, \`seeds\`, \`clusterName\`,
+## In a program
+
+Pass the limits (the rows from \`replica.\` on) as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`.
+The rows above them are options of \`startNode\` itself, some under another name: \`dataDir\`, \`seeds\`, \`clusterName\`,
 \`faults: 'allowed'\`, \`stopping: 'hand-over'\` (\`drain\`), and in \`security\` the files \`tlsCert\`, \`tlsKey\`, \`tlsCa\`,
 \`secretFile\` and \`tokensFile\`.
 
-\`coterie config --markdown > src/node/CONFIGURATION.md\` writes this file; a test holds it true.`;
+## All settings
+
+This file is generated: \`coterie config --markdown > src/node/CONFIGURATION.md\`.`;
