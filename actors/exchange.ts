@@ -5,9 +5,9 @@
  *
  *   comparing ──roots heard──▶ walking ──question asked──▶ awaitingAnswer ──▶ walking
  *       │                       │  ▲ └──repair begun──▶ repairing ──▶ pausing ──pace──┐
- *       │                       │  └───────────────────────────────────────────────────┘
- *       │                       └──nothing left──▶ finished
- *       └──────────silence or a lost link, here or anywhere──▶ abandoned
+ *       │                       │  └────────────────────────│─────────────────────────┘
+ *       │                       └──nothing left──▶ finished └──refused──▶ backingOff
+ *       └──────────silence or a lost link, here or anywhere──▶ abandoned ◀────┘
  */
 import { setup } from 'xstate';
 
@@ -21,6 +21,8 @@ export type ExchangeEvent =
   | { readonly type: 'answer.heard' }
   /** A batch is durable on both sides. */
   | { readonly type: 'repair.done' }
+  /** This node cannot take the batch that it fetched. */
+  | { readonly type: 'repair.refused' }
   /** The link is gone, and what was asked there will not be answered. */
   | { readonly type: 'peer.lost' };
 
@@ -29,7 +31,7 @@ export type ExchangePorts = {
   askRoots(): void;
   /** Does the next step; answers with `step.asked`, `step.repairs` or `steps.done`. */
   takeStep(): void;
-  /** The peer fell silent or its link broke: ignore what it may still say. */
+  /** The peer fell silent, its link broke or its batch was refused: ignore what it may still say. */
   abandon(): void;
   finish(): void;
   /** How long the peer may take for its roots, ms. */
@@ -38,6 +40,8 @@ export type ExchangePorts = {
   repairTimeoutMs(): number;
   /** How long to rest after a batch, ms: what admission grants (paper § 6.5). */
   paceMs(): number;
+  /** How long to wait after a refused batch, ms. */
+  backoffMs(): number;
 };
 
 export type ExchangeInput = {
@@ -57,6 +61,7 @@ export const exchangeMachine = setup({
     answerTimeout: ({ context }) => context.answerTimeoutMs,
     repairTimeout: ({ context }) => context.ports.repairTimeoutMs(),
     pace: ({ context }) => context.ports.paceMs(),
+    backoff: ({ context }) => context.ports.backoffMs(),
   },
   actions: {
     askRoots: ({ context }) => context.ports.askRoots(),
@@ -88,10 +93,12 @@ export const exchangeMachine = setup({
       after: { answerTimeout: 'abandoned' },
     },
     repairing: {
-      on: { 'repair.done': 'pausing' },
+      on: { 'repair.done': 'pausing', 'repair.refused': 'backingOff' },
       after: { repairTimeout: 'abandoned' },
     },
     pausing: { after: { pace: 'walking' } },
+    // The next exchange may begin at once, and its batch would be refused as well.
+    backingOff: { after: { backoff: 'abandoned' } },
     finished: { type: 'final', entry: 'finish' },
     abandoned: { type: 'final', entry: 'abandon' },
   },

@@ -237,6 +237,10 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     return Math.max(config.repairPaceMs, admission.grant('anti-entropy', carried));
   }
 
+  backoffMs(): number {
+    return this.#parts.config.lookAgainMs;
+  }
+
   /** Answers a peer, perhaps later; false if its question makes no sense. */
   asked(from: NodeId, question: TreeQuestion, reply: (answer: TreeAnswer) => void): boolean {
     const isSound = makesSense(this.#parts, question);

@@ -66,7 +66,7 @@ export class ExchangeRepairs {
     // The next exchange asks again for what this node cannot take now.
     if (replica.takeAll(answer)) this.#count(exchange, answer.entries, 'pulled');
     else if (this.#isDiskFull()) markPartial(exchange);
-    else return;
+    else return this.#parts.tellExchange({ type: 'repair.refused' });
     const asked = step.differences.filter(({ theirs: hash }) => hash !== undefined);
     // At least one, so that the walk ends whatever the peer says.
     const looked = Math.max(1, answer.looked);

@@ -62,7 +62,12 @@ const afterFetch = (
 exchanges('goes on once what came is on this disk, and not at all if it could not be taken', () => {
   const done = { atOnce: [], then: ['repair.done'], isComplete: true, left: [] };
   assert.deepEqual(afterFetch(true, [entry]), done);
-  assert.deepEqual(afterFetch(false, [entry]), { ...done, then: [], left: [key] });
+  assert.deepEqual(afterFetch(false, [entry]), {
+    ...done,
+    atOnce: ['repair.refused'],
+    then: [],
+    left: [key],
+  });
 });
 
 exchanges('asks once more for what did not fit into the answer', () => {
