@@ -1,0 +1,103 @@
+/**
+ * Runs test files side by side, one process each. It prints each file as it ends, then the failures
+ * in full, then the totals, which `.ci/run` reads.
+ */
+import { readdirSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join, resolve, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { GROUPS, groupOf, inStartingOrder } from './groups.ts';
+import { runFile } from './run-file.ts';
+import type { FileResult } from './run-file.ts';
+
+const SUFFIX = '.test.js';
+const QUIET_MS_MAX = 20_000;
+
+const positiveInteger = (text: string): number => {
+  if (!/^[1-9]\d{0,5}$/.test(text)) throw new InvalidArgumentError('Expected a number above 0.');
+  return Number(text);
+};
+
+const command: Command = new Command('npm test --')
+  .argument('[filters...]', 'run only the files whose path contains one of these')
+  .addOption(
+    new Option('--group <name>', 'the files to choose from')
+      .choices([...Object.keys(GROUPS), 'all'])
+      .default('quick'),
+  )
+  // Many tests mostly wait, so one process for each core would leave the cores idle.
+  .option('--jobs <count>', 'files at once', positiveInteger, availableParallelism() + 1)
+  .option('--timeout <seconds>', 'time limit of a file (default: by group)', positiveInteger)
+  .option('--dir <path>', 'where the compiled tests are (default: dist/test)')
+  .option('--verbose', 'show the output of files that pass, too')
+  .parse();
+const options = command.opts();
+const dir = resolve(options.dir ?? fileURLToPath(new URL('..', import.meta.url)));
+
+const filters = command.args.map((filter) => filter.replace(/^(dist\/)?test\/|\.[jt]s$/g, ''));
+const matching = readdirSync(dir, { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith(SUFFIX))
+  .map((path) => path.slice(0, -SUFFIX.length).replaceAll(sep, '/'))
+  .filter((name) => filters.length === 0 || filters.some((part) => `${name}.test`.includes(part)));
+const names = inStartingOrder(
+  matching.filter((name) => options.group === 'all' || groupOf(name) === options.group),
+);
+if (names.length === 0) {
+  const others = [...new Set(matching.map((name) => `--group ${groupOf(name)}`))];
+  const hint = others.length === 0 ? '' : `; try ${others.join(' or ')}`;
+  command.error(`no test file matches in the group ${options.group}${hint}`);
+}
+
+// The exit handler of run-file.ts then ends the tests that still run.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+
+const secondsSince = (startMs: number): string => ((performance.now() - startMs) / 1000).toFixed(1);
+const results = new Map<string, FileResult>();
+const running = new Set<string>();
+const reminder = setInterval(
+  () => console.log(`still running: ${[...running].join(', ')}`),
+  QUIET_MS_MAX,
+);
+
+const runAndPrint = async (name: string): Promise<void> => {
+  const startMs = performance.now();
+  running.add(name);
+  const secondsMax = options.timeout ?? GROUPS[groupOf(name)]!.fileSecondsMax;
+  const result = await runFile(join(dir, name + SUFFIX), secondsMax);
+  running.delete(name);
+  results.set(name, result);
+  reminder.refresh();
+  const { passed, skipped, problem, output } = result;
+  const columns = [
+    `${results.size}/${names.length}`.padStart(7),
+    problem === undefined ? 'ok  ' : 'FAIL',
+    `${String(passed).padStart(3)} passed`,
+    `${secondsSince(startMs).padStart(5)} s`,
+    name + (skipped > 0 ? ` (${skipped} skipped)` : '') + (problem ? `: ${problem}` : ''),
+  ];
+  console.log(columns.join('  '));
+  if (options.verbose && problem === undefined) console.log(output);
+};
+
+const startMs = performance.now();
+console.log(`Running ${names.length} test files, up to ${options.jobs} at once`);
+const queue = names.values();
+const work = async (): Promise<void> => {
+  for (const name of queue) await runAndPrint(name);
+};
+await Promise.all(Array.from({ length: Math.min(options.jobs, names.length) }, work));
+clearInterval(reminder);
+
+for (const [name, { problem, output }] of results) {
+  if (problem !== undefined) console.log(`\n-- ${name}: ${problem}\n${output.trimEnd()}`);
+}
+const sum = (field: 'passed' | 'failed' | 'skipped'): number =>
+  [...results.values()].reduce((total, result) => total + result[field], 0);
+console.log(`
+  Total:     ${sum('passed') + sum('failed')}
+  Passed:    ${sum('passed')}
+  Failed:    ${sum('failed')}
+  Skipped:   ${sum('skipped')}
+  Duration:  ${secondsSince(startMs)} s`);
+process.exitCode = sum('failed') === 0 ? 0 : 1;
