@@ -8,58 +8,14 @@
  *                   running for a minute: its crashes are forgotten
  */
 import { assign, setup } from 'xstate';
-import type { AdmissionInput } from './admission.ts';
-import { admissionMachine } from './admission.ts';
-import type { AntiEntropyEvent, AntiEntropyInput } from './anti-entropy.ts';
-import { antiEntropyMachine } from './anti-entropy.ts';
-import type { ExchangeEvent } from './exchange.ts';
-import type { FailureDetectorEvent, FailureDetectorInput } from './failure-detector.ts';
-import { failureDetectorMachine } from './failure-detector.ts';
-import type { HandoffEvent, HandoffInput } from './handoff.ts';
-import { handoffMachine } from './handoff.ts';
-import type { MembershipEventIn, MembershipInput } from './membership.ts';
-import { membershipMachine } from './membership.ts';
-import type { ScrubEvent, ScrubInput } from './scrub.ts';
-import { scrubMachine } from './scrub.ts';
-import type { ReapEvent, ReapInput } from './reap.ts';
-import { reapMachine } from './reap.ts';
-import type { TransferEvent, TransferInput } from './transfer.ts';
-import { transferMachine } from './transfer.ts';
-import type { WriteBufferEvent, WriteBufferInput } from './write-buffer.ts';
-import { writeBufferMachine } from './write-buffer.ts';
+import { LONG_LIVED } from './long-lived.ts';
+import type { ActorInputs, LongLivedActor } from './long-lived.ts';
 
 export type NodeEvent =
   /** The history lists this node: it may serve. */
   | { readonly type: 'ring.known' }
   | { readonly type: 'node.drain' }
   | { readonly type: 'node.drained' };
-
-export type LongLivedActor =
-  | 'membership'
-  | 'failureDetector'
-  | 'writeBuffer'
-  | 'handoff'
-  | 'antiEntropy'
-  | 'transfer'
-  | 'scrub'
-  | 'reap'
-  | 'admission';
-
-/** The events of each actor, by its `systemId`. */
-type ActorEvents = {
-  readonly membership: MembershipEventIn;
-  readonly failureDetector: FailureDetectorEvent;
-  readonly writeBuffer: WriteBufferEvent;
-  readonly handoff: HandoffEvent;
-  readonly antiEntropy: AntiEntropyEvent;
-  readonly exchange: ExchangeEvent;
-  readonly transfer: TransferEvent;
-  readonly scrub: ScrubEvent;
-  readonly reap: ReapEvent;
-};
-
-/** An event for an actor that is backing off is lost: every protocol survives that. */
-export type Tell = <A extends keyof ActorEvents>(actor: A, event: ActorEvents[A]) => void;
 
 export type NodePorts = {
   /** Takes requests from now on. */
@@ -72,17 +28,8 @@ export type NodePorts = {
   crashed(actor: LongLivedActor, error: unknown): void;
 };
 
-export type NodeInput = {
+export type NodeInput = ActorInputs & {
   readonly ports: NodePorts;
-  readonly membership: MembershipInput;
-  readonly failureDetector: FailureDetectorInput;
-  readonly writeBuffer: WriteBufferInput;
-  readonly handoff: HandoffInput;
-  readonly antiEntropy: AntiEntropyInput;
-  readonly admission: AdmissionInput;
-  readonly transfer: TransferInput;
-  readonly scrub: ScrubInput;
-  readonly reap: ReapInput;
   readonly restartBackoffMs: number;
   readonly restartsMax: number;
   readonly drainTimeoutMs: number;
@@ -94,33 +41,29 @@ const BACKOFF_MS_MAX = 5000;
 /** Once an actor has run this long, its crashes are forgotten. */
 const CRASH_MEMORY_MS = 60_000;
 
+/** An object with one entry for each long-lived actor. */
+const perActor = <T>(valueOf: (actor: LongLivedActor) => T): Record<LongLivedActor, T> =>
+  Object.fromEntries(
+    Object.keys(LONG_LIVED).map((actor) => [actor, valueOf(actor as LongLivedActor)]),
+  ) as Record<LongLivedActor, T>;
+
+/** A delay takes no parameter, so each actor has its own, named `handoffBackoff` and so on. */
+const backoffDelays = Object.fromEntries(
+  Object.keys(LONG_LIVED).map((actor) => [
+    `${actor}Backoff`,
+    ({ context }: { readonly context: NodeContext }) => backoffMs(context, actor as LongLivedActor),
+  ]),
+);
+
 const parts = setup({
   types: {
     context: {} as NodeContext,
     input: {} as NodeInput,
     events: {} as NodeEvent,
   },
-  actors: {
-    membership: membershipMachine,
-    failureDetector: failureDetectorMachine,
-    writeBuffer: writeBufferMachine,
-    handoff: handoffMachine,
-    antiEntropy: antiEntropyMachine,
-    admission: admissionMachine,
-    transfer: transferMachine,
-    scrub: scrubMachine,
-    reap: reapMachine,
-  },
+  actors: LONG_LIVED,
   delays: {
-    membershipBackoff: ({ context }) => backoffMs(context, 'membership'),
-    failureDetectorBackoff: ({ context }) => backoffMs(context, 'failureDetector'),
-    writeBufferBackoff: ({ context }) => backoffMs(context, 'writeBuffer'),
-    handoffBackoff: ({ context }) => backoffMs(context, 'handoff'),
-    antiEntropyBackoff: ({ context }) => backoffMs(context, 'antiEntropy'),
-    admissionBackoff: ({ context }) => backoffMs(context, 'admission'),
-    reapBackoff: ({ context }) => backoffMs(context, 'reap'),
-    transferBackoff: ({ context }) => backoffMs(context, 'transfer'),
-    scrubBackoff: ({ context }) => backoffMs(context, 'scrub'),
+    ...backoffDelays,
     drainTimeout: ({ context }) => context.drainTimeoutMs,
     crashMemory: CRASH_MEMORY_MS,
   },
@@ -187,20 +130,7 @@ const supervised = (actor: LongLivedActor) =>
 export const nodeMachine = parts.createMachine({
   id: 'node',
   type: 'parallel',
-  context: ({ input }) => ({
-    ...input,
-    crashes: {
-      membership: 0,
-      failureDetector: 0,
-      writeBuffer: 0,
-      handoff: 0,
-      antiEntropy: 0,
-      admission: 0,
-      transfer: 0,
-      scrub: 0,
-      reap: 0,
-    },
-  }),
+  context: ({ input }) => ({ ...input, crashes: perActor(() => 0) }),
   states: {
     life: {
       initial: 'joining',
@@ -215,15 +145,7 @@ export const nodeMachine = parts.createMachine({
         stopped: { entry: 'tellStopped' },
       },
     },
-    membership: supervised('membership'),
-    failureDetector: supervised('failureDetector'),
-    writeBuffer: supervised('writeBuffer'),
-    handoff: supervised('handoff'),
-    antiEntropy: supervised('antiEntropy'),
-    admission: supervised('admission'),
-    transfer: supervised('transfer'),
-    scrub: supervised('scrub'),
-    reap: supervised('reap'),
+    ...perActor(supervised),
   },
 });
 

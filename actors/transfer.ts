@@ -1,16 +1,13 @@
 /**
  * The giving side of a move (RULES C6). It offers the records that this node should no longer hold,
  * including copies it kept in place of an owner, to all current owners, batch by batch. It deletes
- * exactly those that every owner, under the same register, has confirmed as durable. Each round it
- * also compares registers with a random peer. (The taking side is anti-entropy: a newcomer refills
- * itself.)
+ * exactly those that every owner, under the same register, has confirmed as durable. (The
+ * taking side is anti-entropy: a newcomer refills itself.)
  *
- *   gossip  waiting ──round: registers to a random peer──▶ waiting
- *
- *   giving  resting ──round──▶ choosing ──a batch──▶ offering ──confirmed by all: delete──▶ pausing
- *              ▲                  │  ▲                   │                                     │
- *              │                  │  └───────────────────┼───────────────pace──────────────────┘
- *              └──nothing to give─┴──silence / refused───┘
+ *   resting ──round──▶ choosing ──a batch──▶ offering ──confirmed by all: delete──▶ pausing
+ *      ▲                  │  ▲                   │                                     │
+ *      │                  │  └───────────────────┼───────────────pace──────────────────┘
+ *      └──nothing to give─┴──silence / refused───┘
  */
 import { assign, setup } from 'xstate';
 
@@ -25,8 +22,6 @@ export type TransferEvent =
   | { readonly type: 'transfer.wanted' };
 
 export type TransferPorts = {
-  /** Compares registers with a random peer, and does what else is due each round. */
-  gossip(): void;
   /** Offers the next batch to all owners; answers with `batch.offered` or `batch.none`. */
   offerBatch(): void;
   /** Deletes what was confirmed and has not changed since. */
@@ -58,7 +53,6 @@ export const transferMachine = setup({
     isThisBatch: ({ context, event }) => 'batch' in event && event.batch === context.batch,
   },
   actions: {
-    gossip: ({ context }) => context.ports.gossip(),
     offerBatch: ({ context }) => context.ports.offerBatch(),
     recordBatch: assign(({ event }) =>
       event.type === 'batch.offered' ? { batch: event.batch } : {},
@@ -68,40 +62,27 @@ export const transferMachine = setup({
   },
 }).createMachine({
   id: 'transfer',
-  type: 'parallel',
   context: ({ input }) => ({ ...input, batch: -1 }),
+  initial: 'resting',
   states: {
-    gossip: {
-      initial: 'waiting',
-      states: {
-        waiting: {
-          after: { round: { target: 'waiting', reenter: true, actions: 'gossip' } },
-        },
+    resting: {
+      on: { 'transfer.wanted': 'choosing' },
+      after: { round: 'choosing' },
+    },
+    choosing: {
+      entry: 'offerBatch',
+      on: {
+        'batch.offered': { target: 'offering', actions: 'recordBatch' },
+        'batch.none': 'resting',
       },
     },
-    giving: {
-      initial: 'resting',
-      states: {
-        resting: {
-          on: { 'transfer.wanted': 'choosing' },
-          after: { round: 'choosing' },
-        },
-        choosing: {
-          entry: 'offerBatch',
-          on: {
-            'batch.offered': { target: 'offering', actions: 'recordBatch' },
-            'batch.none': 'resting',
-          },
-        },
-        offering: {
-          on: {
-            'batch.confirmed': { guard: 'isThisBatch', target: 'pausing', actions: 'deleteBatch' },
-            'batch.refused': { guard: 'isThisBatch', target: 'resting', actions: 'giveUpBatch' },
-          },
-          after: { confirmTimeout: { target: 'resting', actions: 'giveUpBatch' } },
-        },
-        pausing: { after: { pace: 'choosing' } },
+    offering: {
+      on: {
+        'batch.confirmed': { guard: 'isThisBatch', target: 'pausing', actions: 'deleteBatch' },
+        'batch.refused': { guard: 'isThisBatch', target: 'resting', actions: 'giveUpBatch' },
       },
+      after: { confirmTimeout: { target: 'resting', actions: 'giveUpBatch' } },
     },
+    pausing: { after: { pace: 'choosing' } },
   },
 });

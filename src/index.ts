@@ -39,7 +39,7 @@ import { OF_THE_CLUSTER } from './node/config/live-settings.ts';
 import { parsePrefixDefaults } from './node/coordinator/prefix-defaults.ts';
 import { Incidents } from './node/telemetry/incidents.ts';
 import { rateLimitedTrace } from './node/telemetry/log-rate.ts';
-import { joinCommand } from './node/status-of.ts';
+import { joinCommand } from './node/membership/join-command.ts';
 import type { Status } from './node/telemetry/status.ts';
 import { doubtsOfOptions, readOptions } from './server/option-values.ts';
 import type { Clock } from './ports/clock.ts';

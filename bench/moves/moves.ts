@@ -4,10 +4,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
-import type {
-  ChangeResult,
-  TransferStatus,
-} from '../../src/node/membership/membership-commands.ts';
+import type { ChangeResult, TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
 import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
 import type { Status } from '../../src/node/telemetry/status.ts';
 import { keyOf } from '../cluster/jobs.ts';

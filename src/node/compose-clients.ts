@@ -3,17 +3,11 @@ import { causeOf } from '../ports/watch.ts';
 import type { AdminRequest, ClientHandler, HandledReply } from '../wire/client-messages.ts';
 import type { NodeParts } from './node-parts.ts';
 import { metered } from './telemetry/meters.ts';
-import type { Organs } from './organs.ts';
-import type { NodeState, Status } from './telemetry/status.ts';
+import { runAdminCommand } from './capability/admin-commands.ts';
+import type { Components } from './components.ts';
 import { clientHandler } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
-
-export type ClientHooks = {
-  readonly state: () => NodeState;
-  readonly status: () => Status;
-  readonly admin: (request: AdminRequest, reply: (reply: HandledReply) => void) => void;
-};
 
 export type Clients = {
   /** Also serves clients in this process. */
@@ -21,12 +15,13 @@ export type Clients = {
   readonly port: ClientPort;
 };
 
-export const composeClients = (parts: NodeParts, organs: Organs, hooks: ClientHooks): Clients => {
+export const composeClients = (parts: NodeParts, components: Components): Clients => {
   const { self, config, clock, digest, trace, admit, watch } = parts;
   const { prefixDefaults = [], logKeys = 'escaped' } = parts;
-  const { map, clocks, router, scans, replica, nursery, meters } = organs;
-  const { state, status, admin } = hooks;
-  organs.relay.serve({ admin, status });
+  const { map, clocks, router, scans, replica, nursery, meters } = components;
+  const { state, status, commands } = components;
+  const admin = (request: AdminRequest, reply: (reply: HandledReply) => void): void =>
+    runAdminCommand(commands(), request, reply);
   const inner = clientHandler({
     ...{ self, config, clocks, router, scans, replica, state, status, admin },
     cluster: () => map.cluster,

@@ -10,7 +10,7 @@ import type { LogLevels, Trace } from '../ports/trace.ts';
 import type { Watch } from '../ports/watch.ts';
 import type { AdminCommands } from './capability/admin-commands.ts';
 import type { Incidents } from './telemetry/incidents.ts';
-import type { Place } from './status-of.ts';
+import type { Place } from './membership/join-command.ts';
 import type { Founding } from './storage/book-store.ts';
 import type { Admit } from './client-api/client-access.ts';
 import type { Config } from './config/config.ts';

@@ -206,14 +206,13 @@ machines('handoff does not wait for a target whose link is gone', () => {
   assert.deepEqual(log, ['send', 'give up 2', 'send']);
 });
 
-machines('registers are compared each round, whatever is being given away meanwhile', () => {
+machines('a confirmed batch is deleted, and the next one is offered after a rest', () => {
   const world = new WorldClock();
   const log: string[] = [];
   const actor = createActor(transferMachine, {
     clock: xstateClock(new LifeClock(world)),
     input: {
       ports: {
-        gossip: () => log.push('gossip'),
         offerBatch: () => log.push('offer'),
         deleteBatch: (batch) => log.push(`delete ${batch}`),
         giveUpBatch: (batch) => log.push(`give up ${batch}`),
@@ -225,13 +224,13 @@ machines('registers are compared each round, whatever is being given away meanwh
   });
   actor.start();
   world.advance(1001);
-  assert.deepEqual(log.splice(0), ['gossip', 'offer']);
+  assert.deepEqual(log.splice(0), ['offer']);
   actor.send({ type: 'batch.offered', batch: 1 });
   world.advance(3000);
-  assert.deepEqual(log.splice(0), ['gossip', 'gossip', 'gossip'], 'while owners are awaited');
+  assert.deepEqual(log.splice(0), [], 'while owners are awaited');
   actor.send({ type: 'batch.confirmed', batch: 1 });
   world.advance(1499);
-  assert.deepEqual(log.splice(0), ['delete 1', 'gossip'], 'while it rests');
+  assert.deepEqual(log.splice(0), ['delete 1'], 'while it rests');
   world.advance(2);
   assert.deepEqual(log, ['offer'], 'the next batch');
 });

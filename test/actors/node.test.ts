@@ -2,7 +2,9 @@
 import * as assert from 'node:assert/strict';
 import { createActor, createMachine } from 'xstate';
 import { nodeMachine } from '../../actors/node.ts';
-import type { LongLivedActor, NodeInput } from '../../actors/node.ts';
+import { LONG_LIVED } from '../../actors/long-lived.ts';
+import type { LongLivedActor } from '../../actors/long-lived.ts';
+import type { NodeInput } from '../../actors/node.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
@@ -26,10 +28,7 @@ const crashing = createMachine({
 const node = (restartsMax: number) => {
   const world = new WorldClock();
   const log: string[] = [];
-  const fakes = [
-    ...['membership', 'failureDetector', 'writeBuffer', 'handoff', 'antiEntropy'],
-    ...['admission', 'transfer', 'scrub', 'reap'],
-  ].map((name) => [name, crashing] as const);
+  const fakes = Object.keys(LONG_LIVED).map((name) => [name, crashing] as const);
   const actor = createActor(nodeMachine.provide({ actors: Object.fromEntries(fakes) as never }), {
     clock: xstateClock(new LifeClock(world)),
     // The fakes look at no input of theirs.

@@ -1,6 +1,6 @@
 /** `coterie transfers`: shows, pauses and resumes the moves of partitions. */
 import type { Command } from 'commander';
-import type { TransferStatus } from '../../node/membership/membership-commands.ts';
+import type { TransferStatus } from '../../node/transfer/transfer-reports.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';

@@ -12,10 +12,23 @@ import { badArgument, checkedKey } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
 import type { LiveSettings } from '../config/live-settings.ts';
-import type { Organs } from '../organs.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { Meters } from '../telemetry/meters.ts';
 
-type OperatorParts = Organs & {
+export type OperatorParts = {
   readonly self: NodeId;
+  readonly map: ClusterMap;
+  readonly ring: RingView;
+  readonly clocks: PeerClocks;
+  readonly store: RecordStore;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly meters: Meters;
   readonly settings: LiveSettings;
   /** What is remembered of requests on a key, newest first; absent where nothing is. */
   readonly requestsOn: Watch['requestsOn'] | undefined;

@@ -4,13 +4,16 @@ import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminCommands } from '../capability/admin-commands.ts';
-import type { Organs } from '../organs.ts';
-import type { ExchangeProgress } from './exchange-desk.ts';
-import type { ExchangeReport, ReadRepairReport, ScrubReport } from '../telemetry/status.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { ExchangeDesk, ExchangeProgress } from './exchange-desk.ts';
+import type { ExchangeReport, ReadRepairReport, ScrubReport, Status } from '../telemetry/status.ts';
 import type { RepairProgress } from './repair-run.ts';
 
-type RepairParts = Organs & {
+type RepairParts = {
   readonly self: NodeId;
+  readonly ring: RingView;
+  readonly exchanges: ExchangeDesk;
+  readonly status: () => Status;
 };
 
 /** The answer to `repair.status`. */
@@ -29,23 +32,17 @@ export type RepairStatus = {
   readonly run?: RepairProgress;
 };
 
-const repairStatusOf = ({
-  self,
-  exchanges,
-  completeness,
-  store,
-  scrub,
-  readRepairs,
-}: RepairParts): RepairStatus => {
+const repairStatusOf = ({ self, exchanges, status }: RepairParts): RepairStatus => {
+  const { incomplete, damaged, repair, scrub, readRepairs } = status();
   const { underWay } = exchanges;
   const run = exchanges.repairProgress();
   return {
     node: self,
-    incomplete: completeness.missing().length,
-    damaged: store.corruptFound,
-    peers: exchanges.reports(),
-    scrub: scrub.report(),
-    readRepairs: readRepairs.report(),
+    incomplete,
+    damaged,
+    peers: repair,
+    scrub,
+    readRepairs,
     ...(underWay === undefined ? {} : { underWay }),
     ...(run === undefined ? {} : { run }),
   };
@@ -65,11 +62,6 @@ export const repairCommands = (parts: RepairParts): AdminCommands => ({
       throw new CoterieError('BAD_ARGUMENT', message, { owners });
     }
     exchanges.repair(only, sinceMs);
-    answer(repairStatusOf(parts));
-  },
-  /** Looks at every row now, as fast as clients allow. */
-  'repair.scrub': (_, answer) => {
-    parts.scrub.hurry();
     answer(repairStatusOf(parts));
   },
 });

@@ -13,14 +13,27 @@ import type { KeyedRecord } from '../../wire/peer-messages.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
 import type { Config } from '../config/config.ts';
-import type { Organs } from '../organs.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
 import { stateRefusal } from '../coordinator/refusals.ts';
 import { RecordUploads } from './record-uploads.ts';
 import type { NodeState } from '../telemetry/status.ts';
 import { keyOfRingKey } from '../storage/stored.ts';
 
-type BackupParts = Organs & {
+export type BackupParts = {
   readonly self: NodeId;
+  readonly map: Pick<ClusterMap, 'cluster'>;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
+  readonly ring: RingView;
+  readonly store: RecordStore;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly rounds: ReapRounds;
   readonly config: Config;
   readonly clock: Clock;
   readonly state: () => NodeState;

@@ -1,6 +1,6 @@
 /**
- * What operators ask about the members of the cluster, and change (`coterie plan`, `coterie node`,
- * `coterie transfers`). A change is issued on the node that is asked, persisted there and spread by
+ * What operators ask about the members of the cluster, and change (`coterie plan`,
+ * `coterie node`). A change is issued on the node that is asked, persisted there and spread by
  * gossip (paper § 4.8.1).
  */
 import { CoterieError } from '../../core/base/errors.ts';
@@ -12,43 +12,26 @@ import { badArgument } from '../../wire/fields.ts';
 import type { Config } from '../config/config.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
-import type { Organs } from '../organs.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { ClusterFeatures } from './cluster-features.ts';
+import type { ClusterMap } from './cluster-map.ts';
 import { absenceIn, planChange } from './membership-plan.ts';
 import type { MembershipPlan } from './membership-plan.ts';
 import { bytesPerPartition } from './partition-bytes.ts';
-import type { Awaited } from '../telemetry/status.ts';
 
-type MembershipParts = Organs & {
+export type MembershipParts = {
   readonly self: NodeId;
+  readonly map: ClusterMap;
+  readonly ring: RingView;
+  readonly peers: Peers;
+  readonly store: RecordStore;
+  readonly features: ClusterFeatures;
   readonly digest: Digest;
   readonly config: Pick<Config, 'defaultR' | 'defaultW'>;
   /** Calls `inForce` once the event is on disk here, and no crash can undo it. */
   readonly issue: (event: MembershipEvent, inForce: () => void) => void;
-};
-
-/** The answer to `transfers.status`: the moves of the whole cluster, and this node's part in them. */
-export type TransferStatus = {
-  readonly node: NodeId;
-  readonly moving: readonly {
-    readonly partition: number;
-    readonly version: number;
-    /** Owners now, those of them who will go, and those who are still filling themselves. */
-    readonly owners: readonly NodeId[];
-    readonly leaving: readonly NodeId[];
-    readonly arriving: readonly NodeId[];
-  }[];
-  /** Nodes on their way out, which may still hand over what they hold when no partition moves. */
-  readonly leavers: readonly NodeId[];
-  /** Partitions this node fills itself for, and such it keeps something of for others. */
-  readonly filling: number;
-  readonly departing: number;
-  /** Records given away since the start. */
-  readonly given: number;
-  /** Of them such that an owner lacked, counted for each owner, and their bytes. */
-  readonly sent: { readonly records: number; readonly bytes: number };
-  readonly paused: boolean;
-  /** Nodes that are down and hold moves up. */
-  readonly waitsFor: readonly Awaited[];
 };
 
 /** What became of a change. */
@@ -70,42 +53,6 @@ export const membershipCommands = (parts: MembershipParts): AdminCommands => ({
     if (parts.map.awaitIssued(change, already) === 'awaited') return;
     issue(parts, change, args, done);
   },
-  'transfers.status': (_, answer) => answer({ ...transferStatusOf(parts) }),
-  'transfers.pause': (_, answer) => {
-    parts.transfers.pause(true);
-    answer({ ...transferStatusOf(parts) });
-  },
-  'transfers.resume': (_, answer) => {
-    parts.transfers.pause(false);
-    answer({ ...transferStatusOf(parts) });
-  },
-});
-
-const transferStatusOf = ({
-  self,
-  ring,
-  transfers,
-  stalledMoves,
-}: MembershipParts): TransferStatus => ({
-  node: self,
-  moving: ring.moving().map((partition) => {
-    const owners = ring.ownersIn(partition);
-    const target = ring.targetOf(partition);
-    return {
-      partition,
-      version: ring.versionOf(partition),
-      owners,
-      leaving: owners.filter((node) => !target.includes(node)),
-      arriving: ring.newcomersOf(partition),
-    };
-  }),
-  leavers: ring.leavers(),
-  filling: ring.arriving().length,
-  departing: transfers.departing().length,
-  given: transfers.given,
-  sent: transfers.sent,
-  paused: transfers.paused,
-  waitsFor: stalledMoves.awaited(),
 });
 
 const isUpFor =

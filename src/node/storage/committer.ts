@@ -1,5 +1,5 @@
 /** Commits when the write-buffer actor says so. */
-import type { Tell } from '../../../actors/node.ts';
+import type { Tell } from '../../../actors/long-lived.ts';
 import type { WriteBufferPorts, Waiting } from '../../../actors/write-buffer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';

@@ -15,7 +15,7 @@ import type { DeskParts } from '../background/desk-parts.ts';
 
 export type TransferDeskParts = DeskParts & {
   readonly send: (to: NodeId, message: Surrender) => void;
-  readonly gossip: () => void;
+  readonly movesArePaused: () => boolean;
   readonly tell: (event: TransferEvent) => void;
 };
 
@@ -44,7 +44,6 @@ export class TransferDesk implements TransferPorts {
   /** The work of the newest batch. */
   #carried: Carried = NOTHING_CARRIED;
   #sent = { records: 0, bytes: 0 };
-  #paused = false;
 
   constructor(parts: TransferDeskParts) {
     this.#parts = parts;
@@ -60,30 +59,16 @@ export class TransferDesk implements TransferPorts {
     return this.#sent;
   }
 
-  /** No node outside the ring is paused: `coterie transfers resume` would not reach it. */
-  get paused(): boolean {
-    return this.#paused && this.#parts.ring.isListed();
-  }
-
-  pause(paused: boolean): void {
-    this.#paused = paused;
-    if (!paused) this.#parts.tell({ type: 'transfer.wanted' });
-  }
-
   /** Partitions that this node should hold nothing of, and does. */
   departing(): readonly PartitionId[] {
     const { ring, store } = this.#parts;
     return [...store.partitionsHeld()].filter((partition) => !ring.isHolder(partition));
   }
 
-  gossip(): void {
-    this.#parts.gossip();
-  }
-
   offerBatch(): void {
     const { ring, tell, send, admission } = this.#parts;
     admission.begin('transfer');
-    const batch = this.paused ? undefined : this.#nextBatch();
+    const batch = this.#parts.movesArePaused() ? undefined : this.#nextBatch();
     this.#batch = batch;
     if (batch === undefined) return tell({ type: 'batch.none' });
     const { number, partition, version } = batch;

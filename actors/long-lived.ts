@@ -1,0 +1,40 @@
+/** The long-lived actors of a node. The supervisor and the inspector take them from this table. */
+import type { EventFromLogic, InputFrom } from 'xstate';
+import { admissionMachine } from './admission.ts';
+import { antiEntropyMachine } from './anti-entropy.ts';
+import type { ExchangeEvent } from './exchange.ts';
+import { failureDetectorMachine } from './failure-detector.ts';
+import { handoffMachine } from './handoff.ts';
+import { housekeepingMachine } from './housekeeping.ts';
+import { membershipMachine } from './membership.ts';
+import { reapMachine } from './reap.ts';
+import { scrubMachine } from './scrub.ts';
+import { transferMachine } from './transfer.ts';
+import { writeBufferMachine } from './write-buffer.ts';
+
+/** Each key is the actor's `systemId`, and its name in the log. They start in this order. */
+export const LONG_LIVED = {
+  membership: membershipMachine,
+  failureDetector: failureDetectorMachine,
+  writeBuffer: writeBufferMachine,
+  handoff: handoffMachine,
+  antiEntropy: antiEntropyMachine,
+  admission: admissionMachine,
+  housekeeping: housekeepingMachine,
+  transfer: transferMachine,
+  scrub: scrubMachine,
+  reap: reapMachine,
+} as const;
+
+export type LongLivedActor = keyof typeof LONG_LIVED;
+
+/** What each actor starts from, at first and after a crash. */
+export type ActorInputs = { readonly [A in LongLivedActor]: InputFrom<(typeof LONG_LIVED)[A]> };
+
+type ActorEvents = { readonly [A in LongLivedActor]: EventFromLogic<(typeof LONG_LIVED)[A]> } & {
+  /** The child of anti-entropy. */
+  readonly exchange: ExchangeEvent;
+};
+
+/** Sends an event to an actor. It is lost if the actor is restarting: every protocol survives that. */
+export type Tell = <A extends keyof ActorEvents>(actor: A, event: ActorEvents[A]) => void;

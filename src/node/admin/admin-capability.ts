@@ -1,0 +1,54 @@
+/** What operators ask of any node: keys and the ring, live settings, other nodes, the inspector. */
+import type { LogLevels } from '../../ports/trace.ts';
+import type { Watch } from '../../ports/watch.ts';
+import { runAdminCommand } from '../capability/admin-commands.ts';
+import { handling } from '../capability/capability.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { LiveSettings } from '../config/live-settings.ts';
+import type { Peers } from '../peers/peers.ts';
+import { incidentMetrics } from '../telemetry/incidents.ts';
+import { AdminRelay } from './admin-relay.ts';
+import { operatorCommands } from './operator-commands.ts';
+import type { OperatorParts } from './operator-commands.ts';
+
+type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
+  Pick<
+    NodeBasics,
+    'config' | 'clock' | 'incidents' | 'send' | 'nextNumber' | 'status' | 'commands'
+  > & {
+    readonly peers: Peers;
+    readonly watch?: Watch | undefined;
+    readonly logLevels?: LogLevels | undefined;
+    readonly logLevelsChanged: () => void;
+  };
+
+export const admin = (dependencies: Dependencies): Capability => {
+  const { self, config, incidents, status, commands, peers, watch } = dependencies;
+  const relay = new AdminRelay({
+    ...dependencies,
+    isInReach: (node) => peers.signsOf([node])[0]!.linked,
+  });
+  relay.serve({ status, admin: (request, reply) => runAdminCommand(commands(), request, reply) });
+  return {
+    commands: {
+      ...operatorCommands({
+        ...dependencies,
+        settings: new LiveSettings(config, dependencies.logLevels, dependencies.logLevelsChanged),
+        requestsOn: watch === undefined ? undefined : (key) => watch.requestsOn(key),
+      }),
+      relay: relay.command,
+    },
+    messages: {
+      ...handling(['admin.ask', 'admin.answered'], (from, message, reply) =>
+        relay.receive(from, message, reply),
+      ),
+      ...handling(['inspect.ask', 'inspect.tell'], (from, message) =>
+        watch?.receive(from, message),
+      ),
+    },
+    on: { peerLost: (node) => relay.lost(node) },
+    status: () => ({ incidents: incidents.counts }),
+    notes: () => incidents.notes(self),
+    metrics: () => incidentMetrics(incidents.counts),
+  };
+};

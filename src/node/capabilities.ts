@@ -1,0 +1,37 @@
+/** What a node can do. Each entry is a folder here; `capability/capability.ts` says what it exports. */
+import { admin } from './admin/admin-capability.ts';
+import { antiEntropy } from './anti-entropy/anti-entropy-capability.ts';
+import { background } from './background/background-capability.ts';
+import { backup } from './backup/backup-capability.ts';
+import type { Capability } from './capability/capability.ts';
+import { clientApi } from './client-api/client-api-capability.ts';
+import type { Dependencies } from './components.ts';
+import { coordinator } from './coordinator/coordinator-capability.ts';
+import { failureDetector } from './failure-detector/failure-detector-capability.ts';
+import { handoff } from './handoff/handoff-capability.ts';
+import { membership } from './membership/membership-capability.ts';
+import { peerLinks } from './peers/peers-capability.ts';
+import { reap } from './reap/reap-capability.ts';
+import { replication } from './replica/replica-capability.ts';
+import { scrub } from './scrub/scrub-capability.ts';
+import { localStorage } from './storage/storage-capability.ts';
+import { transfer } from './transfer/transfer-capability.ts';
+
+/** Their handlers run, and their notes are shown, in this order. */
+export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)[] = [
+  peerLinks,
+  failureDetector,
+  localStorage,
+  scrub,
+  replication,
+  coordinator,
+  clientApi,
+  background,
+  handoff,
+  transfer,
+  antiEntropy,
+  reap,
+  membership,
+  backup,
+  admin,
+];

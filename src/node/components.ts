@@ -1,0 +1,295 @@
+/**
+ * Builds the components that a request passes through, which the capabilities share.
+ *
+ *   clients ─▶ ClientPort ─▶ Router ─▶ Nursery (coordinators) ─▶ CoordinatorPorts ─▶ Peers ─▶ others
+ *                                                                      └──▶ Replica ◀──┘
+ */
+import type { NodeId, StartId } from '../core/base/ids.ts';
+import { FEATURES } from '../core/ring/features.ts';
+import { digestOf } from '../core/ring/gossip.ts';
+import type { Book } from '../core/ring/gossip.ts';
+import type { Announcement, MembershipEvent } from '../core/ring/members.ts';
+import type { Random } from '../ports/random.ts';
+import type { Storage } from '../ports/storage.ts';
+import type { PeerMessage } from '../wire/peer-messages.ts';
+import { AdmissionDesk } from './background/admission-desk.ts';
+import type { MessageHandler, NodeBasics } from './capability/capability.ts';
+import type { ClientPort } from './client-api/client-port.ts';
+import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
+import { Nursery } from './coordinator/nursery.ts';
+import { ReadRepairs } from './coordinator/read-repairs.ts';
+import { Router } from './coordinator/router.ts';
+import { Scans } from './coordinator/scans.ts';
+import { AnnouncedFeatures } from './membership/announced-features.ts';
+import { ClusterFeatures } from './membership/cluster-features.ts';
+import { ClusterMap } from './membership/cluster-map.ts';
+import type { NodeParts } from './node-parts.ts';
+import { PeerClocks } from './peers/peer-clocks.ts';
+import { TRUSTING } from './peers/peer-greeting.ts';
+import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
+import { Completeness } from './replica/completeness.ts';
+import { ReapRounds } from './replica/reap-rounds.ts';
+import { Replica } from './replica/replica.ts';
+import { MovePause } from './ring/move-pause.ts';
+import type { RingView } from './ring/ring-view.ts';
+import { countingFailedReads } from './scrub/disk-damage.ts';
+import { META } from './storage/meta-rows.ts';
+import { RecordStore } from './storage/record-store.ts';
+import { Witness } from './storage/witness.ts';
+import { Incidents } from './telemetry/incidents.ts';
+import { Meters } from './telemetry/meters.ts';
+import { showingKeys } from './telemetry/shown-keys.ts';
+
+/** What only the node itself can do or tell. */
+export type NodeHooks = Pick<
+  NodeBasics,
+  'tell' | 'events' | 'state' | 'isSilent' | 'status' | 'commands'
+> & {
+  readonly ringChanged: () => void;
+  /** Called with the new announcement when peers know a higher incarnation than the stored one. */
+  readonly outlived: (announcement: Announcement) => void;
+  /** Persists a membership event of this node and spreads it; calls `inForce` once it is on disk. */
+  readonly issue: (event: MembershipEvent, inForce?: () => void) => void;
+  readonly saveBook: (book: Book, saved: () => void) => void;
+  readonly receive: MessageHandler;
+  readonly logLevelsChanged: () => void;
+  /** A member says that this node was removed too long ago to come back. */
+  readonly retired: (by: NodeId) => void;
+  /** Stops the node for good. */
+  readonly failed: (reason: string) => void;
+};
+
+export type Components = NodeBasics &
+  NodeHooks & {
+    readonly storage: Storage;
+    readonly map: ClusterMap;
+    readonly ring: RingView;
+    readonly movePause: MovePause;
+    readonly features: ClusterFeatures;
+    readonly peers: Peers;
+    readonly clocks: PeerClocks;
+    readonly witness: Witness;
+    readonly store: RecordStore;
+    readonly completeness: Completeness;
+    readonly rounds: ReapRounds;
+    readonly replica: Replica;
+    readonly admission: AdmissionDesk;
+    readonly nursery: Nursery;
+    readonly coordinators: CoordinatorPorts;
+    readonly readRepairs: ReadRepairs;
+    readonly router: Router;
+    readonly scans: Scans;
+  };
+
+/** Everything that a capability can name among the things it needs. */
+export type Dependencies = Omit<NodeParts, keyof Components> &
+  Components & { readonly clientPort: ClientPort };
+
+/** One run of the node's process. */
+export type Life = { readonly start: StartId; readonly incarnation: number };
+
+export const composeComponents = (
+  parts: NodeParts,
+  { start, incarnation }: Life,
+  hooks: NodeHooks,
+): Components => {
+  const { self, config, clock, random, digest, links, prefixDefaults = [] } = parts;
+  const { tell, events } = hooks;
+  const trace = showingKeys(parts.trace, parts.logKeys ?? 'escaped', digest);
+  const incidents = parts.incidents ?? new Incidents(clock, trace);
+  const storage = countingFailedReads(parts.storage, incidents);
+  const meters = new Meters();
+  const map = new ClusterMap({
+    self,
+    start,
+    storage,
+    digest,
+    clock,
+    trace,
+    founding: parts.founding,
+    announcement: { node: self, incarnation, address: parts.advertise },
+    outlived: hooks.outlived,
+    ignored: (what) => meters.ignored(what),
+    changed: hooks.ringChanged,
+    broadcast: (message) => peers.broadcast(message),
+    failed: (reason) => hooks.failed(`commit failed: ${reason}`),
+  });
+  const { ring } = map;
+  const movePause = new MovePause(ring);
+  const support = parts.featureSupport ?? { features: FEATURES, holdsFeatures: false };
+  const announced = new AnnouncedFeatures(storage, hooks.failed);
+  const features: ClusterFeatures = new ClusterFeatures({
+    self,
+    support,
+    announced,
+    clock,
+    trace,
+    map,
+    linked: () => peers.linked,
+    disconnect: (node, reason) => peers.refuseForFeature(node, reason),
+    issue: hooks.issue,
+    failed: hooks.failed,
+  });
+  const clocks = new PeerClocks(clock, () => ring.nodes().length < 2);
+  const nursery = new Nursery({
+    clock,
+    trace,
+    aliveMax: config.coordinatorsMax,
+    firstRequest: firstNumber(random),
+    watch: parts.watch,
+    host: parts.actorHost,
+  });
+  const inFlight = () => nursery.alive;
+  const admission = new AdmissionDesk({ clock, limits: config.admission, inFlight });
+  const rounds = new ReapRounds({
+    storage,
+    clock,
+    upcomingRequest: () => nursery.upcoming,
+    failed: hooks.failed,
+    keepForgotten: (row) => store.change(() => store.putMeta(META.forgotten, row)),
+  });
+  const witness = new Witness({
+    start,
+    storage,
+    trace,
+    behind: () => completeness.forgetAll(),
+    wantsCommit: () => store.wantCommit(),
+  });
+  const store: RecordStore = new RecordStore({
+    witness,
+    storage,
+    digest,
+    trace,
+    ring,
+    passedMs: () => clocks.passedMs(),
+    limits: config.replica,
+    changed: events.recordChanged,
+    tellBuffer: (type) => tell('writeBuffer', { type }),
+  });
+  const completeness: Completeness = new Completeness({
+    self,
+    storage,
+    trace,
+    ring,
+    store,
+    defaultW: config.defaultW,
+    movesArePaused: () => movePause.isPaused,
+    filled: (partitions) => map.stepIn(partitions),
+    lost: () => tell('antiEntropy', { type: 'exchange.wanted' }),
+  });
+  const replica = new Replica({
+    self,
+    start,
+    store,
+    completeness,
+    rounds,
+    clock,
+    clocks,
+    digest,
+    trace,
+    ring,
+    missed: events.recordMissed,
+    contextSecret: () => map.contextSecret(),
+    limits: config.replica,
+  });
+  const peers: Peers = new Peers({
+    self,
+    links,
+    clock,
+    random,
+    trace,
+    digest,
+    config,
+    trust: parts.peerTrust ?? TRUSTING,
+    hello: () => ({
+      type: 'hello',
+      protocol: PEER_PROTOCOL,
+      cluster: map.cluster,
+      node: self,
+      start,
+      ...support,
+    }),
+    featureRefusal: (hello) => {
+      announced.record(hello);
+      return features.refusalOf(hello.node);
+    },
+    met: (node) => {
+      witness.met(node);
+      completeness.met(node);
+    },
+    firstWords: (node) => [rounds.firstWord, ...witness.greetingOf(node)],
+    digests: () => [
+      clocks.question(),
+      { type: 'gossip.digest', digest: digestOf(map.book) },
+      map.registers.comparison(),
+    ],
+    besides: (node, messages) => witness.besides(node, messages),
+    receive: hooks.receive,
+    linksChanged: events.linksChanged,
+    lost: events.peerLost,
+    isRetired: (node) => map.isRetired(node),
+    retired: hooks.retired,
+  });
+  const send = (to: NodeId, message: PeerMessage): void =>
+    peers.send(to, parts.watch?.stamped(message) ?? message);
+  const readRepairs = new ReadRepairs(clock, config);
+  const shared = {
+    self,
+    config,
+    clock,
+    clocks,
+    trace,
+    ring,
+    store,
+    completeness,
+    rounds,
+    replica,
+    admission,
+    nursery,
+    readRepairs,
+    send,
+  };
+  const coordinators = new CoordinatorPorts({
+    ...shared,
+    madeDurable: (key) => {
+      for (const owner of ring.ownersOf(key)) {
+        if (owner === self) continue;
+        for (const message of witness.progressFor(owner)) peers.send(owner, message);
+      }
+    },
+  });
+  const router = new Router({
+    ...shared,
+    ports: coordinators,
+    prefixDefaults,
+    busyMs: parts.busyMs,
+  });
+  const scans = new Scans({ ...shared, readingModeOf: (key) => router.readingModeOf(key) });
+  let lastNumber = firstNumber(random);
+  return {
+    ...hooks,
+    ...shared,
+    random,
+    digest,
+    storage,
+    meters,
+    incidents,
+    map,
+    movePause,
+    features,
+    peers,
+    witness,
+    coordinators,
+    router,
+    scans,
+    nextNumber: () => ++lastNumber,
+    takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
+  };
+};
+
+/**
+ * Request and batch numbers start at random, so that an answer to a former life matches nothing.
+ * They stay small enough for V8 to store without an object, and for a message to hold in five
+ * bytes.
+ */
+const firstNumber = (random: Random): number => random.integer(2 ** 30);

@@ -1,0 +1,65 @@
+/** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
+import { handling } from '../capability/capability.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { one, total } from '../telemetry/metric-kinds.ts';
+import type { CoordinatorPorts } from './coordinator-ports.ts';
+import type { Nursery } from './nursery.ts';
+import type { ReadRepairs } from './read-repairs.ts';
+import { stateRefusal } from './refusals.ts';
+import type { Router } from './router.ts';
+import type { Scans } from './scans.ts';
+
+type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> & {
+  readonly router: Router;
+  readonly nursery: Nursery;
+  readonly coordinators: CoordinatorPorts;
+  readonly readRepairs: ReadRepairs;
+  readonly scans: Scans;
+};
+
+export const coordinator = (dependencies: Dependencies): Capability => {
+  const { state, takesPart, router, nursery, coordinators, readRepairs, scans } = dependencies;
+  return {
+    messages: {
+      forward: (from, { request, put }, reply) => {
+        const refusal = stateRefusal(state());
+        if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
+        router.forwarded(from, request, put, (result) =>
+          reply({ type: 'forwarded', request, reply: result }),
+        );
+      },
+      forwarded: (from, { request, reply }) => coordinators.forwardReplied(from, request, reply),
+      ...handling(['list', 'listed'], (from, message, reply) => {
+        if (takesPart()) scans.receive(from, message, reply);
+      }),
+    },
+    on: { peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }) },
+    status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),
+    metrics: () => {
+      const { sent, skipped } = readRepairs.report();
+      return [
+        one(
+          'coterie_coordinators',
+          'Requests that this node coordinates, including answered ones that still wait for replicas.',
+          nursery.alive,
+        ),
+        one('coterie_requests_waiting', 'Requests that are not answered yet.', router.waiting),
+        one(
+          'coterie_requests_waiting_limit',
+          'How many requests may wait before more are refused as OVERLOADED; it falls while the event loop is late.',
+          router.room,
+        ),
+        total(
+          'coterie_read_repairs_total',
+          'Records sent to replicas that a read found out of date.',
+          sent,
+        ),
+        total(
+          'coterie_read_repairs_skipped_total',
+          'Read repairs left to anti-entropy because there were too many.',
+          skipped,
+        ),
+      ];
+    },
+  };
+};

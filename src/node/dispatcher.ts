@@ -1,0 +1,55 @@
+/** Dispatches peer messages to their handlers, and drops those that this node must not act on. */
+import type { PeerMessage } from '../wire/peer-messages.ts';
+import type { CapabilitySet } from './capability/capability-set.ts';
+import type { MessageHandler } from './capability/capability.ts';
+import type { Components } from './components.ts';
+
+type Dependencies = Pick<
+  Components,
+  'map' | 'rounds' | 'admission' | 'replica' | 'coordinators' | 'takesPart'
+>;
+
+/** Messages about the cluster that carry no records. Even a node that is gone may send them. */
+const ALWAYS_ACCEPTED: ReadonlySet<PeerMessage['type']> = new Set([
+  'gossip.digest',
+  'gossip.known',
+  'gossip.events',
+  'registers.digest',
+  'registers.known',
+  'ping',
+  'pong',
+  'round.at',
+]);
+
+export const dispatcher =
+  (
+    { map, rounds, admission, replica, coordinators, takesPart }: Dependencies,
+    capabilities: CapabilitySet,
+  ): MessageHandler =>
+  (from, message, reply) => {
+    // Records of such a sender may have been deleted and purged since (RULES A9, C8).
+    const isOutdated = map.isTooLate(from) || rounds.isImage(from);
+    if (isOutdated && !ALWAYS_ACCEPTED.has(message.type)) return;
+    // These records were read before a fence (A9), so the sender is told of the round it missed.
+    if (carriesRecords(message) && message.round < rounds.floor) return reply(rounds.firstWord);
+    // Reads and writes are nearly all of the traffic, and skip the table of handlers.
+    switch (message.type) {
+      case 'write':
+      case 'sync':
+      case 'read':
+        admission.served();
+        if (takesPart()) replica.receive(message, reply);
+        return;
+      case 'written':
+      case 'answer':
+      case 'refused':
+        return coordinators.replicaReplied(from, message);
+      default:
+        for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
+    }
+  };
+
+const carriesRecords = (
+  message: PeerMessage,
+): message is Extract<PeerMessage, { type: 'write' | 'deliver' | 'surrender' }> =>
+  message.type === 'write' || message.type === 'deliver' || message.type === 'surrender';

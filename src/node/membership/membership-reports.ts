@@ -1,0 +1,82 @@
+/** What operators are told of the members of the cluster, and of its features. */
+import { pendingText } from '../../core/ring/features.ts';
+import type { Metric } from '../../ports/metric.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { gauge, one } from '../telemetry/metric-kinds.ts';
+import { NODE_STATES } from '../telemetry/status.ts';
+import type { NodeStatus, Status } from '../telemetry/status.ts';
+import type { ClusterFeatures } from './cluster-features.ts';
+import type { ClusterMap } from './cluster-map.ts';
+import { joinCommand } from './join-command.ts';
+import type { Place } from './join-command.ts';
+
+type Sources = Pick<NodeBasics, 'self' | 'state'> & {
+  readonly map: ClusterMap;
+  readonly ring: RingView;
+  readonly store: Pick<RecordStore, 'hints'>;
+  readonly features: ClusterFeatures;
+  readonly place?: Place | undefined;
+};
+
+export const membershipStatus = (sources: Sources): Partial<Status> => {
+  const { self, state, map, ring, store, features } = sources;
+  const { members, n, partitions } = ring.inForce;
+  const nodes = ring.nodes().map((id): NodeStatus => {
+    const member = members.find((each) => each.id === id);
+    const health = ring.healthOf(id);
+    const asMember = id === self ? state() : health === 'down' ? 'unknown' : 'serving';
+    const asOwner = ring.isRemoved(id) ? 'removed' : 'leaving';
+    return {
+      id,
+      state: member === undefined ? asOwner : asMember,
+      health,
+      zone: member?.zone ?? '',
+      weight: member?.weight ?? 0,
+      address: map.addressOf(id),
+      partitions: ring.partitionsOf(id),
+      hints: id === self ? store.hints.total : store.hints.countOf(id),
+    };
+  });
+  return { node: self, cluster: map.cluster, n, partitions, nodes, features: features.report() };
+};
+
+export const membershipNotes = (sources: Sources): readonly (string | false)[] => {
+  const { self, map, ring, features, place } = sources;
+  const { members, retired, n } = ring.inForce;
+  const isWaiting = !members.some(({ id }) => id === self) && !retired.includes(self);
+  return [
+    map.twinAddress !== undefined &&
+      `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
+    ...features.report().pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    members.length < n &&
+      `replicas of each key: ${members.length} of ${n}; nodes: ${members.length}`,
+    isWaiting &&
+      `${self} is no member yet: let it in with \`${joinCommand(self, place)}\` or \`node replace\``,
+  ];
+};
+
+export const membershipMetrics = ({ self, state, ring, features }: Sources): readonly Metric[] => {
+  const { enabled, pending } = features.report();
+  return [
+    gauge(
+      'coterie_state',
+      '1 for the state that this node is in, 0 for the others.',
+      NODE_STATES.map((each) => ({ labels: { state: each }, value: Number(each === state()) })),
+    ),
+    one(
+      'coterie_partitions_owned',
+      'Partitions of which this node owns a replica.',
+      ring.partitionsOf(self),
+    ),
+    gauge(
+      'coterie_feature_enabled',
+      '1 if a cluster feature is enabled, 0 while it waits for some node.',
+      [
+        ...enabled.map((feature) => ({ labels: { feature }, value: 1 })),
+        ...pending.map(({ feature }) => ({ labels: { feature }, value: 0 })),
+      ],
+    ),
+  ];
+};

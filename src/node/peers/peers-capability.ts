@@ -1,0 +1,71 @@
+/** Links to other nodes, and what they tell of the time. */
+import { ageText } from '../../core/base/age-text.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { counter, gauge, total } from '../telemetry/metric-kinds.ts';
+import type { PeerClocks } from './peer-clocks.ts';
+import type { Route } from './peer-route.ts';
+import type { Peers } from './peers.ts';
+
+type Dependencies = Pick<NodeBasics, 'self' | 'meters'> & {
+  readonly peers: Peers;
+  readonly clocks: PeerClocks;
+};
+
+export const peerLinks = ({ self, meters, peers, clocks }: Dependencies): Capability => ({
+  messages: {
+    ping: (_, message, reply) => reply(clocks.answerTo(message)),
+    pong: (from, message) => clocks.heard(from, message),
+  },
+  status: () => ({ peerMailDropped: peers.dropped, shutOut: peers.isShutOut }),
+  notes: () => [
+    peers.outdated !== undefined && `the others refuse ${self}: ${peers.outdated}`,
+    clockNote(self, clocks.aheadMs),
+    ...peers.routes.map((route) => routeNote(self, route)),
+  ],
+  metrics: () => {
+    // The answers arrive in time for the next scrape.
+    for (const peer of peers.linked) peers.send(peer, clocks.question());
+    return [
+      total(
+        'coterie_peer_mail_dropped_total',
+        'Messages to other nodes that were dropped because the link was down or full.',
+        peers.dropped,
+      ),
+      counter(
+        'coterie_peer_nonsense_total',
+        'Invalid peer messages ignored, by subject.',
+        [...meters.nonsense].map(([about, value]) => ({ labels: { about }, value })),
+      ),
+      gauge(
+        'coterie_peer_clock_offset_seconds',
+        "How far a peer's clock is ahead of this node's, measured at the previous scrape.",
+        [...clocks.offsets(peers.linked)].map(([peer, ms]) => ({
+          labels: { peer },
+          value: ms / 1000,
+        })),
+      ),
+    ];
+  },
+});
+
+const clockNote = (self: NodeId, aheadMs: number): string | false => {
+  const way = aheadMs > 0 ? 'ahead of' : 'behind';
+  return (
+    aheadMs !== 0 &&
+    `the clock of ${self} is ${ageText(Math.abs(aheadMs))} ${way} most others: set it`
+  );
+};
+
+/** Says who answers at an address where a node of this cluster should be. */
+const routeNote = (self: NodeId, { address, otherCluster, isUnproved }: Route): string | false => {
+  if (isUnproved) {
+    const advice = 'give all nodes the same cluster secret, and certificates of one CA';
+    return `${address} and ${self} refuse each other: ${advice}`;
+  }
+  if (otherCluster === undefined) return false;
+  const advice =
+    'if that was founded by mistake, back it up, restore it here, and start its nodes on empty ' +
+    'directories without --bootstrap';
+  return `${address} is in another cluster, ${otherCluster}: ${advice}`;
+};

@@ -1,0 +1,94 @@
+/**
+ * This node as a replica: it accepts batches of records, and keeps track with its peers of who
+ * owns each partition and who holds all of it (RULES C1, C7). Single reads and writes go to the
+ * replica straight from the dispatcher.
+ */
+import { digestOf } from '../../core/ring/gossip.ts';
+import { handling } from '../capability/capability.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { Witness } from '../storage/witness.ts';
+import { one } from '../telemetry/metric-kinds.ts';
+import type { Completeness } from './completeness.ts';
+import type { ReapRounds } from './reap-rounds.ts';
+import type { Replica } from './replica.ts';
+
+type Dependencies = Pick<NodeBasics, 'self' | 'state' | 'takesPart'> & {
+  readonly peers: Peers;
+  readonly map: ClusterMap;
+  readonly store: RecordStore;
+  readonly witness: Witness;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly rounds: ReapRounds;
+};
+
+export const replication = (dependencies: Dependencies): Capability => {
+  const { state, takesPart, peers, map, store, witness, replica, completeness, rounds } =
+    dependencies;
+  const dropLeavers = (): void => map.dropLeavers((each) => completeness.canSpareLeavers(each));
+  return {
+    messages: {
+      deliver: (_, message, reply) => {
+        if (!takesPart() || !replica.takeAll(message)) return;
+        store.whenAllDurable(() => reply({ type: 'delivered', batch: message.batch }));
+      },
+      'gossip.digest': (from, { digest }) => {
+        if (digest === digestOf(map.book)) completeness.foundEqual(from, 'history');
+      },
+      ...handling(['registers.digest', 'registers.known'], (from, message, reply) => {
+        const answers = map.registers.hear(message);
+        for (const answer of answers) reply(answer);
+        if (answers.length === 0 && message.type === 'registers.digest') {
+          completeness.foundEqual(from, 'registers');
+        }
+      }),
+      lacking: (from, message) => completeness.heard(from, message),
+      ...handling(['progress', 'remembered'], (from, message, reply) => {
+        const answer = witness.hear(from, message);
+        if (answer !== undefined) reply(answer);
+      }),
+      'round.at': (from, message, reply) => {
+        // A node that has left holds nothing, so a missed round does not make its disk an old image.
+        if (state() !== 'left') rounds.hear(from, message, reply);
+      },
+    },
+    on: {
+      ringChanged: () => {
+        completeness.ringChanged();
+        dropLeavers();
+      },
+      housekeeping: () => {
+        const [peer, news] = [peers.anyLinked, completeness.news()];
+        if (peer !== undefined) peers.send(peer, map.registers.comparison());
+        for (const each of peers.linked) {
+          for (const message of [...witness.progressFor(each), ...news]) peers.send(each, message);
+        }
+        dropLeavers();
+      },
+    },
+    status: () => ({ incomplete: completeness.missing().length }),
+    notes: () => notesOf(dependencies),
+    metrics: () => [
+      one(
+        'coterie_partitions_incomplete',
+        'Owned partitions that are being refilled; until then other owners answer their reads.',
+        completeness.missing().length,
+      ),
+    ],
+  };
+};
+
+const notesOf = ({ self, witness, completeness }: Dependencies): readonly (string | false)[] => {
+  const incomplete = completeness.missing().length;
+  if (incomplete === 0) return [];
+  return [
+    witness.isBehind &&
+      `the disk of ${self} was wiped or put back: peers remember more than is on it`,
+    completeness.isCopy &&
+      `the data directory of ${self} is a copy: it may lack what was written since`,
+    `${self} refills ${incomplete} partitions: until then only the other owners answer reads, and \`coterie repair status\` tells how far it is`,
+  ];
+};

@@ -1,0 +1,81 @@
+/** The node's own disk: the write buffer, the row cache and the data file. */
+import { ageText } from '../../core/base/age-text.ts';
+import type { Metric } from '../../ports/metric.ts';
+import type { Storage } from '../../ports/storage.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { counter, gauge, one, total } from '../telemetry/metric-kinds.ts';
+import { Committer } from './committer.ts';
+import type { RecordStore } from './record-store.ts';
+
+type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 'tell'> & {
+  readonly storage: Storage;
+  readonly store: RecordStore;
+  readonly failed: (reason: string) => void;
+};
+
+/** A healthy disk commits in far less time, even when it is busy. */
+const SLOW_COMMIT_MS = 1000;
+
+export const localStorage = (dependencies: Dependencies): Capability => {
+  const { self, config, store } = dependencies;
+  const committer = new Committer(dependencies);
+  const remedy = (): string =>
+    store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
+      ? 'it is too full even for deletes: remove other files from the disk or enlarge it'
+      : 'deletes go on, and make room';
+  return {
+    actors: { writeBuffer: { groupCommitMs: config.groupCommitMs, ports: committer } },
+    status: () => ({
+      buffered: store.buffered,
+      damaged: store.corruptFound,
+      rowCache: store.rowCache,
+    }),
+    notes: () => [
+      store.refusal === 'INSUFFICIENT_STORAGE' &&
+        `the disk of ${self} is full: it takes no writes until there is room, only nodes with room do; ${remedy()}`,
+      committer.waitsForMs >= SLOW_COMMIT_MS &&
+        `the disk of ${self} has not answered for ${ageText(committer.waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
+    ],
+    metrics: () => metricsOf(dependencies),
+  };
+};
+
+const metricsOf = ({ storage, store }: Dependencies): readonly Metric[] => {
+  const { fileBytes, freeBytes } = storage.usage();
+  const tables = storage.pages?.() ?? [];
+  return [
+    one('coterie_buffered_objects', 'Changes in memory that are not on disk yet.', store.buffered),
+    counter(
+      'coterie_row_cache_reads_total',
+      'Reads of stored rows, by whether the row cache had them.',
+      (['hits', 'misses'] as const).map((outcome) => ({
+        labels: { outcome },
+        value: store.rowCache[outcome],
+      })),
+    ),
+    one(
+      'coterie_row_cache_bytes',
+      'Memory taken by the row cache; it grows up to replica.rowCacheBytes.',
+      store.rowCache.bytes,
+    ),
+    total(
+      'coterie_damaged_rows_total',
+      'Reads that found a row with a wrong checksum.',
+      store.corruptFound,
+    ),
+    one('coterie_storage_file_bytes', 'Size of the data file.', fileBytes),
+    one('coterie_storage_free_bytes', 'Free space on the disk of the data file.', freeBytes),
+    gauge(
+      'coterie_storage_pages',
+      'Pages of the data file, by table; `free` pages can be reused.',
+      tables.map(({ table, pages }) => ({ labels: { table }, value: pages })),
+    ),
+    gauge(
+      'coterie_storage_entries',
+      'Entries in the data file, by table.',
+      tables.flatMap(({ table, entries }) =>
+        entries === undefined ? [] : [{ labels: { table }, value: entries }],
+      ),
+    ),
+  ];
+};

@@ -1,0 +1,69 @@
+/** Gives away the records of partitions that this node does not own (RULES C6), and reports on moves. */
+import type { DeskParts } from '../background/desk-parts.ts';
+import type { AdminCommand } from '../capability/admin-commands.ts';
+import { handling } from '../capability/capability.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { MovePause } from '../ring/move-pause.ts';
+import { StalledMoves } from './stalled-moves.ts';
+import { TransferDesk } from './transfer-desk.ts';
+import {
+  transferMetrics,
+  transferNotes,
+  transferStatusOf,
+  transferSummary,
+} from './transfer-reports.ts';
+
+type Dependencies = DeskParts &
+  Pick<NodeBasics, 'send' | 'tell' | 'isSilent'> & {
+    readonly peers: Peers;
+    readonly movePause: MovePause;
+  };
+
+export const transfer = (dependencies: Dependencies): Capability => {
+  const { config, tell, isSilent, movePause } = dependencies;
+  const transfers = new TransferDesk({
+    ...dependencies,
+    movesArePaused: () => movePause.isPaused,
+    tell: (event) => tell('transfer', event),
+  });
+  const stalledMoves = new StalledMoves({ ...dependencies, transfers });
+  const sources = { ...dependencies, transfers, stalledMoves };
+  const wake = (): void => tell('transfer', { type: 'transfer.wanted' });
+  const answeringStatusAfter =
+    (act: () => void): AdminCommand =>
+    (_, answer) => {
+      act();
+      answer(transferStatusOf(sources));
+    };
+  return {
+    actors: {
+      transfer: {
+        ports: transfers,
+        roundMs: config.gossipIntervalMs,
+        confirmTimeoutMs: config.exchangeRepairTimeoutMs,
+      },
+    },
+    messages: {
+      ...handling(['offer', 'surrender'], (_, message, reply) => {
+        // An old register may still name a node that has left, and records given to it would be lost.
+        if (!isSilent()) transfers.asked(message, reply);
+      }),
+      ...handling(['offer.answered', 'offer.refused', 'surrendered'], (from, message) =>
+        transfers.answered(from, message),
+      ),
+    },
+    on: { ringChanged: wake, healthChanged: () => stalledMoves.looked() },
+    commands: {
+      'transfers.status': (_, answer) => answer(transferStatusOf(sources)),
+      'transfers.pause': answeringStatusAfter(() => movePause.set('paused')),
+      'transfers.resume': answeringStatusAfter(() => {
+        movePause.set('running');
+        wake();
+      }),
+    },
+    status: () => ({ transfers: transferSummary(sources) }),
+    notes: () => transferNotes(sources),
+    metrics: () => transferMetrics(sources),
+  };
+};

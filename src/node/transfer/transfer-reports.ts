@@ -1,0 +1,153 @@
+/** What operators are told of partitions that move and nodes that leave. */
+import { ageText } from '../../core/base/age-text.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { Metric } from '../../ports/metric.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { MovePause } from '../ring/move-pause.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { gauge, total } from '../telemetry/metric-kinds.ts';
+import type { Awaited, Status } from '../telemetry/status.ts';
+import type { StalledMoves } from './stalled-moves.ts';
+import type { TransferDesk } from './transfer-desk.ts';
+
+type Sources = {
+  readonly self: NodeId;
+  readonly ring: RingView;
+  readonly peers: Pick<Peers, 'linked'>;
+  readonly store: Pick<RecordStore, 'hints'>;
+  readonly movePause: MovePause;
+  readonly transfers: Pick<TransferDesk, 'departing' | 'given' | 'sent'>;
+  readonly stalledMoves: StalledMoves;
+};
+
+/** The answer to `transfers.status`: the moves of the whole cluster, and this node's part in them. */
+export type TransferStatus = {
+  readonly node: NodeId;
+  readonly moving: readonly {
+    readonly partition: number;
+    readonly version: number;
+    /** Owners now, those of them who will go, and those who are still filling themselves. */
+    readonly owners: readonly NodeId[];
+    readonly leaving: readonly NodeId[];
+    readonly arriving: readonly NodeId[];
+  }[];
+  /** Nodes on their way out, which may still hand over what they hold when no partition moves. */
+  readonly leavers: readonly NodeId[];
+  /** Partitions this node fills itself for, and such it keeps something of for others. */
+  readonly filling: number;
+  readonly departing: number;
+  /** Records given away since the start. */
+  readonly given: number;
+  /** Of them such that an owner lacked, counted for each owner, and their bytes. */
+  readonly sent: { readonly records: number; readonly bytes: number };
+  readonly paused: boolean;
+  /** Nodes that are down and hold moves up. */
+  readonly waitsFor: readonly Awaited[];
+};
+
+export const transferStatusOf = (sources: Sources): TransferStatus => {
+  const { self, ring, movePause, transfers, stalledMoves } = sources;
+  return {
+    node: self,
+    moving: ring.moving().map((partition) => {
+      const owners = ring.ownersIn(partition);
+      const target = ring.targetOf(partition);
+      return {
+        partition,
+        version: ring.versionOf(partition),
+        owners,
+        leaving: owners.filter((node) => !target.includes(node)),
+        arriving: ring.newcomersOf(partition),
+      };
+    }),
+    leavers: ring.leavers(),
+    filling: ring.arriving().length,
+    departing: transfers.departing().length,
+    given: transfers.given,
+    sent: transfers.sent,
+    paused: movePause.isPaused,
+    waitsFor: stalledMoves.awaited(),
+  };
+};
+
+export const transferSummary = (sources: Sources): Status['transfers'] => {
+  const { ring, movePause, transfers, stalledMoves } = sources;
+  return {
+    arriving: ring.arriving().length,
+    departing: transfers.departing().length,
+    moving: ring.moving().length,
+    recordsGiven: transfers.given,
+    paused: movePause.isPaused,
+    waitsFor: stalledMoves.awaited(),
+  };
+};
+
+export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[] => [
+  gauge(
+    'coterie_partitions_moving',
+    'Partitions that this node is receiving (arriving), holds without owning them (departing), or that move anywhere in the cluster.',
+    [
+      { labels: { part: 'arriving' }, value: ring.arriving().length },
+      { labels: { part: 'departing' }, value: transfers.departing().length },
+      { labels: { part: 'anywhere' }, value: ring.moving().length },
+    ],
+  ),
+  total(
+    'coterie_transferred_records_total',
+    'Records handed to their owners and deleted here.',
+    transfers.given,
+  ),
+];
+
+export const transferNotes = (sources: Sources): readonly (string | false)[] => {
+  const { self, ring, movePause, stalledMoves } = sources;
+  const moving = ring.moving().length;
+  return [
+    moving > 0 && `${moving} partitions are still moving`,
+    movePause.isPaused && `${self} has paused its moves: go on with \`coterie transfers resume\``,
+    ...leaverNotes(sources),
+    ...stalledMoves.awaited().map(waitNote),
+    ring.inForce.retired.includes(self) && ownDepartureNote(sources),
+  ];
+};
+
+/** A leaver owns its partitions until others can answer for them, and then gives away what it holds. */
+const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
+  const down = ring.inForce.members.flatMap(({ id }) => (ring.healthOf(id) === 'down' ? [id] : []));
+  const until = down.length === 0 ? '' : `, perhaps until ${down.join(', ')} is back or removed`;
+  return ring
+    .leavers()
+    .filter((node) => node !== self)
+    .map((node) => {
+      const owned = ring.partitionsOf(node);
+      if (!peers.linked.includes(node)) {
+        return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node)}`;
+      }
+      return owned > 0
+        ? `${node} is leaving: it serves on until others answer for its ${owned} partitions`
+        : `${node} is leaving: it owns nothing any more, and hands over what it holds${until}`;
+    });
+};
+
+/** A node that only restarts is back by then, so nobody is told earlier to remove it. */
+const RESTART_MS = 10_000;
+
+const waitNote = ({ node, partitions, downForMs }: Awaited): string => {
+  const waiting = `${partitions} partitions wait for ${node}, down for ${ageText(downForMs)}`;
+  return downForMs < RESTART_MS ? waiting : `${waiting}: ${adviceOn(node)}`;
+};
+
+const adviceOn = (node: NodeId): string =>
+  `start it again or, if it is dead for good, \`coterie node remove ${node}\`: what only it holds is lost then`;
+
+const ownDepartureNote = ({ self, ring, store, transfers }: Sources): string => {
+  if (ring.hasLeft(self)) {
+    return `${self} has left and holds nothing any more: stop it, and delete its directory`;
+  }
+  const left = ring.partitionsOf(self) + transfers.departing().length;
+  if (left + store.hints.total > 0) {
+    return `${self} is a member no more: it still hands over ${left} partitions and ${store.hints.total} hints`;
+  }
+  return `${self} is a member no more and has handed over everything: it is about to say so`;
+};

@@ -1,0 +1,129 @@
+/** The layout: which folder may import which, and that the tests lie where their subjects do. */
+import * as assert from 'node:assert/strict';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { suite } from './suite.ts';
+
+const layout = suite('the layout');
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+/** Each top folder, with the top folders and packages that it may import. */
+const LAYERS = {
+  core: '',
+  wire: 'core cbor-x',
+  ports: 'core wire xstate',
+  actors: 'core wire ports xstate',
+  host: 'core ports xstate',
+  adapters: 'core wire ports lmdb ws pino prom-client node:',
+  node: 'core wire ports actors host xstate',
+  client: 'core wire ports actors host ws @noble/hashes node:',
+  sim: 'core wire ports actors node',
+  inspector: 'core wire ports actors node client sim xstate',
+  server: 'core ports adapters node client inspector node:',
+  index: 'core ports adapters node client inspector server node:',
+  cli: 'core adapters node client sim inspector server index commander node:',
+  build: 'node:',
+};
+
+/** Folders with a list of their own. `charts` is made by the page's build. */
+const EXCEPTIONS = {
+  'src/sim': `${LAYERS.sim} adapters client`,
+  'src/inspector/page': 'core inspector preact @preact/signals charts',
+  'src/inspector/build': 'actors inspector esbuild elkjs xstate node:',
+};
+
+/**
+ * The folders inside each top folder, in order: each may import only those before it. `*` stands
+ * for every folder that is not named, and those do not import each other. `.` is the top folder.
+ */
+const ORDER = {
+  core: 'base input access collections record ring quorum merkle load backup',
+  node: 'config telemetry capability peers ring storage membership replica background coordinator streaming * .',
+  client: 'datatypes transport api .',
+  sim: 'runtime world checkers runner .',
+  inspector: 'data recorder . page build',
+  cli: 'shared data admin backup run .',
+};
+
+const filesIn = (folder) =>
+  readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
+    .filter((path) => /\.tsx?$/.test(path))
+    .map((path) => join(folder, path));
+
+const IMPORT = /(?:^|\n)\s*(?:import|export)\b[^'";]*?from '([^']+)'|import\('([^']+)'\)/g;
+
+const sources = [...filesIn('src'), ...filesIn('actors')];
+
+/** Every import of the source, type imports included. `to` is a file, or else a package. */
+const imports = sources.flatMap((from) =>
+  [...readFileSync(join(ROOT, from), 'utf8').matchAll(IMPORT)].map((match) => {
+    const name = match[1] ?? match[2];
+    const isFile = name.startsWith('.');
+    return { from, isFile, to: isFile ? join(dirname(from), name) : name };
+  }),
+);
+
+const layerOf = (file) => basename(file.split('/')[file.startsWith('src/') ? 1 : 0], '.ts');
+const packageOf = (name) => /^(?:node:|@[^/]+\/[^/]+|[^/]+)/.exec(name)[0];
+const shown = (broken) => broken.map(({ from, to }) => `${from} imports ${to}`);
+
+layout('a top folder imports only the layers and packages on its list', () => {
+  assert.ok(imports.length > 1000);
+  const broken = imports.filter(({ from, to, isFile }) => {
+    const allowed = EXCEPTIONS[dirname(from)] ?? LAYERS[layerOf(from)];
+    assert.ok(allowed !== undefined, `${from} is in no known layer`);
+    const target = isFile ? layerOf(to) : packageOf(to);
+    return !(isFile && target === layerOf(from)) && !allowed.split(' ').includes(target);
+  });
+  assert.deepEqual(shown(broken), []);
+});
+
+layout('no layer lists one that comes after it, so no two import each other', () => {
+  const layers = Object.keys(LAYERS);
+  for (const [at, layer] of layers.entries()) {
+    const later = LAYERS[layer].split(' ').filter((name) => layers.indexOf(name) >= at);
+    assert.deepEqual(later, [], layer);
+  }
+});
+
+layout('inside a top folder, a folder imports only those before it', () => {
+  const rankOf = (file) => {
+    const order = (ORDER[layerOf(file)] ?? '.').split(' ');
+    const [, , folder = '.'] = dirname(file).split('/');
+    const rank = order.indexOf(order.includes(folder) ? folder : '*');
+    assert.ok(rank >= 0, `${file} is in a folder that has no place in the order`);
+    return rank;
+  };
+  const broken = imports.filter(({ from, to, isFile }) => {
+    const isInside = isFile && layerOf(from) === layerOf(to) && dirname(from) !== dirname(to);
+    return isInside && rankOf(to) >= rankOf(from);
+  });
+  assert.deepEqual(shown(broken), []);
+});
+
+layout('the test of a source file lies in the folder of the same name', () => {
+  const misplaced = filesIn('test').filter((test) => {
+    const [, top] = test.split('/');
+    if (!['core', 'node', 'client', 'inspector'].includes(top)) return false;
+    const mirror = dirname(test).replace('test', 'src');
+    const namesakes = sources.filter(
+      (file) => layerOf(file) === top && basename(file, '.ts') === basename(test, '.test.ts'),
+    );
+    const isElsewhere = namesakes.length > 0 && !namesakes.some((file) => dirname(file) === mirror);
+    return isElsewhere || !existsSync(join(ROOT, mirror));
+  });
+  assert.deepEqual(misplaced, []);
+});
+
+layout('the list of files that the linter leaves out names only files that exist', () => {
+  const listed = readFileSync(join(ROOT, '.ci/unlinted-files'), 'utf8').trim().split('\n');
+  assert.deepEqual(
+    listed.filter((file) => !existsSync(join(ROOT, file))),
+    [],
+  );
+  // They are files from before the linter, so the list can only shrink.
+  assert.ok(listed.length <= 630, `${listed.length} files`);
+});
+
+layout.run();
