@@ -102,7 +102,7 @@ command('a change of membership names the moves to follow only if there are any'
   const change = async (...args: readonly string[]): Promise<string> =>
     (await cli(['node', ...args, '--yes'], node.url)).stdout;
   const zoned = await change('set-zone', 'n1', 'r1');
-  assert.match(zoned, /^none of 256 partitions gets another owner/);
+  assert.match(zoned, /^none of the 256 partitions is copied to another node/);
   assert.doesNotMatch(zoned, /transfers/);
   assert.match(await change('leave', 'n3'), /^none of .*ends when n3 has handed over/s);
 });

@@ -370,13 +370,23 @@ operator(
       await cluster.until(({ nodes }) => nodes.some(({ hints }) => hints > 0));
       const [kept] = await json<{ answer: { targets: { target: string }[] } }[]>(['hints'], url);
       assert.equal(kept!.answer.targets[0]?.target, 'n2');
+      const { stdout: table } = await cli(['status'], url);
+      assert.match(table, /^n1 \* .* 256 +- +ws:/m, 'a hint counts only for the node it is for');
+      assert.match(table, /^n2 .* 256 +1 +ws:/m);
+      assert.match(table, /^hints: n1 keeps 1 write to deliver/m);
       const [top] = await json<{ answer: { keys: { key: string }[] } }[]>(['top-keys'], url);
       assert.equal(top!.answer.keys[0]?.key, 'hot');
       const ofHot = await cli(['explain', 'hot'], url);
       assert.match(ofHot.stdout, /^n1 +owner +[0-9a-f]{16} .* n2$/m);
-      assert.match(ofHot.stdout, /\nthe owners that answered are equal\nvector \w/);
+      assert.match(
+        ofHot.stdout,
+        /\nthe owners that answered hold the same data\nversion vector: \w/,
+      );
       const ofNothing = await cli(['explain', 'never written'], url);
-      assert.match(ofNothing.stdout, /\nthe owners that answered are equal\nno slow, failed/);
+      assert.match(
+        ofNothing.stdout,
+        /\nthe owners that answered hold the same data\nno slow, failed/,
+      );
       const story = await cli(['story', 'n2.1'], url);
       assert.deepEqual([story.code, /no answer from n2/.test(story.stderr)], [3, true]);
       await cluster.until(({ nodes }) => nodes.some(({ health }) => health === 'down'));
@@ -442,7 +452,7 @@ operator('the log names the story of a slow request, and that tells it step by s
     assert.ok(listed.some(({ cause, why }) => cause === name && why === 'slow'));
     const told = await cli(['story', name], node.url);
     assert.equal(told.code, 0, told.stderr);
-    assert.match(told.stdout, /state .*writing/);
+    assert.match(told.stdout, /  waiting for replicas w=/);
     assert.doesNotMatch(told.stdout, /undefined/);
     const unknown = await cli(['story', 'solo.1'], node.url);
     assert.deepEqual([unknown.code, /no node has/.test(unknown.stderr)], [1, true]);
@@ -456,7 +466,7 @@ operator('a node without an inspector says why it has no stories', async () => {
     ...{ dataDir: join(dir, 'untold'), id: 'solo', logLevel: 'silent', admin: 'off' },
   });
   const { code, stderr } = await cli(['story'], node.url);
-  assert.deepEqual([code, /solo keeps no stories.*--admin/.test(stderr)], [1, true], stderr);
+  assert.deepEqual([code, /solo records no requests.*--admin/.test(stderr)], [1, true], stderr);
 });
 
 operator(

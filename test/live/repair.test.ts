@@ -24,27 +24,24 @@ repair(
         'n3 equal',
       ]);
       const words = await cli(['repair', '--partition', '7', '--since', '1h'], url);
-      assert.match(words.stdout, /^partition 7: .*n[23] equal, 0 taken, 0 given/m);
+      assert.match(words.stdout, /^partition 7: .*n[23] equal, 0 received, 0 sent/m);
 
       const table = await cli(['repair', 'status'], url);
-      assert.match(table.stdout, /^n1: 0 partitions being refilled, 0 damaged rows found$/m);
+      assert.match(table.stdout, /^n1: 0 partitions being rebuilt, 0 damaged records found$/m);
       assert.match(table.stdout, /^n2 +\d+ +\d+ +\d+ m?s ago/m);
       const json = await cli(['repair', 'status', '--json', '--url', url]);
       const status = JSON.parse(json.stdout) as RepairStatus;
       assert.deepEqual([status.node, status.run?.run, status.run?.partition], ['n1', 2, 7]);
       const scrub = await cli(['repair', 'scrub'], url);
       assert.equal(scrub.code, 0, scrub.stderr);
-      assert.match(
-        scrub.stdout,
-        /^scrub resting: [12] rounds, .* 0 damaged, 0 misplaced, 0 leaves/m,
-      );
+      assert.match(scrub.stdout, /^scrub idle: [12] completed, .* checked, no damage found$/m);
 
       await cluster.kill('n3');
       await cluster.until(({ nodes }) => nodes.some(({ health }) => health === 'down'));
       const partial = await cli(['repair'], url);
       assert.equal(partial.code, 3, partial.stdout);
       assert.match(partial.stdout, /n2 equal.*n3 unreachable|n3 unreachable.*n2 equal/);
-      assert.match(partial.stderr, /not compared with n3/);
+      assert.match(partial.stderr, /could not finish comparing with n3/);
 
       const beyond = await cli(['repair', '--partition', '256'], url);
       assert.equal(beyond.code, 2, beyond.stderr);

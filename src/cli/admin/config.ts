@@ -19,7 +19,7 @@ type ConfigFlags = {
 export const addConfigCommand = (program: Command): void => {
   const config = withSettings(program.command('config'));
   config
-    .description('list every setting; takes the flags, variables and file that start takes')
+    .description('list every setting; accepts the same flags, variables and file as start')
     .option('--effective', 'show the value of each setting and where it comes from')
     .option('--json', 'print JSON')
     .option('--markdown', 'print CONFIGURATION.md')
@@ -32,7 +32,7 @@ export const addConfigCommand = (program: Command): void => {
       else process.stdout.write(flags.effective === true ? effective(settings) : all(settings));
     });
   shows(config.command('running'), 'config running --url ws://127.0.0.1:7400')
-    .description('the current limits and log levels of a running node')
+    .description('show the current limits and log levels of a running node')
     .action((_: unknown, command: Command) => {
       const flags = command.optsWithGlobals<OperatorFlags>();
       return showing(flags, (client) => ask<Running>(client, 'config.show'), runningText);
@@ -42,8 +42,8 @@ export const addConfigCommand = (program: Command): void => {
     'config set lingerMs 500ms --every-node',
     'config set logLevel.handoff debug',
   )
-    .description('change a live setting of a running node; it holds until the process ends')
-    .option('--every-node', 'on all nodes, not only the one of --url')
+    .description('change a live setting of a running node; the change lasts until it restarts')
+    .option('--every-node', 'change all nodes, not only the node at --url')
     .action((name: string, value: string, _: unknown, command: Command) => {
       const flags = command.optsWithGlobals<OperatorFlags>();
       return withClient(flags, (client) => set(client, name, value, flags));

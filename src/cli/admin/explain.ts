@@ -15,8 +15,8 @@ const REQUESTS_MAX = 10;
 
 export const addExplainCommands = (program: Command): void => {
   shows(program.command('hints'), 'hints --every-node --watch')
-    .description('hints kept for nodes that missed writes: how many, for whom, since when')
-    .option('--every-node', 'ask all nodes, not only the one of --url')
+    .description('show hints: writes that are kept for a node that missed them')
+    .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: OperatorFlags) =>
       showing(
         flags,
@@ -25,9 +25,9 @@ export const addExplainCommands = (program: Command): void => {
       ),
     );
   shows(program.command('top-keys'), 'top-keys --many 20 --watch')
-    .description('the most requested keys of the last minutes, from a sample of the requests')
-    .option('--many <count>', 'how many, up to 100', integer, 10)
-    .option('--every-node', 'ask all nodes, not only the one of --url')
+    .description('show the most requested keys of the last minutes, estimated from a sample')
+    .option('--many <count>', 'number of keys to show, up to 100', integer, 10)
+    .option('--every-node', 'ask all nodes, not only the node at --url')
     .action((flags: OperatorFlags & { readonly many: number }) =>
       showing(
         flags,
@@ -37,7 +37,7 @@ export const addExplainCommands = (program: Command): void => {
     );
   shows(program.command('explain').argument('<key>'), 'explain cart:alice')
     .description(
-      'where a key lives, what each node holds of it, and its last requests; never the value',
+      'show where a key is stored, its versions on each node and its recent requests, but not its value',
     )
     .addOption(escapedOption())
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
@@ -126,7 +126,7 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   const hashes = new Set(found.filter(({ node }) => owners.includes(node)).map(({ hash }) => hash));
   const rows = found.map(({ node, complete, record, hintsFor, hash }) => [
     node,
-    owners.includes(node) ? (complete ? 'owner' : 'owner, being refilled') : '-',
+    owners.includes(node) ? (complete ? 'owner' : 'owner, rebuilding') : '-',
     record === null ? 'nothing' : hash,
     record === null ? '-' : siblingsText(record.siblings),
     String(record?.vector.length ?? 0),
@@ -135,14 +135,14 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   return [
     `${one.key}: partition ${one.partition}, position ${one.position}`,
     `asked in this order: ${order.join(', ')}`,
-    ...(one.newcomers.length === 0 ? [] : [`on its way to ${one.newcomers.join(', ')}`]),
+    ...(one.newcomers.length === 0 ? [] : [`being transferred to ${one.newcomers.join(', ')}`]),
     tableText(
-      ['NODE', 'ROLE', 'RECORD', 'SIBLINGS', 'WRITERS', 'HINTS FOR'],
+      ['NODE', 'ROLE', 'CHECKSUM', 'SIBLINGS', 'WRITERS', 'HINTS FOR'],
       byName(rows),
     ).trimEnd(),
     hashes.size === 0
       ? 'no owner answered'
-      : `the owners that answered ${hashes.size > 1 ? 'differ' : 'are equal'}`,
+      : `the owners that answered ${hashes.size > 1 ? 'hold different data' : 'hold the same data'}`,
     ...vectorTexts(found),
     requestsText(found) + silence(nodes),
   ].join('\n');
@@ -153,8 +153,9 @@ const vectorTexts = (found: readonly Explained[]): readonly string[] => {
   const texts = found.flatMap(({ node, record }) =>
     record === null ? [] : [{ node, text: record.vector.map(dotText).join(' ') }],
   );
-  if (new Set(texts.map(({ text }) => text)).size === 1) return [`vector ${texts[0]!.text}`];
-  return texts.map(({ node, text }) => `vector of ${node} ${text}`);
+  if (new Set(texts.map(({ text }) => text)).size === 1)
+    return [`version vector: ${texts[0]!.text}`];
+  return texts.map(({ node, text }) => `version vector on ${node}: ${text}`);
 };
 
 /** The last requests over all nodes. */
@@ -173,10 +174,15 @@ const requestsText = (found: readonly Explained[]): string => {
       why,
     ]);
   const note =
-    deaf.length === 0 ? '' : `only nodes with --admin remember requests; not ${deaf.join(', ')}\n`;
+    deaf.length === 0
+      ? ''
+      : `requests are not recorded on ${deaf.join(', ')}: that needs --admin\n`;
   if (rows.length === 0)
     return deaf.length === found.length ? note : `no slow, failed or recorded request\n${note}`;
-  return tableText(['LAST REQUESTS', 'STORY', 'OPERATION', 'OUTCOME', 'REPLY', 'WHY'], rows) + note;
+  return (
+    tableText(['LAST REQUESTS', 'STORY', 'OPERATION', 'OUTCOME', 'LATENCY', 'WHY RECORDED'], rows) +
+    note
+  );
 };
 
 const siblingsText = (siblings: NonNullable<Explained['record']>['siblings']): string =>

@@ -42,7 +42,7 @@ const FAULTS: readonly {
   {
     name: 'skew',
     argument: '<ms>',
-    does: 'shift the wall clock of the node by this much; 0 ends it',
+    does: 'shift the clock of the node by this much; 0 ends it',
     example: 'fault skew 60000',
     faultOf: (ms) => ({ type: 'skew', skewMs: number(ms) }),
   },
@@ -68,7 +68,7 @@ export const addFaultCommand = (program: Command): void => {
     .command('fault')
     .description('break a node on purpose; it must have been started with --allow-faults');
   shows(fault.command('show'), 'fault show')
-    .description('what is broken on purpose right now')
+    .description('show the faults that are in effect')
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<Shown>(client, 'fault.show'), textOf),
     );
@@ -103,7 +103,7 @@ const textOf = ({ node, cutTo, diskDelayMs, skewMs, processes }: Shown): string 
     ...(diskDelayMs === 0 ? [] : [`disk ${diskDelayMs} ms slower`]),
     ...(skewMs === 0 ? [] : [`clock off by ${skewMs} ms`]),
   ];
-  const line = `${node}: ${broken.length === 0 ? 'nothing is broken' : broken.join(', ')}\n`;
+  const line = `${node}: ${broken.length === 0 ? 'no faults' : broken.join(', ')}\n`;
   if (processes.length === 0) return line;
   return (
     line +

@@ -8,10 +8,12 @@ import type { OperatorFlags } from './operator.ts';
 
 export const addFeaturesCommand = (program: Command): void => {
   const features = shows(program.command('features'), 'features')
-    .description('cluster features that are enabled, and which nodes the others wait for')
+    .description('show which cluster features are enabled, and which nodes hold back the rest')
     .action((flags: OperatorFlags) => show(flags, 'features.status'));
   withConnection(features.command('enable'), 'features enable')
-    .description('enable the features that --hold-features holds back; this ends rollback')
+    .description(
+      'enable the features that --hold-features holds back; nodes can then no longer be downgraded to a release without them',
+    )
     .action((_: OperatorFlags, command: Command) =>
       show(command.optsWithGlobals(), 'features.enable'),
     );

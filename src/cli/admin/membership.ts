@@ -30,7 +30,7 @@ const CHANGES: readonly {
   {
     name: 'join',
     args: '<node>',
-    does: 'make a running node a member; it takes its share of the partitions',
+    does: 'add a running node to the cluster; it receives its share of the partitions',
     example: 'join n4 --zone rack2',
     hasPlace: true,
     changeOf: ([node = ''], { zone = 'default', weight = 1 }) => ({ node, zone, weight }),
@@ -38,42 +38,42 @@ const CHANGES: readonly {
   {
     name: 'leave',
     args: '<node>',
-    does: 'make a member hand over all it holds and leave; its id cannot be used again',
+    does: 'make a node hand over its data and leave; its id cannot be used again',
     example: 'leave n3',
     changeOf: ([node = '']) => ({ node }),
   },
   {
     name: 'remove',
     args: '<node>',
-    does: 'remove a member that is dead for good, without waiting for its data',
+    does: 'remove a node that is permanently dead, without waiting for its data',
     example: 'remove n3',
     changeOf: ([node = '']) => ({ node }),
   },
   {
     name: 'replace',
     args: '<node> <by>',
-    does: 'put another node in the place of a dead one; no other partitions move',
+    does: 'replace a dead node with a new one; no other partitions move',
     example: 'replace n3 n5',
     changeOf: ([node = '', by = '']) => ({ node, by }),
   },
   {
     name: 'set-weight',
     args: '<node> <weight>',
-    does: 'set the share of a node: weight 2 holds twice as much as weight 1',
+    does: 'set the share of data of a node: weight 2 stores twice as much as weight 1',
     example: 'set-weight n1 2',
     changeOf: ([node = '', weight]) => ({ node, weight: integer(weight ?? '') }),
   },
   {
     name: 'set-zone',
     args: '<node> <zone>',
-    does: 'set the failure domain of a node: copies of a key avoid sharing one',
+    does: 'set the zone (failure domain) of a node; copies of a key are spread over zones',
     example: 'set-zone n1 rack1',
     changeOf: ([node = '', zone = '']) => ({ node, zone }),
   },
   {
     name: 'set-n',
     args: '<n>',
-    does: 'set the number of copies of each key',
+    does: 'set N, the number of copies of each key',
     example: 'set-n 3',
     changeOf: ([n]) => ({ n: integer(n ?? '') }),
   },
@@ -85,14 +85,14 @@ export const addMembershipCommands = (program: Command): void => {
     .description('show what a membership change would move, with warnings');
   const node = program
     .command('node')
-    .description('change the membership; needs the digest of its plan, or --yes');
+    .description('add, remove or change a node; needs --plan or --yes');
   for (const { name, args, does, example, hasPlace, changeOf } of CHANGES) {
     const add = (parent: Command, shown: string, act: typeof change): Command => {
       const command = withConnection(parent.command(`${name} ${args}`), shown).description(does);
       if (hasPlace === true) {
         command
-          .option('--zone <zone>', 'its failure domain', 'default')
-          .option('--weight <weight>', 'its share compared with others', integer, 1);
+          .option('--zone <zone>', 'zone (rack or other failure domain) of the node', 'default')
+          .option('--weight <weight>', 'share of data, relative to other nodes', integer, 1);
       }
       return command.action(() => {
         const flags: ChangeFlags = command.optsWithGlobals();
@@ -102,8 +102,8 @@ export const addMembershipCommands = (program: Command): void => {
     };
     add(plan, `plan ${example}`, showPlan);
     add(node, `node ${example} --yes`, change)
-      .option('--plan <digest>', 'digest of the plan you have seen (coterie plan)')
-      .option('--yes', 'change without a plan');
+      .option('--plan <digest>', 'apply the plan with this digest, the last line of coterie plan')
+      .option('--yes', 'apply the change without reviewing a plan');
   }
 };
 
@@ -145,7 +145,7 @@ const change = async (client: Client, wish: Change, flags: ChangeFlags): Promise
 const whatToFollow = ({ replicas, change }: MembershipPlan): readonly string[] => {
   if (replicas > 0) return ['follow the moves with coterie transfers --watch'];
   if (change.type !== 'leave') return [];
-  return [`coterie transfers --watch ends when ${change.node} has handed over what it holds`];
+  return [`coterie transfers --watch ends when ${change.node} has handed over its data`];
 };
 
 const warningsOf = ({ warnings }: MembershipPlan): readonly string[] =>
@@ -153,12 +153,12 @@ const warningsOf = ({ warnings }: MembershipPlan): readonly string[] =>
 
 const sentenceOf = ({ moving, partitions, replicas, bytes }: MembershipPlan): string =>
   replicas === 0
-    ? `none of ${partitions} partitions gets another owner`
+    ? `none of the ${partitions} partitions is copied to another node`
     : `${moving} of ${partitions} partitions move, ${replicas} copies` +
       (bytes === undefined ? '' : `, about ${bytesText(bytes)}`);
 
 const textOf = (plan: MembershipPlan): string => {
-  const head = ['NODE', 'ZONE', 'WEIGHT', 'NOW', 'THEN', 'TAKES', 'GIVES'];
+  const head = ['NODE', 'ZONE', 'WEIGHT', 'PARTITIONS', 'AFTER', 'GAINS', 'LOSES'];
   const rows = plan.nodes.map((each) => [
     each.node,
     each.zone,

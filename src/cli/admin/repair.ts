@@ -12,6 +12,7 @@ import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { byName, tableText } from '../shared/table.ts';
+import { counted } from '../shared/counted.ts';
 
 type RepairFlags = OperatorFlags & {
   readonly partition?: number;
@@ -23,20 +24,20 @@ const SCRUB_LOOK_MS = 1000;
 
 export const addRepairCommand = (program: Command): void => {
   const repair = withConnection(program.command('repair'), 'repair --url ws://127.0.0.1:7400')
-    .description('compare a node with all co-owners of its partitions, and repair what differs')
+    .description("compare a node's data with the other replicas, and repair differences")
     .option('--partition <p>', 'only this partition', integer)
     .option('--since <duration>', 'skip nodes found equal within this time: 30s, 10m, 2h')
     .action((flags: RepairFlags) => withClient(flags, (client) => run(client, flags)));
 
   shows(repair.command('status'), 'repair status --watch')
-    .description('what anti-entropy has found and moved since the node started')
+    .description('show what background repair has found and fixed since the node started')
     // The connection may be named before or after `status`.
     .action((_: RepairFlags, command: Command) =>
       showing(command.optsWithGlobals(), repairOf, tableOf),
     );
 
   withConnection(repair.command('scrub'), 'repair scrub --url ws://127.0.0.1:7400')
-    .description('check every row of the node now, and refill damaged ones from its peers')
+    .description('check every record on the node now, and restore damaged ones from other replicas')
     .action((_: RepairFlags, command: Command) => {
       const flags: RepairFlags = command.optsWithGlobals();
       return withClient(flags, (client) => scrub(client, flags));
@@ -85,7 +86,7 @@ const run = async (client: Client, flags: RepairFlags): Promise<void> => {
   if (json === true) print(now.run);
   const left = peers.filter(({ state }) => state !== 'equal').map(({ peer }) => peer);
   if (left.length > 0) {
-    throw new CommandFailure(`not compared with ${left.join(', ')}`, EXIT.refused);
+    throw new CommandFailure(`could not finish comparing with ${left.join(', ')}`, EXIT.refused);
   }
 };
 
@@ -104,17 +105,18 @@ const isOpen = ({ state }: RepairOfPeer): boolean =>
 const progressOf = ({ peers, partition }: RepairProgress): string => {
   const what = partition === undefined ? '' : `partition ${partition}: `;
   const each = peers.map(
-    ({ peer, state, pulled, pushed }) => `${peer} ${state}, ${pulled} taken, ${pushed} given`,
+    ({ peer, state, pulled, pushed }) =>
+      `${peer} ${state === 'looking again' ? 'rechecking' : state}, ${pulled} received, ${pushed} sent`,
   );
-  return what + (each.join(' · ') || 'no other node owns anything here');
+  return what + (each.join(' · ') || 'there is no other replica to compare with');
 };
 
 const underWayOf = ({ peer, differing, left }: ExchangeProgress): string =>
-  `${peer}: ${differing - left} of ${differing} differing partitions settled`;
+  `${peer}: ${differing - left} of ${differing} differing partitions done`;
 
 const tableOf = (now: RepairStatus): string => {
   const { node, incomplete, damaged, peers, underWay, readRepairs, run: newest } = now;
-  const head = ['PEER', 'COMPARED', 'ABANDONED', 'EQUAL', 'LOOKING AGAIN', 'TAKEN', 'GIVEN'];
+  const head = ['PEER', 'COMPARISONS', 'ABORTED', 'LAST EQUAL', 'TO RECHECK', 'RECEIVED', 'SENT'];
   const rows = peers.map((report) => [
     report.peer,
     String(report.exchanges),
@@ -125,13 +127,13 @@ const tableOf = (now: RepairStatus): string => {
     String(report.pushed),
   ]);
   return [
-    `${node}: ${incomplete} partitions being refilled, ${damaged} damaged rows found`,
+    `${node}: ${counted(incomplete, 'partition')} being rebuilt, ${counted(damaged, 'damaged record')} found`,
     tableText(head, byName(rows)).trimEnd(),
     ...(underWay === undefined ? [] : [`comparing with ${underWayOf(underWay)}`]),
     ...(newest === undefined
       ? []
       : [`repair ${newest.run} ${newest.state}: ${progressOf(newest)}`]),
-    `reads brought ${readRepairs.sent} records up to date, and skipped ${readRepairs.skipped}`,
+    `read repair: ${counted(readRepairs.sent, 'record')} updated, ${readRepairs.skipped} left to background repair`,
     scrubOf(now),
     '',
   ].join('\n');
@@ -140,11 +142,18 @@ const tableOf = (now: RepairStatus): string => {
 const scrubOf = ({ scrub: now }: RepairStatus): string => {
   const { state, left, rounds, rows, damaged, misplaced, miscounted, roundEndedMs } = now;
   const { logged, hints } = now;
-  const found = `${rows} rows seen, ${damaged} damaged, ${misplaced} misplaced`;
+  const problems = [
+    [damaged, 'damaged record'],
+    [misplaced, 'misplaced record'],
+    [miscounted, 'wrong key range checksum'],
+    [logged, 'damaged write log row'],
+    [hints, 'damaged hint'],
+  ] as const;
+  const found = problems.flatMap(([count, what]) => (count > 0 ? [counted(count, what)] : []));
   const ended = roundEndedMs === undefined ? '' : `, the last ${ageText(roundEndedMs)} ago`;
   return (
-    `scrub ${state}${state === 'checking' ? `, ${left} partitions left` : ''}: ${rounds} rounds${ended}; ` +
-    `${found}, ${miscounted} leaves of trees, ${logged} rows of the log and ${hints} hints wrong`
+    `scrub ${state === 'checking' ? `running, ${counted(left, 'partition')} left` : 'idle'}: ${rounds} completed${ended}; ` +
+    `${counted(rows, 'record')} checked, ${found.join(', ') || 'no damage'} found`
   );
 };
 

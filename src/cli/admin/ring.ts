@@ -13,22 +13,22 @@ type OwnersFlags = OperatorFlags &
   KeyFlags & { readonly key?: string; readonly partition?: number };
 
 export const addRingCommand = (program: Command): void => {
-  const ring = program.command('ring').description('where data lives: shares, and owners');
+  const ring = program.command('ring').description('show which nodes store which partitions');
   shows(ring.command('show'), 'ring show')
-    .description('how many partitions each node owns, leads and should own')
+    .description('show how many partitions each node owns, is first owner of, and should own')
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<RingShown>(client, 'ring.show'), ringText),
     );
   shows(ring.command('owners'), 'ring owners --key cart:alice')
-    .description('owners of a key, of a partition, or of all partitions')
-    .option('--key <key>', 'of this key')
+    .description('show the nodes that store a key, a partition, or each partition')
+    .option('--key <key>', 'only this key')
     .addOption(escapedOption())
-    .option('--partition <p>', 'of this partition', integer)
+    .option('--partition <p>', 'only this partition', integer)
     .action((flags: OwnersFlags) => {
       const { partition } = flags;
       const key = flags.key === undefined ? undefined : keyFrom(flags.key, flags);
       if (key !== undefined && partition !== undefined)
-        throw usage('--key or --partition, not both');
+        throw usage('give --key or --partition, not both');
       return showing(flags, (client) => ownersOf(client, key, partition), ownersText);
     });
 };
@@ -51,7 +51,7 @@ export const ownersOf = async (
 };
 
 const ringText = ({ node, partitions, n, moving, nodes }: RingShown): string => {
-  const head = ['NODE', 'HEALTH', 'ZONE', 'WEIGHT', 'OWNS', 'LEADS', 'TARGET'];
+  const head = ['NODE', 'HEALTH', 'ZONE', 'WEIGHT', 'OWNS', 'FIRST OWNER', 'TARGET'];
   const rows = nodes.map(({ id, health, zone, weight, owns, leads, target }) => [
     id + (id === node ? ' *' : ''),
     health,
@@ -61,7 +61,7 @@ const ringText = ({ node, partitions, n, moving, nodes }: RingShown): string => 
     String(leads),
     String(target),
   ]);
-  const facts = `${partitions} partitions, N = ${n}, ${moving} on the move`;
+  const facts = `${partitions} partitions, N = ${n}, ${moving} moving`;
   return `${facts}\n${tableText(head, byName(rows))}`;
 };
 

@@ -6,12 +6,13 @@ import { cutLinkNotes, seenByAll } from './cut-links.ts';
 import type { NodeSeenByAll } from './cut-links.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
+import { counted } from '../shared/counted.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
-    .description('nodes, their health, partitions and hints, as the asked node sees them')
-    .option('--every-node', 'with the views and notes of all nodes, not only of the one of --url')
+    .description('show the nodes of the cluster and their health, as one node sees them')
+    .option('--every-node', 'combine what all nodes report, not only the node at --url')
     .action((flags: OperatorFlags) =>
       showing(
         flags,
@@ -44,13 +45,15 @@ const tableOf = (status: Status): string => {
     node.zone,
     String(node.weight),
     String(node.partitions),
-    String(node.hints),
+    // For the answering node the field is the total, which would count each hint a second time.
+    node.id === status.node ? '-' : String(node.hints),
     node.address,
   ]);
   const facts = `cluster ${status.cluster}, N = ${status.n}, ${status.partitions} partitions`;
   return [
     facts,
     tableText(head, byName(rows)).trimEnd(),
+    ...hintsOf(status),
     ...backgroundOf(status),
     reapingOf(status),
     ...status.notes.map((note) => `note: ${note}`),
@@ -63,22 +66,39 @@ const healthText = ({ health, notHealthyFor = [] }: Partial<NodeSeenByAll>): str
     ? `suspect (for ${notHealthyFor.join(', ')})`
     : String(health);
 
+/** Explains the HINTS column while there are hints. */
+const hintsOf = ({ node, nodes }: Status): readonly string[] => {
+  const total = nodes.find(({ id }) => id === node)?.hints ?? 0;
+  if (total === 0) return [];
+  return [
+    `hints: ${node} keeps ${counted(total, 'write')} to deliver to the nodes that missed ${total === 1 ? 'it' : 'them'}`,
+  ];
+};
+
+const PRESSURE_TEXTS = {
+  alone: 'no client requests',
+  easy: 'requests are fast',
+  close: 'requests are slowing down',
+  pressed: 'requests are slow',
+} as const;
+
 /** How much time background work gets, and what for. */
 const backgroundOf = ({ node, admission }: Status): readonly string[] => {
   const { readP99Ms, writeP99Ms, thresholdMs, pressure, slices, tasks } = admission;
-  const waits = `p99 read ${inMs(readP99Ms)}, write ${inMs(writeP99Ms)}, threshold ${thresholdMs} ms`;
-  const head = ['BACKGROUND', 'SLICES', 'STEPS', 'WORKED', 'RESTED'];
+  const waits = `read ${inMs(readP99Ms)}, write ${inMs(writeP99Ms)}, target ${thresholdMs} ms`;
+  const head = ['TASK', 'TIME LIMIT', 'STEPS', 'WORKED', 'PAUSED'];
   const rows = tasks
     .filter(({ steps }) => steps > 0)
     .map((each) => [
-      each.task + (each.active ? ' *' : ''),
-      String(each.slices),
+      each.task + (each.active ? ' (active)' : ''),
+      `${each.slices} %`,
       String(each.steps),
       inMs(each.workedMs),
       inMs(each.restedMs),
     ]);
   return [
-    `background work of ${node}: ${slices} of 100 slices (${pressure}); ${waits}`,
+    `latency at ${node} (p99, last minute): ${waits}`,
+    `background work may use ${slices} % of the time (${PRESSURE_TEXTS[pressure]})`,
     ...(rows.length === 0 ? [] : [tableText(head, rows).trimEnd()]),
   ];
 };
@@ -86,9 +106,11 @@ const backgroundOf = ({ node, admission }: Status): readonly string[] => {
 /** What became of deletes, and what holds up those that wait. */
 const reapingOf = ({ reaping }: Status): string => {
   const { candidates, reaped, pruned, blockedBy, blockedForMs } = reaping;
+  // Nodes send each other this reason and compare it, so it is reworded only here.
+  const reason = blockedBy?.replace('it stands in for an owner', 'it holds a copy as a fallback');
   const blocked =
-    blockedBy === undefined ? '' : `; for ${Math.round(blockedForMs / 1000)} s: ${blockedBy}`;
-  return `deletes: ${reaped} forgotten, ${pruned} records pruned, ${candidates} waiting${blocked}`;
+    reason === undefined ? '' : `; blocked for ${Math.round(blockedForMs / 1000)} s: ${reason}`;
+  return `cleanup: ${counted(reaped, 'deleted key')} purged, ${counted(pruned, 'version list')} shortened, ${candidates} waiting${blocked}`;
 };
 
 const inMs = (ms: number | undefined): string => (ms === undefined ? '-' : `${ms.toFixed(1)} ms`);

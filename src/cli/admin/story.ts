@@ -7,11 +7,12 @@ import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { answered, ask, askEveryNode, refuseSilence } from './operator.ts';
 import { tableText } from '../shared/table.ts';
 import { printable } from '../shared/terminal.ts';
+import { stepText } from './story-text.ts';
 
 export const addStoryCommand = (program: Command): void => {
   withConnection(program.command('story').argument('[name]'), 'story n1.4503599627370497')
     .description(
-      'what happened, step by step, to a request that was slow, failed or met siblings; without a name, lists them',
+      'trace a request that was slow, failed or found siblings, step by step; without a name, list such requests',
     )
     .action((name: string | undefined, flags: ConnectionFlags) =>
       name === undefined ? list(flags) : show(name, flags),
@@ -28,8 +29,8 @@ const list = (flags: ConnectionFlags): Promise<void> =>
   withClient(flags, async (client) => {
     const { node, kept, stories } = await ask<Stories>(client, 'story.list');
     if (!kept) {
-      const why = 'it runs without an inspector: start it with --admin host:port';
-      throw new CommandFailure(`${node} keeps no stories, for ${why}`, EXIT.notFound);
+      const why = 'its inspector is off; start it with --admin host:port';
+      throw new CommandFailure(`${node} records no requests: ${why}`, EXIT.notFound);
     }
     if (flags.json === true) return print(stories);
     const rows = stories.map(({ cause, machine, key, outcome, why, replyMs }) => [
@@ -38,10 +39,10 @@ const list = (flags: ConnectionFlags): Promise<void> =>
       key,
       outcome,
       why,
-      replyMs === undefined ? 'never' : `${replyMs.toFixed(1)} ms`,
+      replyMs === undefined ? 'no reply' : `${replyMs.toFixed(1)} ms`,
     ]);
     process.stdout.write(
-      tableText(['STORY', 'REQUEST', 'KEY', 'OUTCOME', 'KEPT AS', 'ANSWERED'], rows),
+      tableText(['STORY', 'OPERATION', 'KEY', 'OUTCOME', 'WHY RECORDED', 'LATENCY'], rows),
     );
   });
 
@@ -55,19 +56,16 @@ const show = (name: string, flags: ConnectionFlags): Promise<void> =>
     if (records.length === 0) {
       refuseSilence(answers);
       throw new CommandFailure(
-        `no node has a story ${name}: each keeps its last few hundred, while its inspector is on`,
+        `no node has a story ${name}: a node keeps only its last few hundred, and only while its inspector is on`,
         EXIT.notFound,
       );
     }
     if (flags.json === true) return print(records);
     const begunMs = records[0]!.atMs;
-    for (const { atMs, node, type, what, state, peer, facts } of records) {
-      const details = Object.entries(facts ?? {}).map(
-        ([fact, value]) => `${fact}=${String(value)}`,
-      );
-      const words = [type, what, state ?? '', peer ?? '', ...details].filter((word) => word !== '');
+    for (const record of records) {
+      const { atMs, node } = record;
       process.stdout.write(
-        `${(atMs - begunMs).toFixed(1).padStart(8)} ms  ${node}  ${printable(words.join(' '))}\n`,
+        `${(atMs - begunMs).toFixed(1).padStart(8)} ms  ${node}  ${printable(stepText(record))}\n`,
       );
     }
   });

@@ -37,11 +37,9 @@ type Entry = {
 export const addTokenCommand = (program: Command): void => {
   const token = program
     .command('token')
-    .description(
-      'make, list and revoke the tokens of clients; a running node reloads them on SIGHUP',
-    );
+    .description('create, list and revoke client tokens; a running node reloads them on SIGHUP');
   withFile(token.command('add'))
-    .description('add a token and print it, this once: the file has only its hash')
+    .description('create a token and print it once; the file stores only its hash')
     .requiredOption('--name <name>', 'who it is for')
     .requiredOption(
       '--role <grant>',
@@ -49,7 +47,7 @@ export const addTokenCommand = (program: Command): void => {
       (value: string, earlier: readonly string[]) => [...earlier, value],
       [],
     )
-    .option('--rate <count>', 'requests a second', integer)
+    .option('--rate <count>', 'most requests a second', integer)
     .option('--expires <time>', 'when it expires, such as 2030-01-31, 2030-01-31T12:00:00Z or 90d')
     .addHelpText(
       'after',
@@ -57,7 +55,7 @@ export const addTokenCommand = (program: Command): void => {
     )
     .action(add);
   withFile(token.command('list'))
-    .description('names and roles of the tokens in the file')
+    .description('list the names and roles of the tokens in the file')
     .addHelpText('after', '\nExample:\n  coterie token list --file t.json\n')
     .action(list);
   withFile(token.command('remove'))
@@ -67,7 +65,7 @@ export const addTokenCommand = (program: Command): void => {
     .action(remove);
   program
     .command('secret')
-    .description('print a new cluster secret for the file of --secret-file')
+    .description('print a new cluster secret to save in the --secret-file')
     .addHelpText('after', '\nExample:\n  (umask 077; coterie secret > secret)\n')
     .action(() => void process.stdout.write(`${randomBytes(32).toString('hex')}\n`));
 };

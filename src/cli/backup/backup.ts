@@ -76,7 +76,7 @@ export const addBackupCommand = (program: Command): void => {
   )
     .description('copy every record of a running cluster into an empty folder')
     .option('--partition <list>', 'only these partitions, separated by commas')
-    .option('--partial', 'finish even if too few owners answer to be sure of every write')
+    .option('--partial', 'finish even if so few replicas answer that some writes may be missing')
     .action((dir: string, flags: BackupFlags) =>
       withClient(flags, (client) => backUp(client, dir, flags)),
     );
@@ -113,7 +113,7 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
       }
       if (!read.file.complete && flags.partial !== true) {
         throw new CommandFailure(
-          `too few owners of partition ${partition} answered to be sure of every write: no manifest was written; --partial accepts what there is`,
+          `too few owners of partition ${partition} answered, so writes may be missing and the backup was not finished; --partial accepts an incomplete backup`,
           EXIT.refused,
         );
       }
@@ -175,7 +175,7 @@ const sourcesOf = async (client: Client, flags: BackupFlags): Promise<readonly S
     }),
   );
   for (const silent of asked) {
-    if (typeof silent === 'string') process.stderr.write(`coterie: not read: ${silent}\n`);
+    if (typeof silent === 'string') process.stderr.write(`coterie: skipped a node: ${silent}\n`);
   }
   const sources = asked.filter((each) => typeof each === 'object');
   if (sources.length === 0) throw new CommandFailure('no node answered', EXIT.refused);

@@ -72,7 +72,7 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
     } else {
       const lacking = findings.length === 0 ? '' : ` of ${total}`;
       const lines = [
-        `${progress.done}${lacking} records merged; hints bring them to the other owners`,
+        `${progress.done}${lacking} records merged; the other replicas receive them in the background`,
         ...findings.map((finding) => `damaged: ${finding}`),
       ];
       process.stdout.write(`${lines.join('\n')}\n`);

@@ -18,6 +18,7 @@ import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.
 import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
 import { manifestOf, readRecordsFile, refuseUnfinished } from './backup-files.ts';
 import { print } from '../data/data.ts';
+import { counted } from '../shared/counted.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { bytesText } from '../shared/table.ts';
 import { printable } from '../shared/terminal.ts';
@@ -29,7 +30,7 @@ export const addVerifyCommands = (program: Command): void => {
   program
     .command('verify')
     .argument('<dir>', 'a backup, or the data directory of a node that is stopped')
-    .description('read all of it and report damage; exit 1 if there is any')
+    .description('check a backup or a data directory for damage; exit 1 if there is any')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  coterie verify /backups/monday\n')
     .action(async (dir: string, flags: Flags) => {
@@ -40,7 +41,9 @@ export const addVerifyCommands = (program: Command): void => {
   program
     .command('compact')
     .argument('<dir>', 'the data directory of a node that is stopped')
-    .description('write the data file anew without free pages and deleted or expired values')
+    .description(
+      'shrink the data file of a stopped node by dropping free space and deleted or expired values',
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  coterie compact ./data/n1\n')
     .action((dir: string, flags: Flags) =>
@@ -123,12 +126,12 @@ const dataText = (dir: string, report: StorageReport): string => {
   const { node, format, incarnation, end, members, records, siblings, tombstones, hints } = report;
   const unsaid = report.damaged - report.findings.length;
   return [
-    `${dir}: node ${node}, life ${incarnation}, ended ${end === 'clean' ? 'cleanly' : 'by a crash'}, data format ${format}`,
+    `${dir}: node ${node}, incarnation ${incarnation}, last run ${end === 'clean' ? 'stopped cleanly' : 'crashed'}, data format ${format}`,
     `cluster of ${members.join(', ')}; ${report.partitions} partitions`,
-    `${records} records with ${siblings} siblings (${tombstones} tombstones), ${hints} hints`,
+    `${counted(records, 'key')} with ${counted(siblings, 'version')} (${counted(tombstones, 'delete marker')}), ${counted(hints, 'hint')}`,
     ...report.findings.map((finding) => `damaged: ${finding}`),
     ...(unsaid > 0 ? [`… and ${unsaid} more`] : []),
-    report.damaged === 0 ? 'sound' : `${report.damaged} things are damaged`,
+    report.damaged === 0 ? 'no damage found' : `${counted(report.damaged, 'problem')} found`,
     '',
   ].join('\n');
 };
@@ -166,7 +169,9 @@ const verifyBackup = async (dir: string, { json }: Flags): Promise<void> => {
         ? []
         : [`${incomplete.length} partitions may lack writes: too few of their owners were read`]),
       ...findings.map((finding) => `damaged: ${finding}`),
-      findings.length === 0 ? 'sound' : `${findings.length} files are damaged`,
+      findings.length === 0
+        ? 'no damage found'
+        : `${counted(findings.length, 'damaged file')} found`,
     ];
     process.stdout.write(printable(`${lines.join('\n')}\n`));
   }

@@ -17,14 +17,14 @@ type ShellFlags = ConnectionFlags & { readonly history?: string };
 
 export const addShellCommand = (program: Command): void => {
   withConnection(program.command('shell'), "shell\n  > db.put('cart:alice', 'milk')")
-    .description('a JavaScript prompt with the connected client as `db`; Tab completes')
+    .description('open a JavaScript prompt with the connected client as `db`; Tab completes')
     .option('--history <file>', 'history file (default: ~/.coterie_history)')
     .action((flags: ShellFlags) => withClient(flags, (client) => converse(client, flags)));
 };
 
 const converse = async (client: Client, { history }: ShellFlags): Promise<void> => {
   const isTerminal = process.stdin.isTTY === true;
-  if (isTerminal) process.stdout.write('db is the client; mergers and codecs go by their names.\n');
+  if (isTerminal) process.stdout.write('db is the client; the built-in merge functions and codecs are in scope too.\n');
   const piped = { input: new PassThrough(), output: process.stdout, terminal: false };
   const server = start({
     prompt: isTerminal ? 'coterie> ' : '',

@@ -32,9 +32,12 @@ export const addClusterCommand = (program: Command): void => {
     .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
-    .option('--allow-faults', 'let the inspector write, cut, slow, kill and start nodes')
-    .option('--show-values', 'let the inspector show the bytes of values')
-    .option('--json', 'print one line of JSON when all nodes serve, and no log')
+    .option(
+      '--allow-faults',
+      'allow coterie fault, and let the inspector inject faults and write keys',
+    )
+    .option('--show-values', 'let the inspector show the contents of values')
+    .option('--json', 'print one line of JSON when all nodes are ready, and no log')
     .addHelpText('after', '\nExample:\n  coterie cluster --nodes 3 --data ./data\n')
     .action(runCluster);
 };
@@ -111,7 +114,7 @@ const allServe = async (cluster: LocalCluster, founders: number): Promise<readon
   let members: Status['nodes'] = [];
   const until = async (met: () => boolean | Promise<boolean>): Promise<void> => {
     while (!cluster.isLeaving && !(await met())) {
-      if (Date.now() > deadlineMs) throw new Error('not all nodes serve');
+      if (Date.now() > deadlineMs) throw new Error('not all nodes became ready in time');
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
   };
@@ -154,7 +157,7 @@ const announce = (seats: readonly Seat[], { json }: ClusterFlags): void => {
       '',
       'The cluster is ready. Nodes:',
       ...nodes.map((node) => `  ${node.id}  ${node.url}  (process ${node.pid})`),
-      `Watch it think: ${nodes[0]!.inspector}`,
+      `Inspector: ${nodes[0]!.inspector}`,
       'Try, in another terminal:',
       `  ${me} put cart:alice milk --url ${url}`,
       `  ${me} get cart:alice --url ${nodes.at(-1)!.url}`,

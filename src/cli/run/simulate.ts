@@ -73,26 +73,32 @@ const ENDLESS = 100_000_000;
 export const addSimulateCommand = (program: Command): void => {
   program
     .command('simulate')
-    .description('run simulated clusters under faults and check that no promise is broken')
-    .option('--seed <seed>', 'one seed', integer)
-    .option('--runs <count>', 'how many seeds', integer, 100)
-    .option('--minutes <minutes>', 'as many seeds as fit into this time', durationIn('minutes'))
+    .description('run simulated clusters under faults and check that every guarantee holds')
+    .option('--seed <seed>', 'run only this seed; a seed always gives the same run', integer)
+    .option('--runs <count>', 'number of runs, each with its own seed', integer, 100)
+    .option('--minutes <minutes>', 'run seeds for this long', durationIn('minutes'))
     .option('--from <seed>', 'the first seed (default: random)', integer)
-    .option('--nodes <count>', 'nodes that found the cluster (default: 3 to 7, by seed)', integer)
+    .option('--nodes <count>', 'nodes at the start (default: 3 to 7, by seed)', integer)
     .option('--n <count>', 'copies of each key at first (default: 1 to 5, by seed)', integer)
     .option('--keys <count>', 'keys (default: 4 to 11, by seed)', integer)
     .option('--clients <count>', 'clients at once (default: 6 to 14, by seed)', integer)
     .option('--operations <count>', 'operations of a run', integer)
     .option('--faults <mix>', 'all, none, or kinds separated by commas', 'all')
-    .option('--limits <which>', 'roomy or tiny: how soon records are truncated')
-    .option('--only-strikes <numbers>', 'only these faults, numbered as in a shrunk story')
+    .option('--limits <which>', 'roomy or tiny: size limits for version vectors and put ids')
+    .option(
+      '--only-strikes <numbers>',
+      'only these faults, numbered as in the replay command of a failure',
+    )
     .option('--only-operations <numbers>', 'only these operations')
-    .option('--jobs <count>', 'processes to share the seeds (default: one per core)', integer)
-    .option('--no-shrink', 'do not shorten failing stories')
+    .option('--jobs <count>', 'processes to run in parallel (default: one per core)', integer)
+    .option('--no-shrink', 'do not reduce a failing run to a smaller one')
     .option('--trace', 'print what happened, line by line')
     .option('--inspect [file]', "record the run of one seed for the inspector's page")
     .option('--json', 'print the totals as JSON')
-    .option('--merge <file>', 'test whether the merger that an ES module exports loses items')
+    .option(
+      '--merge <file>',
+      'test whether the merge function that an ES module exports loses items',
+    )
     .addHelpText(
       'after',
       `\nKinds of faults: ${[...FAULT_NAMES, 'network'].join(', ')}\n` +
@@ -122,7 +128,7 @@ const simulate = async (flags: SimulateFlags): Promise<void> => {
       ? await runShared(first, runs, jobs, flags, wishes)
       : runBatch(first, runs, flags, wishes);
   print(totals, performance.now() - startedMs, flags);
-  if (totals.failed.length > 0) throw new CommandFailure('a promise was broken', 1);
+  if (totals.failed.length > 0) throw new CommandFailure('a guarantee was violated', 1);
 };
 
 const wishesOf = (flags: SimulateFlags): ScenarioOptions => {
@@ -251,11 +257,14 @@ const print = (totals: Totals, tookMs: number, flags: SimulateFlags): void => {
   }
   if (recording !== undefined) process.stdout.write(`recorded: coterie inspect ${recording}\n`);
   if (transcript !== undefined) process.stdout.write(`transcript ${transcript}\n`);
-  const visited = Object.entries(paths).map(([path, count]) => `${path} ${count}`);
+  const visited = Object.entries(paths).map(
+    ([path, count]) =>
+      `${path.replace('forgotten by a stand-in', 'dropped by a fallback').replace('forgotten', 'purged')} ${count}`,
+  );
   process.stdout.write(
     `${runs} runs from seed ${first}: ${failed.length} failed, ` +
       `${rate.operationsPerRun} operations a run, ${rate.seedsPerMinute} seeds a minute, ` +
-      `${rate.speed} times real time\nvisited: ${visited.join(', ')}\n`,
+      `${rate.speed} times real time\ncases covered: ${visited.join(', ')}\n`,
   );
 };
 

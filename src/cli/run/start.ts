@@ -128,7 +128,7 @@ const checkOwnEntry = (
   if ((zone ?? own.zone) !== own.zone || (weight ?? own.weight) !== own.weight) {
     const wanted = `${own.id}@${zone ?? own.zone}*${weight ?? own.weight}`;
     throw usage(
-      `--zone and --weight disagree with --bootstrap: list this node as ${wanted} on all founders ` +
+      `--zone and --weight disagree with --bootstrap: list this node as ${wanted} on all first nodes ` +
         'of a new cluster; in a running one leave both out, and change them by `coterie node`',
     );
   }

@@ -14,7 +14,7 @@ export const withSettings = (command: Command): Command => {
   for (const setting of SETTINGS) command.addOption(optionOf(setting));
   return command.addHelpText(
     'after',
-    '\nEvery limit and interval is a flag too, and a variable and a key of the file: coterie config.',
+    '\nMore settings, each also a flag, an environment variable and a key of the file: see coterie config.',
   );
 };
 

@@ -1,0 +1,43 @@
+/** Words the steps of a recorded request for people. `--json` prints the recorded names. */
+import type { InspectionRecord } from '../../inspector/data/records.ts';
+
+/** Phrases by the type and name of a step. Any other step is shown by its recorded name. */
+const PHRASES: Readonly<Record<string, string>> = {
+  'state minting': 'waiting for the local write',
+  'state writing': 'waiting for replicas',
+  'state reading': 'waiting for replicas',
+  'state listing': 'waiting for replicas',
+  'state awaiting': 'waiting for the node that it was forwarded to',
+  'state lingering': 'replied, waiting for the remaining replicas',
+  'state done': 'done',
+  'did mint': 'writing a new version locally',
+  'did sync': 'asking for a flush to disk',
+  'sent sync': 'asked for a flush to disk on',
+  'sent forward': 'forwarded to',
+  'did reply': 'replying to the client',
+  'event replica.minted': 'new version written locally',
+  'event mint.refused': 'the local write was refused',
+  'event replica.answered': 'replica answered',
+  'event replica.refused': 'replica refused',
+  'event replica.lost': 'replica is unreachable',
+  'event replica.acked': 'replica acknowledged',
+  'event after patience': 'still waiting after patienceMs',
+  'ended done': 'finished',
+};
+
+const phraseOf = ({ type, what, peer }: InspectionRecord): string => {
+  const phrase = PHRASES[`${type} ${what}`];
+  if (phrase !== undefined) return peer === undefined ? phrase : `${phrase} ${peer}`;
+  if (type === 'born') return `started ${what}`;
+  if (type === 'heard') return `received ${what} from ${peer}`;
+  if (peer === undefined) return `${type} ${what}`;
+  return `${type} ${what} to ${peer}`;
+};
+
+/** One step and its fields, without those that are empty. */
+export const stepText = (record: InspectionRecord): string => {
+  const fields = Object.entries(record.facts ?? {})
+    .filter(([, value]) => String(value) !== '')
+    .map(([name, value]) => `${name}=${String(value)}`);
+  return [phraseOf(record), ...fields].join(' ');
+};
