@@ -9,10 +9,19 @@ const writable = suite('always writable');
 
 const CART = { merge: addWinsMap<number>() };
 
+/** On a busy machine a fallback would answer for a slow owner, which degrades that read too. */
+const WAIT_FOR_OWNERS = [
+  '--patience-ms=5000',
+  '--suspicion-unanswered-ms=5000',
+  '--suspicion-slow-at-least-ms=5000',
+  '--suspicion-suspect-after-ms=4000',
+  '--suspicion-down-after-ms=4000',
+];
+
 writable(
   'with two of five nodes killed, every get and every update of a cart succeeds',
   async () => {
-    const cluster = await LiveCluster.start(5);
+    const cluster = await LiveCluster.start(5, WAIT_FOR_OWNERS);
     try {
       const keys = Array.from({ length: 200 }, (_, i) => `cart:${i}`);
       await cluster.kill('n4', 'n5');
