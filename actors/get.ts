@@ -266,7 +266,7 @@ const failedReply = ({ tally, reconciled }: GetContext): FailedReply => {
     type: 'failed',
     code: 'QUORUM_NOT_MET',
     message:
-      `wanted ${tally.r} answers, got ${got}` + (missing > 0 ? `, ${missing} values missing` : ''),
+      `needed ${tally.r} answers, got ${got}` + (missing > 0 ? `, ${missing} values missing` : ''),
     details: {
       outcome: 'refused',
       wanted: tally.r,

@@ -281,8 +281,8 @@ const unknownReply = ({ tally, minted, input }: PutContext): PutReply => ({
   type: 'failed',
   code: 'QUORUM_NOT_MET',
   message:
-    `wanted ${tally.w} acks of which ${tally.dw} durable${wantedNext(tally)}, got ` +
-    `${tally.acked.length} of which ${tally.durable.length} durable: the write may still be applied`,
+    `needed ${tally.w} acknowledgements, ${tally.dw} on disk${wantedNext(tally)}, got ` +
+    `${tally.acked.length}, ${tally.durable.length} on disk: the write may still be applied`,
   details: {
     outcome: 'unknown',
     wanted: tally.w,
@@ -298,4 +298,4 @@ const unknownReply = ({ tally, minted, input }: PutContext): PutReply => ({
 const wantedNext = ({ next, nextW, newcomers }: WriteTally): string =>
   next.length === 0 || newcomers.length === 0
     ? ''
-    : `, and ${nextW} durable ones of ${next.join(', ')}, its next owners`;
+    : `, and ${nextW} on disk among the future owners ${next.join(', ')}`;

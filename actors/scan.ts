@@ -133,7 +133,7 @@ const lacking = ({ asked, refused, r, candidates }: ScanContext): number =>
 const failedReply = ({ pages, r, candidates, asked }: ScanContext): FailedReply => ({
   type: 'failed',
   code: 'QUORUM_NOT_MET',
-  message: `wanted lists from ${r} owners, got ${pages.size}`,
+  message: `needed key lists from ${r} owners, got ${pages.size}`,
   details: {
     outcome: 'refused',
     wanted: r,

@@ -42,7 +42,7 @@ const describe = (problem: DataDirectoryProblem): string => {
   const { path } = problem;
   if (problem.type === 'corrupt') {
     const advice =
-      'started on an empty directory, the node is refilled by the other owners, if any';
+      'if started on an empty directory, the node gets its data back from the other replicas, if there are any';
     return `${path} is damaged and was left untouched: ${problem.found}; ${advice}`;
   }
   if (problem.type === 'unusable') return `${path} cannot be used: ${problem.reason}`;

@@ -52,7 +52,7 @@ const write = (writer: ByteWriter, value: unknown): void => {
   } else {
     const kind = Object.prototype.toString.call(value);
     if (kind !== '[object Object]' || Symbol.iterator in (value as object)) {
-      throw new TypeError(`no CBOR in a page for ${kind}`);
+      throw new TypeError(`the browser client cannot encode CBOR for ${kind}`);
     }
     writeEntries(writer, Object.entries(value as object));
   }
@@ -75,7 +75,8 @@ const writeNumber = (writer: ByteWriter, value: number): void => {
 
 const writeBigint = (writer: ByteWriter, value: bigint): void => {
   const size = value < 0n ? -value : value;
-  if (size >= 2n ** 64n) throw new TypeError('no CBOR in a page for a bigint beyond 64 bits');
+  if (size >= 2n ** 64n)
+    throw new TypeError('the browser client cannot encode CBOR for a bigint beyond 64 bits');
   writer.byte(value < 0n ? 0x3b : 0x1b);
   writer.uint64(value < 0n ? size - 1n : size);
 };
@@ -155,7 +156,7 @@ class Reader {
     if (tag === TAGS.dateSeconds && typeof item === 'number') {
       return new Date(Math.round(item * 1000));
     }
-    return this.#refuse(`the tag ${tag}, which a page cannot read,`);
+    return this.#refuse(`the tag ${tag}, which the browser client cannot read,`);
   }
 
   #objectOf(map: ReadonlyMap<unknown, unknown>): object {

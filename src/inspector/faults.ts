@@ -139,7 +139,7 @@ export class Faults {
     }
     const node = String(fault.node);
     if (fault.type !== 'add' && !known.includes(node)) {
-      return `${node} is no process of this cluster: there are ${known.join(', ')}`;
+      return `${node} is not a process of this cluster: there are ${known.join(', ')}`;
     }
     const asked: ProcessFault = { type: fault.type, node };
     if (node !== this.#self) return host.apply(asked, done);

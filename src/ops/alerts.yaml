@@ -56,7 +56,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: 'requests at {{ $labels.node }} fail for want of replicas'
+          summary: 'requests at {{ $labels.node }} fail because too few replicas answer'
           description: 'It is cut off, more nodes are away than R or W allow, or they answer too late. coterie status --every-node names those to start again, remove or replace.'
       - alert: CoterieOverloaded
         expr: sum by (node) (rate(coterie_request_duration_seconds_count{outcome="OVERLOADED"}[5m])) > 1
@@ -64,7 +64,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: '{{ $labels.node }} refuses requests early'
+          summary: '{{ $labels.node }} is overloaded and refuses requests'
           description: 'coterie top-keys --every-node finds a hot key. Otherwise add nodes, or look at its disk.'
       - alert: CoterieTooManySiblings
         expr: sum by (node) (rate(coterie_request_duration_seconds_count{outcome="TOO_MANY_SIBLINGS"}[5m])) > 0
@@ -89,7 +89,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'hints for {{ $labels.target }} are older than a day'
-          description: 'It is away for good, or cannot take them: remove or replace it.'
+          description: 'The node is permanently gone, or cannot accept them: remove or replace it.'
       - alert: CoterieDiskStuck
         # Hints for a node that all others see healthy are gone within seconds, or minutes if it was long away.
         expr: max by (target) (coterie_hint_oldest_age_seconds) > 1800 unless on (target) label_replace(coterie_peer_up < 1, "target", "$1", "peer", "(.*)")
@@ -98,7 +98,7 @@ groups:
           severity: ticket
         annotations:
           summary: '{{ $labels.target }} answers, but does not take its hints'
-          description: 'Its disk hangs or is full. If it hangs, kill the node and start it on another disk, which may be empty: the others refill it.'
+          description: 'Its disk hangs or is full. If it hangs, kill the node and start it on another disk, which may be empty: the other replicas rebuild it.'
       - alert: CoterieDiskNearlyFull
         expr: coterie_storage_free_bytes < 2 * 1024 * 1024 * 1024
         for: 5m
@@ -122,7 +122,7 @@ groups:
           severity: page
         annotations:
           summary: 'a page of the data file of {{ $labels.node }} cannot be read'
-          description: 'Stop the node, move its directory away, and start it on an empty one: the other owners refill it.'
+          description: 'Stop the node, move its directory away, and start it on an empty one: the other replicas rebuild it.'
       - alert: CoterieNoRoomForConnections
         expr: sum by (node) (increase(coterie_descriptors_low_total[10m])) + sum by (node) (increase(coterie_connections_refused_total[10m])) > 0
         for: 0m
@@ -138,14 +138,14 @@ groups:
           severity: ticket
         annotations:
           summary: '{{ $labels.node }} drops lines of its log'
-          description: 'The node serves on. Whatever reads its stderr has stopped or is too slow, or the disk of the log is full.'
+          description: 'The node keeps serving. Whatever reads its stderr has stopped or is too slow, or the disk of the log is full.'
       - alert: CoterieRefillStuck
         expr: coterie_partitions_incomplete > 0
         for: 1h
         labels:
           severity: ticket
         annotations:
-          summary: '{{ $labels.node }} is still not complete'
+          summary: '{{ $labels.node }} is still rebuilding its data'
           description: 'coterie status --every-node says what it waits for, and what to do.'
       - alert: CoterieEventLoopLate
         expr: nodejs_eventloop_lag_p99_seconds > 0.25
@@ -154,14 +154,14 @@ groups:
           severity: ticket
         annotations:
           summary: 'the event loop of {{ $labels.node }} is late'
-          description: 'Its peers will take it for dead.'
+          description: 'Other nodes may consider it down.'
       - alert: CoterieCertificateEnds
         expr: coterie_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels:
           severity: ticket
         annotations:
-          summary: 'the certificate of {{ $labels.node }} ends within two weeks'
+          summary: 'the certificate of {{ $labels.node }} expires within two weeks'
           description: 'Renew the file, then SIGHUP.'
       - alert: CoterieClockSkew
         # Off for most others: a node whose own clock is wrong sees all of them off.
@@ -171,7 +171,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'the clock of {{ $labels.peer }} is off'
-          description: 'Last-write-wins believes the clock that is ahead, and values with a time-to-live end early by it, for good.'
+          description: 'Under last-write-wins the clock that is ahead wins, and it makes values with a time-to-live expire early and permanently.'
       - alert: CoterieNotCompared
         expr: max by (node, peer) (coterie_exchange_equal_age_seconds) > 3600 unless on (node, peer) coterie_peer_up == 0
         for: 10m

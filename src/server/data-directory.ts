@@ -37,7 +37,8 @@ export const claimOf = (
   const founders = options.bootstrap === undefined ? undefined : parseFounders(options.bootstrap);
   const { dataDir, seeds = [], zone = 'default', weight = 1, clusterName } = options;
   if (id !== undefined && seeds.length === 0 && !isListed(founders, id)) {
-    const choice = 'list it to found the cluster with it, or give --seed to have it join later';
+    const choice =
+      'list it to make it one of the first nodes, or give --seed to have it join later';
     throw new RangeError(`--bootstrap does not list ${id}: ${choice}`);
   }
   return { dataDir, id, founders, seeds, zone, weight, clusterName };

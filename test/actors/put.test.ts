@@ -320,7 +320,10 @@ puts('a strict one that only the next owners lack says so', () => {
   world.advance(5000);
   const [reply] = replies;
   assert.ok(reply?.type === 'failed');
-  assert.match(reply.message, /^wanted 2 acks .* 2 durable ones of b, c, d, .* got 2 of which 2/);
+  assert.match(
+    reply.message,
+    /^needed 2 acknowledgements.* 2 on disk among the future owners b, c, d, got 2, 2 on disk/,
+  );
 });
 
 puts('is buried as well once another has it in the place of an owner', () => {

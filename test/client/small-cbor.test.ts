@@ -140,7 +140,10 @@ small('refuses what it cannot write as cbor-x would, instead of writing an empty
   })();
   const others = [/a/, new Error('a'), new Float32Array(1), iterable, Symbol('a'), () => 1];
   for (const value of [...others, 2n ** 64n]) {
-    assert.throws(() => smallCbor.encodeCbor({ value }), /^TypeError: no CBOR in a page for/);
+    assert.throws(
+      () => smallCbor.encodeCbor({ value }),
+      /^TypeError: the browser client cannot encode CBOR for/,
+    );
   }
   const instance = new (class {
     milk = 2;

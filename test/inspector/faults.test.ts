@@ -155,7 +155,7 @@ faults('whoever started the processes is told what to do with them', () => {
   };
   const broken = new Faults(nodeId('n1'), life, host);
   assert.equal(broken.apply({ type: 'wipe', node: 'n3' }), undefined);
-  assert.match(broken.apply({ type: 'wipe', node: 'n77' })!, /n77 is no process/);
+  assert.match(broken.apply({ type: 'wipe', node: 'n77' })!, /n77 is not a process/);
   assert.deepEqual(asked, [{ type: 'wipe', node: 'n3' }]);
 });
 

@@ -92,7 +92,7 @@ admin('a founder is ready once it has met a write quorum, and stays so without i
       const answer = await fetch(`${base}/readyz`);
       return `${answer.status} ${await answer.text()}`;
     };
-    const alone = '503 no write quorum yet: it must meet 1 more of the nodes\n';
+    const alone = '503 no write quorum yet: it must reach 1 more of the nodes\n';
     await until(async () => !(await readiness()).includes('joining'));
     assert.equal(await readiness(), alone);
     assert.equal((await fetch(`${base}/startupz`)).status, 200);

@@ -335,9 +335,9 @@ operator(
       for (const [args, named] of [
         [['gossipIntervalMs', '5s'], /gossipIntervalMs cannot change/],
         [['n', '1'], /n is changed by coterie node set-n/],
-        [['partitions', '64'], /partitions is fixed when the cluster is founded/],
+        [['partitions', '64'], /partitions is fixed when the cluster is created/],
         [['lingerMs', '5 parsecs'], /lingerMs: .*5 parsecs/],
-        [['noSuchThing', '1'], /noSuchThing is no setting/],
+        [['noSuchThing', '1'], /noSuchThing is not a setting/],
         [['patienceMs', '50s'], /patienceMs .* requestTimeoutMs/],
         [['logLevel.handoff', 'loud'], /logLevel\.handoff: .*loud/],
         [['logLevel.handof', 'debug'], /logLevel\.handof: .* handoff,/],

@@ -332,7 +332,7 @@ narrow('an old image of a disk does not bring back what was deleted and forgotte
   c.world.start(host);
   c.world.clock.advance(10_000);
   assert.equal(host.node, undefined, 'it has seen what its disk is, and stopped');
-  assert.match(c.world.transcript.join(), /n3 fails: this data directory is an old image/);
+  assert.match(c.world.transcript.join(), /n3 fails: this data directory is an outdated copy/);
   assert.equal(c.get(0, 2, 'k', 300).state, 'never-seen');
   host.disk.wipe();
   c.world.start(host);

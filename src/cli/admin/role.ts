@@ -16,7 +16,7 @@ export const rolesOf = (given: string): readonly string[] => {
   const prefix = typed.replace(/\*+$/, '');
   const role = `${parseGrant(`${given.slice(0, at)}:${prefix}`).role}:${prefix}`;
   if (/[*]|^\s|\s$/.test(prefix)) {
-    note(`a prefix is no pattern: only keys that begin with ${JSON.stringify(prefix)} match`);
+    note(`a prefix is not a pattern: only keys that begin with ${JSON.stringify(prefix)} match`);
   }
   if (prefix !== typed) {
     const keys = prefix === '' ? 'every key' : `the keys that begin with ${prefix}`;

@@ -71,7 +71,7 @@ const hintsOf = ({ node, nodes }: Status): readonly string[] => {
   const total = nodes.find(({ id }) => id === node)?.hints ?? 0;
   if (total === 0) return [];
   return [
-    `hints: ${node} keeps ${counted(total, 'write')} to deliver to the nodes that missed ${total === 1 ? 'it' : 'them'}`,
+    `hints: ${node} keeps ${counted(total, 'write')} to deliver; HINTS shows for which nodes`,
   ];
 };
 

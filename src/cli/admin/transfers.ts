@@ -4,6 +4,7 @@ import type { TransferStatus } from '../../node/transfer/transfer-reports.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
+import { counted } from '../shared/counted.ts';
 import { tableText } from '../shared/table.ts';
 
 /** Rows of partitions shown; the others are counted. */
@@ -11,15 +12,15 @@ const ROWS_MAX = 20;
 
 export const addTransfersCommand = (program: Command): void => {
   const example = 'transfers --watch';
-  const transfers = shows(program.command('transfers'), example, 'until nothing moves')
-    .description('partitions that are moving from owner to owner')
+  const transfers = shows(program.command('transfers'), example, 'until all transfers are done')
+    .description('show the partitions that are moving between nodes')
     .action(show);
   for (const verb of ['pause', 'resume'] as const) {
     withConnection(transfers.command(verb), `transfers ${verb}`)
       .description(
         verb === 'pause'
-          ? 'pause the moves of every node, until resume or its next start'
-          : 'resume the moves of every node',
+          ? 'pause transfers on every node, until resume or until that node restarts'
+          : 'resume transfers on every node',
       )
       .action((_: OperatorFlags, command: Command) => everywhere(command.optsWithGlobals(), verb));
   }
@@ -57,12 +58,12 @@ const textOf = (now: TransferStatus, pace: string): string => {
   // Nodes of an earlier release do not say.
   const waitsFor = now.waitsFor ?? [];
   const own =
-    `${node}: fills ${filling}, keeps something of ${departing} for others, ` +
-    `gave ${given} records${paused ? '; paused' : ''}`;
+    `${node}: receiving ${counted(filling, 'partition')}, handing over ${departing}, ` +
+    `${counted(given, 'record')} sent${paused ? '; paused' : ''}`;
   const leavers = leaversOf(now).join(', ');
   if (moving.length === 0) {
-    const still = `no partition moves, but ${leavers} may still hold something: see coterie status`;
-    return `${leavers === '' ? 'nothing moves' : still}\n${own}\n`;
+    const still = `no partitions are moving, but ${leavers} may still have data to hand over: see coterie status`;
+    return `${leavers === '' ? 'no partitions are moving' : still}\n${own}\n`;
   }
   const rows = moving
     .slice(0, ROWS_MAX)
@@ -77,8 +78,11 @@ const textOf = (now: TransferStatus, pace: string): string => {
   return [
     `${moving.length} partitions are moving${pace}`,
     own,
-    ...waitsFor.map((each) => `${each.partitions} wait for ${each.node}: see coterie status`),
-    tableText(['PARTITION', 'REGISTER', 'OWNERS', 'ARRIVING', 'LEAVING'], rows).trimEnd(),
+    ...waitsFor.map(
+      (each) =>
+        `${counted(each.partitions, 'partition')} waiting for ${each.node}: see coterie status`,
+    ),
+    tableText(['PARTITION', 'VERSION', 'OWNERS', 'ARRIVING', 'LEAVING'], rows).trimEnd(),
     ...(more > 0 ? [`and ${more} more`] : []),
     '',
   ].join('\n');

@@ -264,7 +264,7 @@ const scan = async (client: Client, typed: string | undefined, flags: ScanFlags)
     progress.clear();
   }
   if (isEmpty && typed?.includes('*') === true) {
-    note(`no key begins with ${typed}: a prefix is no pattern, so leave out the *`);
+    note(`no key begins with ${typed}: a prefix is not a pattern, so leave out the *`);
   }
 };
 

@@ -78,7 +78,10 @@ const checkBy =
       const value = (options as Record<string, unknown>)[name];
       if (!Object.hasOwn(all, name)) {
         const names = Object.keys(all).join(', ');
-        throw new CoterieError('BAD_ARGUMENT', `${name} is no option; expected one of ${names}`);
+        throw new CoterieError(
+          'BAD_ARGUMENT',
+          `${name} is not an option; expected one of ${names}`,
+        );
       }
       const [what, isFine] = all[name]!;
       if (value !== undefined && !isFine(value)) throw badArgument(name, what, value);
@@ -102,7 +105,7 @@ const OF_ALL_PUTS = [
 export const checkEntry = (entry: WriteOptions): void => {
   for (const name of OF_ALL_PUTS) {
     if (entry[name] === undefined) continue;
-    const message = `${name} is no option of one entry: give it to putMany, for all of them`;
+    const message = `${name} is not an option of a single entry: give it to putMany, for all of them`;
     throw new CoterieError('BAD_ARGUMENT', message);
   }
 };

@@ -73,7 +73,8 @@ export class Reader {
       });
     const pauseMs = jitteredMs(random, round);
     if (clock.monotonicMs() + pauseMs >= options.deadlineMs) {
-      const message = 'no node that answers knows what this client has seen';
+      const message =
+        'no reachable node has caught up with what this client has already read or written';
       throw new CoterieError('STALE_READ', message, { attempts: round });
     }
     await pause(clock, pauseMs, options.signal);

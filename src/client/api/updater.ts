@@ -135,7 +135,9 @@ export class Updater {
     const ends = new Set<() => void>();
     const late = this.#untilLate(update, ends).then(() => {
       const code = options.signal?.aborted === true ? 'CANCELLED' : 'TIMEOUT';
-      throw new CoterieError(code, 'the change was not ready in time', { outcome: 'refused' });
+      throw new CoterieError(code, 'the update function did not finish in time', {
+        outcome: 'refused',
+      });
     });
     try {
       return await Promise.race([made, late]);

@@ -265,7 +265,7 @@ export class NodeConnection {
       // On a slow wire, the answer to a ping queues behind large messages.
       const slowBeats = this.#onTheWay / (pingEveryMs * SLOW_BYTES_PER_MS);
       if (this.#silentBeats > Math.min(SILENT_BEATS_MAX, slowBeats)) {
-        return this.#abandon('it is silent');
+        return this.#abandon('the node stopped answering');
       }
       this.#silentBeats += 1;
       if (this.#pinged === undefined) {
@@ -312,7 +312,8 @@ export class NodeConnection {
   }
 
   #closeIfDone(): void {
-    if (this.#state === 'leaving' && this.#waiting.size === 0) this.#abandon('it went away');
+    if (this.#state === 'leaving' && this.#waiting.size === 0)
+      this.#abandon('the node is shutting down');
   }
 
   #abandon(reason: string): void {

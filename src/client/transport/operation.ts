@@ -294,7 +294,7 @@ class Operation {
     if (this.#sent === 0 && this.#last === undefined) {
       const problem = this.#parts.transport.problem();
       if (problem === undefined) return this.#crowded('too many');
-      const message = `no node could be asked ${waited} (${problem})`;
+      const message = `no node could be reached ${waited} (${problem})`;
       return this.#fail(this.#withEarlier(new CoterieError('UNREACHABLE', message)));
     }
     const last = this.#last;

@@ -276,7 +276,7 @@ export class SocketTransport implements Transport {
       leaving: () => {
         if (this.#current !== connection) return;
         this.#current = undefined;
-        this.#problem = `${address}: it is going away`;
+        this.#problem = `${address}: the node is shutting down`;
         this.#redialSoon();
       },
       closed: (reason, code) => {

@@ -114,7 +114,7 @@ export const doubtsOfTokens = (content: unknown): readonly string[] =>
       const doubts = roles
         .filter((role) => String(role).endsWith('*'))
         .map(
-          (role) => `${String(role)} matches only keys with a literal *: a prefix is no pattern`,
+          (role) => `${String(role)} matches only keys with a literal *: a prefix is not a pattern`,
         );
       const [taken, other] = swappedDate(String(expires)) ?? [];
       if (taken !== undefined) {

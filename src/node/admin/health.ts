@@ -34,7 +34,9 @@ const readiness = ({ state, status, missingForQuorum }: HealthParts): PageReply 
   const { shutOut, incidents, notes } = status();
   if (shutOut || incidents.readsFailed > 0) return no(notes.join('\n'));
   const missing = missingForQuorum();
-  return missing === 0 ? yes : no(`no write quorum yet: it must meet ${missing} more of the nodes`);
+  return missing === 0
+    ? yes
+    : no(`no write quorum yet: it must reach ${missing} more of the nodes`);
 };
 
 const text = (status: number, body: string): PageReply => ({

@@ -81,7 +81,9 @@ export const accessBy = (
 };
 
 export const tooFast = (who: string, perSecond: number, retryAfterMs: number): CoterieError =>
-  new CoterieError('OVERLOADED', `${who} may ask ${perSecond} requests a second`, { retryAfterMs });
+  new CoterieError('OVERLOADED', `${who} may send at most ${perSecond} requests a second`, {
+    retryAfterMs,
+  });
 
 const forbidden = (name: string, need: Need): CoterieError => {
   const wanted = need.type === 'role' ? need.role : 'access';

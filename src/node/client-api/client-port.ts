@@ -176,7 +176,7 @@ class Session implements ConnectionEvents {
     if (this.#state === 'closing') return;
     const decoded = decodeClientRequest(frame, this.#parts.config);
     if (decoded.type === 'foreign') {
-      this.#close(CLIENT_CLOSE.foreign, 'the protocol between nodes is not spoken here');
+      this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
     } else if (decoded.type === 'bad') {
       this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
     } else this.#take(decoded.id, decoded.request);
@@ -217,7 +217,7 @@ class Session implements ConnectionEvents {
       return this.#send(id, { type: 'pong' });
     }
     if (request.type === 'hello') {
-      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO is said once'));
+      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO may be sent only once'));
     }
     const denial = this.#access?.refusalOf(request);
     if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
@@ -372,4 +372,6 @@ class Session implements ConnectionEvents {
 const overloaded = (message: string): CoterieError =>
   new CoterieError('OVERLOADED', message, { retryAfterMs: RETRY_AFTER_MS });
 
-const READ_FIRST = failedReply(overloaded('read the answers that wait on this connection first'));
+const READ_FIRST = failedReply(
+  overloaded('too many unread replies on this connection: read them first'),
+);

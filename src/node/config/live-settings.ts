@@ -27,7 +27,7 @@ const SUBJECT_LEVEL = /^logLevel\.(.*)$/;
 const { life: _, ...actors } = nodeMachine.states;
 const SUBJECTS = [...new Set([...EVENT_SUBJECTS, ...Object.keys(actors), 'exchange'])].sort();
 
-const AT_FOUNDING = 'is fixed when the cluster is founded';
+const AT_FOUNDING = 'is fixed when the cluster is created';
 /** What no restart changes either. */
 export const OF_THE_CLUSTER: Readonly<Record<string, string>> = {
   n: 'is changed by coterie node set-n',
@@ -72,7 +72,7 @@ export class LiveSettings {
   ): { readonly before: number | string; readonly after: number | string } {
     if (name === LOG_LEVEL || SUBJECT_LEVEL.test(name)) return this.#setLevel(name, raw);
     const setting = SETTINGS.find((each) => each.name === name);
-    if (setting === undefined) throw new RangeError(`${name} is no setting: ${adviceFor(name)}`);
+    if (setting === undefined) throw new RangeError(`${name} is not a setting: ${adviceFor(name)}`);
     const limit = namedLimits(LIMITS).find(([each]) => each === name)?.[1];
     if (limit?.change !== 'live') {
       const how = OF_THE_CLUSTER[name] ?? 'cannot change while the node runs: set it and restart';
@@ -92,7 +92,8 @@ export class LiveSettings {
 
   #setLevel(name: string, raw: unknown): { readonly before: string; readonly after: string } {
     const levels = this.#levels;
-    if (levels === undefined) throw new RangeError(`${name}: the log of this node is not its own`);
+    if (levels === undefined)
+      throw new RangeError(`${name}: this node logs through a logger that it does not control`);
     const subject = SUBJECT_LEVEL.exec(name)?.[1];
     if (subject !== undefined && !SUBJECTS.includes(subject)) {
       throw new RangeError(`${name}: expected ${LOG_LEVEL}. and one of ${SUBJECTS.join(', ')}`);

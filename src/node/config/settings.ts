@@ -72,7 +72,7 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
   const known = new Set(SETTINGS.map(variableOf));
   for (const name of Object.keys(sources.environment)) {
     if (name.startsWith('COTERIE_') && !known.has(name) && !OTHER_VARIABLES.test(name)) {
-      throw new RangeError(`${name} in the environment is no setting: see coterie config`);
+      throw new RangeError(`${name} in the environment is not a setting: see coterie config`);
     }
   }
   const hasCertificate =
@@ -115,7 +115,9 @@ export const configWith = (given: DeepPartial<Config>): Config => {
   const settings = effectiveSettings({ flags: new Map(), environment: {}, file });
   const stray = settings.find((each) => each.origin === 'file' && !isLimitSetting(each.setting));
   if (stray === undefined) return configFrom(settings);
-  throw new RangeError(`${stray.setting.name} in config is no limit, but an option of its own`);
+  throw new RangeError(
+    `${stray.setting.name} does not belong in config: it is an option of startNode itself`,
+  );
 };
 
 /** A limit may be text with a unit. */
@@ -142,7 +144,7 @@ export const parsed = (
     case 'list': {
       const items =
         parseList(raw, form === undefined ? 'phrases' : 'words') ??
-        refuse('texts, in one text by commas or as an array');
+        refuse('a comma-separated list or an array of strings');
       return form === undefined ? items : items.flatMap(inForm);
     }
     case 'choice':
@@ -150,7 +152,7 @@ export const parsed = (
     case 'text':
     case 'path':
       if (form !== undefined) return inForm(raw);
-      return typeof raw === 'string' && raw !== '' ? raw : refuse('a text');
+      return typeof raw === 'string' && raw !== '' ? raw : refuse('a non-empty string');
     default: {
       const { kind, min, max } = setting;
       const value = PARSERS[kind](raw);
@@ -196,7 +198,7 @@ const settingsOfFile = ({ path, content }: NonNullable<Sources['file']>): Map<st
       }
       if (names.has(name)) found.set(name, value);
       else if (groups.has(name)) walk(value, name);
-      else throw new RangeError(`${name} in ${path} is no setting: ${adviceFor(name)}`);
+      else throw new RangeError(`${name} in ${path} is not a setting: ${adviceFor(name)}`);
     }
   };
   walk(content, '');

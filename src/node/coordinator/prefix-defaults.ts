@@ -119,5 +119,5 @@ export const doubtsOfDefaults = (texts: readonly string[]): readonly string[] =>
     const first = texts.find((each) => prefixOf(each) === prefix);
     if (first !== text) return [`defaults ${text} is ignored: ${first} has the same prefix`];
     if (!prefix.includes('*')) return [];
-    return [`defaults ${text} matches only keys with a literal *: a prefix is no pattern`];
+    return [`defaults ${text} matches only keys with a literal *: a prefix is not a pattern`];
   });

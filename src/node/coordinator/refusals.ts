@@ -84,11 +84,15 @@ export const reachRefusal = (
   wanted: number,
 ): FailedReply | undefined => {
   if (reachable.length >= wanted) return undefined;
-  return failed('QUORUM_NOT_MET', `wanted ${wanted} nodes, ${reachable.length} can be reached`, {
-    outcome: 'refused',
-    wanted,
-    got: reachable.length,
-    reachable,
-    missing: owners.filter((node) => !reachable.includes(node)),
-  });
+  return failed(
+    'QUORUM_NOT_MET',
+    `needs ${wanted} nodes, but only ${reachable.length} can be reached`,
+    {
+      outcome: 'refused',
+      wanted,
+      got: reachable.length,
+      reachable,
+      missing: owners.filter((node) => !reachable.includes(node)),
+    },
+  );
 };

@@ -63,7 +63,9 @@ export class Scans {
     const { after, prefix, limit, timeoutMs } = scan;
     // It would skip keys, or all of them, without a word.
     if (after !== undefined && partitionOf(after, partitions) !== partition) {
-      return reply(failed('BAD_ARGUMENT', `the cursor is from no page of partition ${partition}`));
+      return reply(
+        failed('BAD_ARGUMENT', `the cursor does not belong to a scan of partition ${partition}`),
+      );
     }
     const owners = ring.ownersIn(partition);
     const r = Math.min(config.defaultR, owners.length);

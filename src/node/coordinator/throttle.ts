@@ -77,7 +77,7 @@ export class Throttle {
     if (!isFull && !isCrowded) return undefined;
     const retryAfterMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 4 * this.#lateMs));
     const who = isFull ? `${waiting} requests wait` : `${alike} requests for this key wait`;
-    const message = `${who} at this node, and it is ${this.#lateMs} ms late`;
+    const message = `${who} at this node, and its event loop is ${this.#lateMs} ms late`;
     // With `sameKey` a client knows that other keys are as welcome as before.
     return failed(
       'OVERLOADED',

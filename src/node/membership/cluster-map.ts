@@ -301,16 +301,16 @@ const whyVoid = ({ members, retired }: Membership, event: MembershipEvent): stri
   if (event.type !== 'join' && !isMember(event.node)) {
     if (!retired.includes(event.node)) return `there is no member ${event.node}`;
     const advice = `if it died while it was leaving, \`coterie node remove ${event.node}\``;
-    return `${event.node} is no member any more, and its place is taken: ${advice}`;
+    return `${event.node} is no longer a member, and its place is taken: ${advice}`;
   }
   if (event.type === 'leave' || event.type === 'remove')
-    return 'the last member cannot go: somebody has to own the keys';
+    return 'the last member cannot leave or be removed: no node would store the keys';
   const comer = event.type === 'replace' ? event.by : event.node;
   if (!retired.includes(comer)) return `${comer} is a member already`;
   // Until then it may hold what nobody else has.
   const once = `once \`coterie status\`, asked at ${comer}, says to stop it`;
   const advice = 'start it on an empty directory under another --id';
-  return `${comer} is leaving, has left or was removed, and no id comes back: ${once}, ${advice}`;
+  return `${comer} is leaving, has left or was removed, and its id cannot be used again: ${once}, ${advice}`;
 };
 
 type Issued = { readonly event: MembershipEvent; readonly awaited: (() => void)[] };

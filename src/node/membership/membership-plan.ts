@@ -135,19 +135,19 @@ const warningsOf = (
     );
   }
   if (change.type === 'leave' && !isUp(change.node)) {
-    warnings.push(`${change.node} cannot be reached: if it is dead for good, remove it instead`);
+    warnings.push(`${change.node} cannot be reached: if it is permanently dead, remove it instead`);
   }
   const down = members.flatMap(({ id }) => (isUp(id) ? [] : [id]));
   if (change.type === 'leave' && down.length > 0) {
-    warnings.push(`${change.node} serves on until ${down.join(', ')} is back or removed`);
+    warnings.push(`${change.node} keeps serving until ${down.join(', ')} is back or removed`);
   }
   if ((change.type === 'remove' || change.type === 'replace') && isUp(change.node)) {
-    warnings.push(
-      `${change.node} is up: let it leave, and what only it holds is handed over first`,
-    );
+    warnings.push(`${change.node} is up: use leave instead, so that it hands over its data first`);
   }
   if (change.type === 'set-n' && change.n < before.n) {
-    warnings.push(`fewer copies: writes acknowledged by W of ${before.n} may lie on none of ${n}`);
+    warnings.push(
+      `fewer copies: a write that reached only W of the ${before.n} replicas may be on none of the remaining ${n}`,
+    );
   }
   if (change.type === 'set-n' && usual.r + usual.w <= change.n) {
     const r = change.n - usual.w + 1;

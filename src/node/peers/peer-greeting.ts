@@ -46,7 +46,7 @@ export type GreetingStep =
   | { readonly type: 'malformed' };
 
 const NONCE_BYTES = 16;
-const WRONG_PROOF = 'its proof is wrong: its cluster secret is another one, perhaps';
+const WRONG_PROOF = 'authentication failed: it probably has a different cluster secret';
 
 export class Greeting {
   readonly #parts: GreetingParts;
@@ -80,7 +80,7 @@ export class Greeting {
       return { type: 'met', hello: message, say: role === 'acceptor' ? this.#own : undefined };
     }
     if (message.nonce?.length !== NONCE_BYTES)
-      return { type: 'unproved', reason: 'it has no nonce' };
+      return { type: 'unproved', reason: 'authentication failed: its handshake has no nonce' };
     if (role === 'acceptor') {
       return {
         type: 'say',

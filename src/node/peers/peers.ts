@@ -405,7 +405,7 @@ export class Peers {
     const held = this.#links.get(hello.node);
     if (held !== undefined && held.start !== hello.start) {
       held.cutOff();
-      this.#unlink(held, { reason: 'it started anew' });
+      this.#unlink(held, { reason: 'it restarted' });
     }
     const { node, start, cluster } = hello;
     const earlier = this.#links.get(node);
@@ -426,7 +426,7 @@ export class Peers {
     if (earlier === undefined) {
       trace.log('info', 'peer.linked', { peer: node });
       this.#parts.linksChanged();
-    } else this.#leave(earlier, 'linked anew');
+    } else this.#leave(earlier, 'reconnected');
     return link;
   }
 

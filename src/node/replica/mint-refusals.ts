@@ -26,12 +26,15 @@ export const timeRefusal = (
 ): MintRefusal | undefined => {
   const agoMs = attempt > 1 ? clocks.nowMs() - writtenAt : 0;
   if (agoMs > limits.retryHorizonMs) {
-    return refuse('RETRY_TOO_OLD', `a retry first tried ${agoMs} ms ago`);
+    return refuse(
+      'RETRY_TOO_OLD',
+      `too late to retry: the put was first tried ${agoMs} ms ago (replica.retryHorizonMs)`,
+    );
   }
   const { writtenAtAheadMs } = limits;
   if (writtenAt > ownMs + writtenAtAheadMs && writtenAt > clocks.nowMs() + writtenAtAheadMs) {
     const now = clocks.agreedMs();
-    const message = `writtenAt is ${writtenAt - ownMs} ms ahead`;
+    const message = `writtenAt is ${writtenAt - ownMs} ms ahead of this node's clock`;
     return refuse('BAD_TIMESTAMP', message, now === undefined ? {} : { now });
   }
   return undefined;

@@ -93,8 +93,8 @@ export class ReapRounds {
   ): void {
     if (this.#broughtRecords && forgotten > this.#entered) {
       return this.#parts.failed(
-        `this data directory is an old image: others have forgotten deletes since (round ` +
-          `${forgotten}, here ${this.#entered}); start with an empty one, and it is refilled`,
+        `this data directory is an outdated copy that could bring back deleted keys (purge round ` +
+          `${forgotten}, here ${this.#entered}); start with an empty one, and the other replicas rebuild it`,
       );
     }
     // Remembered here, too, in case every node that forgot something is restarted.

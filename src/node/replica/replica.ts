@@ -118,7 +118,7 @@ export class Replica {
     if (living !== undefined && (entryOf(context.vector, living.actor)?.n ?? 0) > living.n) {
       return refuse(
         'BAD_CONTEXT',
-        `the context of ${showKey(put.key)} is ahead of its own replica`,
+        `the context of ${showKey(put.key)} names a version that this node has not written`,
       );
     }
     const actor = living?.actor ?? this.#newborn();
@@ -129,7 +129,7 @@ export class Replica {
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
     const result = write(record, context, mint, limits.record);
     if (result.type === 'reused') {
-      return refuse('PUT_ID_REUSED', `put id ${putId} already wrote other bytes`);
+      return refuse('PUT_ID_REUSED', `put id ${putId} was already used for a different value`);
     }
     if (result.type === 'minted') {
       const refusal =
@@ -146,7 +146,7 @@ export class Replica {
       const owners = ring.ownersIn(slot.place.partition);
       const others = owners.includes(self) ? [] : owners;
       if (!store.hints.hasRoomFor(others, put.key)) {
-        return refuse('OVERLOADED', 'this node is no owner of the key and its hint store is full');
+        return refuse('OVERLOADED', 'this node does not own the key and its hint store is full');
       }
       const me = result.type === 'minted' ? { actor, n: result.dot.n } : held.me;
       store.change(() => {

@@ -96,7 +96,7 @@ export const verifyStorage = (
   if (membership === undefined) wrong('the membership history names no cluster');
   const failed = () => undefined;
   attempt(
-    'the registers',
+    'the partition owners',
     () => new RegisterStore({ storage, digest, isCredible: () => true, changed: failed, failed }),
   );
   const partitions = membership?.partitions ?? 1;
@@ -114,7 +114,7 @@ export const verifyStorage = (
       if (key === undefined) continue;
       const position = digest.md5(bytesOfKey(key));
       if (compareBytes(name, recordKey(partitionOf(position, partitions), position, key)) !== 0) {
-        wrong(`${showKey(key)} is not where its MD5 places it`);
+        wrong(`${showKey(key)} is stored in the wrong place`);
         continue;
       }
       const row = attempt(showKey(key), () => lookInto(digest, value));

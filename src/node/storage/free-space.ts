@@ -95,13 +95,13 @@ export const DISK_REFUSALS = {
   low: {
     code: 'INSUFFICIENT_STORAGE',
     message:
-      'the disk of this node is below its free-space floor: delete keys, or make room on the disk',
+      'the disk of this node is almost full (replica.freeBytesMin): delete keys, or make room on the disk',
   },
   exhausted: {
     code: 'INSUFFICIENT_STORAGE',
     message:
-      'the disk of this node is below its hard reserve, so even deletes are refused: remove other ' +
+      'the disk of this node is full (below its hard reserve), so even deletes are refused: remove other ' +
       'files from the disk or enlarge it, then delete keys',
   },
-  behind: { code: 'OVERLOADED', message: 'the disk of this node is far behind what was written' },
+  behind: { code: 'OVERLOADED', message: 'the disk of this node cannot keep up with the writes' },
 } as const satisfies Record<string, DiskRefusal>;

@@ -16,9 +16,9 @@ export const reportOf = (result: RunResult, options: RunOptions, more = ''): str
   const about = key === '' ? 'the cluster' : key;
   return [
     `seed ${seed}, phase ${phase}, after ${(virtualMs / 1000).toFixed(1)} s: ${message}`,
-    `the promise: ${INVARIANTS[invariant]}`,
+    `the guarantee: ${INVARIANTS[invariant]}`,
     `${scenario.founders} nodes, ${scenario.spares} waiting to join, ${scenario.strikes.length} ` +
-      `faults, ${scenario.operations.length} operations; the story of ${about}:`,
+      `faults, ${scenario.operations.length} operations; what happened to ${about}:`,
     ...storyOf(result).map((line) => `  ${line}`),
     `replay: ${replayOf(seed, options)}${more}`,
     '',

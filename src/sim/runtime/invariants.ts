@@ -9,37 +9,35 @@ export const INVARIANTS = {
   'dots are unique': 'no dot ever names two puts',
   'vectors are bounded':
     'a record keeps at most K vector entries besides its siblings, and M seen puts',
-  convergence: 'in calm all owners of a key become equal, and so do their trees',
+  convergence: 'once the faults end, all owners of a key become equal, and so do their trees',
   'trees equal a rebuild': 'a Merkle tree equals one rebuilt from its rows',
-  'hints drain': 'in calm every hint for a living node is delivered',
+  'hints drain': 'once the faults end, every hint for a living node is delivered',
   idle: 'a read of a converged cluster writes nothing',
   'acks are true': 'a node listed as holding a write holds it, on disk if it is listed so',
   'quorums are met': 'applied means w acks and dw durable ones, from owners if strict',
   'own writes are read': 'a node that acked a write shows it in its next read',
   'strict reads see strict writes': 'R + W > N, while no disk is lost',
   'degraded reads say so':
-    'only a get that allows it is degraded, and it is told so unless R owners answered (A13)',
+    'only a get that allows it is degraded, and it is told so unless R owners answered',
   'merging updates can read': 'a get that needs no owner is not refused once a node has answered',
-  'conditions hold':
-    'no conditional put is applied against a conflicting write that it had to see (A12)',
-  'refusals are true': 'a condition is called unmet only if there may be a conflicting write (A12)',
-  'expired is invisible':
-    'no read shows a value expired by the clock of the node that answers (A9)',
+  'conditions hold': 'no conditional put is applied against a conflicting write that it had to see',
+  'refusals are true': 'a condition is called unmet only if there may be a conflicting write',
+  'expired is invisible': 'no read shows a value expired by the clock of the node that answers',
   'nothing is hidden': 'a read shows every value it knows of that cannot have expired',
   'scans are complete': 'a key with an applied value that stays is in every later scan',
-  'no item lost': 'a merger keeps every item until a write that saw it takes it out',
+  'no item lost': 'a merge function keeps every item until a write that saw it takes it out',
   'no item returns': 'what was taken out stays out, whatever is merged later',
-  'mergers answer': 'a merger does not throw, and uses neither time nor chance',
-  ownership: 'in calm each partition has min(N, members) distinct owners, as planned',
+  'mergers answer':
+    'a merge function does not throw, and uses neither the clock nor random numbers',
+  ownership: 'once the faults end, each partition has min(N, members) distinct owners, as planned',
   'quorums overlap':
     'fewer than R complete owners ever lack a strict write, so every strict read sees it',
-  'former owners hold on':
-    'a former owner deletes a record only when every owner has it on disk (C6)',
+  'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',
   'nothing is left running': 'a stopped node has no timer and nothing unwritten',
   'calm reads succeed': 'with all nodes back every key can be read',
-  progress: 'clients get answers, and in calm everything settles in time',
+  progress: 'clients get answers, and once the faults end everything settles in time',
   'no crash': 'no actor crashes, no message is malformed, nothing throws',
 } as const;
 

@@ -190,7 +190,7 @@ client('is refused without an address, such as a variable that is not set', () =
 
 client('refuses options that would be ignored, or taken for something else', async () => {
   const wrong: readonly [object, RegExp][] = [
-    [{ timeout: 100 }, /timeout is no option/],
+    [{ timeout: 100 }, /timeout is not an option/],
     [{ retriesMax: -1 }, /retriesMax: expected a number from 0, found -1/],
     [{ retriesMax: NaN }, /retriesMax/],
     [{ queueMax: '5' }, /queueMax/],
@@ -205,7 +205,7 @@ client('refuses options that would be ignored, or taken for something else', asy
   }
   const store = connect('ws://a:1', { retriesMax: Infinity, drainMs: 0 });
   const wrongHere: readonly [object, RegExp][] = [
-    [{ ttl: 1000 }, /ttl is no option/],
+    [{ ttl: 1000 }, /ttl is not an option/],
     [{ lastWriteWins: 'false' }, /lastWriteWins: expected true or false/],
     [{ signal: new AbortController() }, /signal: expected an AbortSignal/],
     [{ writtenAtMs: null }, /writtenAtMs: expected .*, found null/],

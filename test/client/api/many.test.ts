@@ -98,7 +98,10 @@ many(
 many('refuses an option of one entry, which would be ignored', () => {
   const { client } = world();
   const entries = ['a', 'b'].map((key) => ({ key, value: 'x', ttlMs: 1000 }));
-  assert.throws(() => client.putMany(entries), /^CoterieError: ttlMs is no option of one entry/);
+  assert.throws(
+    () => client.putMany(entries),
+    /^CoterieError: ttlMs is not an option of a single entry/,
+  );
   client.putMany([{ key: 'a', value: 'x' }], { ttlMs: 1000 });
 });
 

@@ -82,8 +82,8 @@ settings('durations and sizes take units', () => {
 
 settings('an unknown name, a bad unit and a value out of bounds are refused by name', () => {
   const refused: readonly (readonly [Partial<Sources>, RegExp])[] = [
-    [file({ patiencems: 5 }), /^patiencems in node\.json is no setting/],
-    [file({ replica: { hints: 5 } }), /^replica\.hints in node\.json is no setting/],
+    [file({ patiencems: 5 }), /^patiencems in node\.json is not a setting/],
+    [file({ replica: { hints: 5 } }), /^replica\.hints in node\.json is not a setting/],
     [file([]), /^the whole in node\.json: expected an object/],
     [file({ replica: 5 }), /^replica in node\.json: expected an object/],
     [{ environment: { COTERIE_PATIENCE: '5' } }, /^COTERIE_PATIENCE in the environment/],
@@ -121,7 +121,7 @@ settings('a combination that cannot be is refused with both names', () => {
       /peerFrameBytesMax .* three times replica\.recordBytesMax/,
     ],
     // Of a program without types.
-    [{ logKeys: 'hashed' } as object, /^logKeys in config is no limit/],
+    [{ logKeys: 'hashed' } as object, /^logKeys does not belong in config/],
   ] as const) {
     assert.throws(() => configWith(config), { name: 'RangeError', message: names });
   }

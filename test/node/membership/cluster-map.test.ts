@@ -159,7 +159,7 @@ maps('a change that would be void is refused with the reason', () => {
   assert.equal(map.eventOf({ type: 'replace', node: x, by: B }), 'there is no member x');
   map.noteIssued(leave);
   const gone = map.eventOf({ type: 'replace', node: B, by: x });
-  assert.match(gone as string, /^b is no member any more.*node remove b/);
+  assert.match(gone as string, /^b is no longer a member.*node remove b/);
   // It may still hold what nobody else has: its directory must not be emptied before it says so.
   const back =
     /^b is leaving, .* once `coterie status`, asked at b, says to stop it, .* another --id$/;
@@ -172,7 +172,7 @@ maps('a leaver that dies can be removed, even if only the last member is left', 
   const leave = map.eventOf({ type: 'leave', node: B });
   assert.ok(typeof leave !== 'string');
   map.publish(withBook(map.book, [leave], []));
-  const last = 'the last member cannot go: somebody has to own the keys';
+  const last = 'the last member cannot leave or be removed: no node would store the keys';
   for (const type of ['leave', 'remove'] as const) {
     assert.equal(map.eventOf({ type, node: A }), last);
   }

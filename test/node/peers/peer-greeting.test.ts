@@ -73,7 +73,7 @@ greetings('wrong, replayed or reflected peer proof: nobody is met', () => {
   assert.equal(replayed.take(first!).type, 'say');
   const refused = replayed.take(proof);
   assert.ok(refused.type === 'unproved', 'an overheard dialler');
-  assert.match(refused.reason, /its cluster secret is another one/);
+  assert.match(refused.reason, /a different cluster secret/);
   assert.equal(side('dialler', [OLD]).take(answer).type, 'unproved', 'an overheard acceptor');
 
   const reflecting = side('acceptor', [OLD]);

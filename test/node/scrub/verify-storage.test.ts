@@ -46,7 +46,7 @@ verifying('each kind of damage is found, with the key it is about', () => {
   const { findings, damaged } = verified();
   const expected = [
     /^k1\.: the checksum of its row does not match$/,
-    /^k2\. is not where its MD5 places it$/,
+    /^k2\. is stored in the wrong place$/,
     /^the hint of k3\. for n3 has no record to deliver$/,
     /^a hint is damaged$/,
   ];
