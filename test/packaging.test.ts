@@ -1,7 +1,15 @@
 /** What is installed and what is published: licences of every dependency, and nothing that is not needed. */
 import * as assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -42,19 +50,19 @@ packaging('every dependency has a permissive licence, one tool of the build asid
   assert.ok(others.every(({ dev }) => dev === true));
 });
 
-packaging('the README lists the licences of what is installed with it', () => {
+packaging('licences.md lists the licences of what is installed with it', () => {
   const { dependencies } = json<{ readonly dependencies: object }>('package.json');
-  const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
+  const page = readFileSync(join(ROOT, 'src/docs/licences.md'), 'utf8');
   const runtime = installed.filter(({ dev }) => dev !== true);
   for (const name of Object.keys(dependencies)) {
     const { license } = runtime.find((each) => each.name === name)!;
-    assert.match(readme, new RegExp(`^\\| ${name} +\\| ${license} +\\|`, 'm'), name);
+    assert.match(page, new RegExp(`^\\| ${name} +\\| ${license} +\\|`, 'm'), name);
   }
   const brought = runtime.filter(({ name }) => !Object.hasOwn(dependencies, name));
   for (const { name } of brought) {
     // One name stands for a family of prebuilt binaries.
     const family = name.replace(/-(darwin|linux|win32|android)-[\w-]+$/, '-…');
-    assert.ok(readme.includes(`\`${family}\``), `${name} is not in the README`);
+    assert.ok(page.includes(`\`${family}\``), `${name} is not in licences.md`);
   }
 });
 
@@ -102,7 +110,7 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/coterie\.js|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|node\/CONFIGURATION\.md|client\/README\.md))$/;
+    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/coterie\.js|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|node\/CONFIGURATION\.md|docs\/\w+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],
@@ -113,6 +121,9 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   );
   for (const needed of ['dist/src/cli/main.js', 'dist/src/index.js', 'dist/src/index.d.ts']) {
     assert.ok(paths.includes(needed), `${needed} is missing`);
+  }
+  for (const page of readdirSync(join(ROOT, 'src/docs'))) {
+    assert.ok(paths.includes(`src/docs/${page}`), `${page} is missing`);
   }
   // 1.9 MB unpacked in November 2026: a doubling is something that was packed by mistake.
   assert.ok(packed.unpackedSize < 4_000_000, `${packed.unpackedSize} bytes`);

@@ -36,7 +36,8 @@ const SOON_MS = 10_000;
 /**
  * With little room, a node reaches its largest size within minutes. But V8 counts young array
  * buffers against that room, and up to 64 MiB of them come and go if values are large: one full
- * collection would follow the other (bench/HISTORY.md). V8 reads the flag at the end of each.
+ * collection would follow the other, which doubles the CPU of a request with values of 16 KiB. V8
+ * reads the flag at the end of each.
  */
 const paceFullCollections = (): void => {
   const allow = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);

@@ -1,0 +1,81 @@
+/** The manual stays readable, and its references stay complete. Links are in tidy.test.ts. */
+import * as assert from 'node:assert/strict';
+import { readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { programFor } from '../src/cli/program.ts';
+import { Client } from '../src/client/api/client.ts';
+import { MONITORING_PAGE, currentMonitoringPage } from './metrics-table.ts';
+import { suite } from './suite.ts';
+
+const manual = suite('the manual');
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const WORDS_MAX = 120;
+
+const read = (path) => readFileSync(join(ROOT, path), 'utf8');
+const filesIn = (folder, ending) =>
+  readdirSync(join(ROOT, folder), { recursive: folder !== '.' })
+    .filter((path) => path.endsWith(ending))
+    .map((path) => join(folder, path));
+
+/** The paragraphs, list items and table rows of a page, without its code blocks. */
+const passagesOf = (text) =>
+  text.replaceAll(/^ *```.*?^ *```/gms, '').split(/\n\s*\n|\n(?= *(?:[-*] |\d+\. |\|))/);
+
+/** Those of `names` that `page` shows nowhere as code. */
+const missingIn = (page, names) => {
+  const code = read(page)
+    .replaceAll(/^```.*?^```/gms, '')
+    .match(/`[^`\n]+`/g);
+  const shown = new Set(code.join(' ').match(/[\w-]+/g));
+  return names.filter((name) => !shown.has(name));
+};
+
+manual(`no paragraph, list item or table row has over ${WORDS_MAX} words`, () => {
+  const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
+  assert.ok(pages.length > 12);
+  const walls = pages
+    .filter((page) => page !== 'src/inspector/README.md')
+    .flatMap((page) =>
+      passagesOf(read(page))
+        .filter((passage) => passage.trim().split(/\s+/).length > WORDS_MAX)
+        .map((passage) => `${page}: ${passage.slice(0, 60)}…`),
+    );
+  assert.deepEqual(walls, []);
+});
+
+manual('the README leads to every page of src/docs', () => {
+  const readme = read('README.md');
+  const unlisted = filesIn('src/docs', '.md').filter((page) => !readme.includes(`](${page})`));
+  assert.deepEqual(unlisted, []);
+});
+
+manual('api.md names every method of the client and every option', () => {
+  const methods = Object.getOwnPropertyNames(Client.prototype).filter((n) => n !== 'constructor');
+  const options = ['server/node-options.ts', 'client/api/options.ts', 'client/api/connect.ts']
+    .flatMap((file) => read(`src/${file}`).match(/^export type \w+Options = .*?^};/gms))
+    .flatMap((type) => [...type.matchAll(/^ {2}readonly (\w+)/gm)].map(([, name]) => name));
+  assert.ok(methods.length > 15 && options.length > 50);
+  assert.deepEqual(missingIn('src/docs/api.md', [...methods, ...options]), []);
+});
+
+manual('cli.md names every command', async () => {
+  const namesUnder = ({ commands }) =>
+    commands.flatMap((each) => [each.name(), ...namesUnder(each)]);
+  const names = namesUnder(await programFor());
+  assert.ok(names.length > 40);
+  assert.deepEqual(missingIn('src/docs/cli.md', names), []);
+});
+
+manual('monitoring.md has the metrics that a node serves', async () => {
+  const remedy = 'npm run build:tests && node dist/test/write-metrics-table.js';
+  const page = await currentMonitoringPage();
+  assert.equal(readFileSync(MONITORING_PAGE, 'utf8'), page, `it is out of date: ${remedy}`);
+  const defined = filesIn('src', '.ts').flatMap((file) =>
+    [...read(file).matchAll(/'(coterie_\w+)'/g)].map(([, name]) => name),
+  );
+  assert.ok(defined.length > 20);
+  assert.deepEqual(missingIn('src/docs/monitoring.md', defined), []);
+});
+
+manual.run();
