@@ -95,7 +95,7 @@ settings('an unknown name, a bad unit and a value out of bounds are refused by n
     [file({ inFlightMax: 0 }), /^inFlightMax in node\.json: expected 1 to 65536/],
     [file({ insecure: 'maybe' }), /^insecure in node\.json: expected true or false/],
     [file({ logLevel: 'loud' }), /^logLevel in node\.json: expected one of debug, info/],
-    [file({ seed: [5] }), /^seed in node\.json: expected texts/],
+    [file({ seed: [5] }), /^seed in node\.json: expected a comma-separated list/],
   ];
   for (const [given, message] of refused) {
     assert.throws(() => effectiveSettings(sources(given)), { name: 'RangeError', message });
