@@ -15,7 +15,7 @@ export const reportOf = (result: RunResult, options: RunOptions, more = ''): str
   const { invariant, key, message } = broken;
   const about = key === '' ? 'the cluster' : key;
   return [
-    `seed ${seed}, phase ${phase}, after ${(virtualMs / 1000).toFixed(1)} s: ${message}`,
+    `seed ${seed}, phase ${phase === 'calm' ? 'recovery' : phase}, after ${(virtualMs / 1000).toFixed(1)} s: ${message}`,
     `the guarantee: ${INVARIANTS[invariant]}`,
     `${scenario.founders} nodes, ${scenario.spares} waiting to join, ${scenario.strikes.length} ` +
       `faults, ${scenario.operations.length} operations; what happened to ${about}:`,

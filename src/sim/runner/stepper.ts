@@ -38,7 +38,7 @@ export class Stepper {
 
   advanceUntil(what: string, met: () => boolean, whyNot: () => string = () => ''): void {
     this.advanceWhile(PATIENCE_MS, () => !met());
-    demand(met(), 'progress', '', () => `waited in vain: ${what} ${whyNot()}`.trim());
+    demand(met(), 'progress', '', () => `timed out waiting until: ${what} ${whyNot()}`.trim());
   }
 
   #step(ms: number): void {

@@ -183,7 +183,7 @@ export class Workload {
       done: (reply, host) => {
         if (reply?.type !== 'value') {
           this.#count('read failed');
-          this.#say(plan, `reads ${key} in vain`);
+          this.#say(plan, `fails to read ${key}`);
           return then(undefined);
         }
         const shown = this.#namesIn(reply.context);
@@ -330,7 +330,7 @@ export class Workload {
           );
           if (reply?.type !== 'keys') {
             this.#count('scan failed');
-            this.#say(plan, `scans partition ${partition} in vain`);
+            this.#say(plan, `fails to scan partition ${partition}`);
             return ended();
           }
           keys.push(...reply.keys.map(showKey));

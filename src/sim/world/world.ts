@@ -182,7 +182,7 @@ export class World {
     const clock = new LifeClock(this.clock, skewMs);
     host.clock = clock;
     const random = this.random(`${host.id} life ${life}`);
-    this.say(`${host.id} starts, life ${life}`);
+    this.say(`${host.id} starts, incarnation ${life}`);
     this.#tell({ type: 'started', host });
     const replica = {
       ...(config.replica ?? DEFAULT_CONFIG.replica),
@@ -237,7 +237,7 @@ export class World {
   stop(host: Host, stopped: () => void): void {
     const { node, lives } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
-    this.say(`${host.id} stops in good order`);
+    this.say(`${host.id} shuts down cleanly`);
     node.stop(() => {
       if (host.node !== node || host.lives !== lives) return;
       this.say(
@@ -261,7 +261,7 @@ export class World {
   killForGood(host: Host): void {
     this.crash(host, 'power-loss');
     host.gone = true;
-    this.say(`${host.id} is dead for good`);
+    this.say(`${host.id} is permanently dead`);
     this.lose(host, 'disk');
   }
 
