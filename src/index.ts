@@ -178,7 +178,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     };
     checkCertificate();
     // The last step that can fail: a node already started would go on without its caller.
-    const admin = await openAdmin(options, node, inspector, credentials, trace);
+    const admin = await openAdmin(options, node, storage, inspector, credentials, trace);
     node.start();
     const clock = clockOfClients(node);
     const handler = handlerOf(node);

@@ -287,7 +287,7 @@ const sha256 = (text: string): Buffer => createHash('sha256').update(text).diges
 const respond = (
   request: IncomingMessage,
   response: ServerResponse,
-  { status, type, body, gzipped }: PageReply,
+  { status, type, body, gzipped, location }: PageReply,
   headers: Readonly<Record<string, string>> = {},
 ): void => {
   const packed = /\bgzip\b/.test(request.headers['accept-encoding'] ?? '') ? gzipped : undefined;
@@ -297,6 +297,7 @@ const respond = (
     'content-length': bytes.length,
     ...(gzipped === undefined ? {} : { vary: 'accept-encoding' }),
     ...(packed === undefined ? {} : { 'content-encoding': 'gzip' }),
+    ...(location === undefined ? {} : { location }),
   };
   response.writeHead(status, { ...SAFE_HEADERS, ...own, ...headers });
   response.end(request.method === 'HEAD' ? undefined : bytes);

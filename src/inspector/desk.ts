@@ -19,9 +19,11 @@ import type {
   Fault,
   Gauges,
   InspectionRecord,
+  InspectorAddress,
   Operation,
   StorySummary,
   Tell,
+  Usage,
 } from './data/records.ts';
 import type { Recorder } from './recorder/recorder.ts';
 
@@ -34,6 +36,8 @@ export type DeskParts = {
   readonly values: 'shown' | 'hidden';
   /** Only where a node may be broken on purpose. */
   readonly faults?: Faults | undefined;
+  readonly usage?: () => Usage;
+  readonly address?: () => InspectorAddress | undefined;
 };
 
 type Viewer = {
@@ -255,7 +259,8 @@ export class Desk {
   }
 
   #gauges(): Gauges {
-    const { node, recorder, faults } = this.#parts;
+    const { node, recorder, faults, usage, address } = this.#parts;
+    const inspector = address?.();
     const status = node.status();
     const delays = [...this.#loopDelays].sort((a, b) => a - b);
     return {
@@ -266,6 +271,8 @@ export class Desk {
       hintsByTarget: node.hintGauges(),
       ...recorder.gauges(),
       ...(faults === undefined ? {} : { faults: faults.view() }),
+      ...(usage === undefined ? {} : { usage: usage() }),
+      ...(inspector === undefined ? {} : { inspector }),
     };
   }
 

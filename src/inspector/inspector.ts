@@ -5,11 +5,13 @@ import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import { Desk } from './desk.ts';
+import type { InspectorAddress } from './data/records.ts';
 import type { Faults } from './faults.ts';
 import { Feed } from './feed.ts';
 import { Recorder } from './recorder/recorder.ts';
 import type { RecorderLimits } from './recorder/recorder.ts';
 import { StatelyFeed } from './stately.ts';
+import { usageSampler } from './usage.ts';
 
 export type InspectorParts = {
   readonly self: NodeId;
@@ -22,11 +24,22 @@ export type InspectorParts = {
   readonly limits?: Partial<RecorderLimits>;
 };
 
+/** What only the process around a node knows. */
+export type InspectorHost = {
+  /** Undefined until the admin listener is open. */
+  readonly address: () => InspectorAddress | undefined;
+  readonly keys: () => number;
+  readonly memoryBytes: () => number;
+};
+
 export type Inspector = {
   /** The node's watch, from its birth on. */
   readonly recorder: Recorder;
   /** Takes viewers from now on. */
-  attach(node: Node): {
+  attach(
+    node: Node,
+    host: InspectorHost,
+  ): {
     /** By path: the feeds of the pages and of Stately's receivers. */
     readonly sockets: ReadonlyMap<string, (socket: AdminSocket) => AdminSocketEvents>;
     close(): void;
@@ -38,8 +51,9 @@ export const createInspector = (parts: InspectorParts): Inspector => {
   const recorder = new Recorder({ self, clock, limits });
   return {
     recorder,
-    attach: (node) => {
-      const desk = new Desk({ ...parts, node, recorder });
+    attach: (node, { address, keys, memoryBytes }) => {
+      const usage = usageSampler({ clock, metrics: () => node.metrics(), keys, memoryBytes });
+      const desk = new Desk({ ...parts, node, recorder, usage, address });
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
       const feed = new Feed({ self, clock, node, desk, ...shown });
       const stately = new StatelyFeed({ self, clock, desk });

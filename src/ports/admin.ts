@@ -12,6 +12,8 @@ export type PageReply = {
   readonly body: string | Uint8Array;
   /** The same body compressed, for clients that accept gzip. */
   readonly gzipped?: Uint8Array;
+  /** Where a redirect leads. */
+  readonly location?: string;
 };
 
 export type AdminRoute = {

@@ -105,6 +105,11 @@ export type Storage = {
   checkLog?(rowsMax: number, isSound: (value: Uint8Array) => boolean): LogCheck;
   /** How many pages each table takes; absent where storage has no pages. */
   pages?(): readonly TablePages[];
+  /**
+   * How many committed records there are, including those that are only in the log. It is an
+   * estimate while the log holds more than a thousand. Absent without a log or without pages.
+   */
+  recordCount?(): number;
   /** Finishes the commits under way, then calls `done`. No other call may follow. */
   close(done: () => void): void;
 };

@@ -1,4 +1,5 @@
 /** A node's admin listener: the inspector's page and feeds, health checks, metrics. */
+import { hostname } from 'node:os';
 import { openAdminListener } from '../adapters/admin-listener.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import { prometheus } from '../adapters/prometheus.ts';
@@ -8,6 +9,7 @@ import { systemRandom } from '../adapters/system-random.ts';
 import { allows } from '../core/access/access.ts';
 import type { TokenEntry } from '../core/access/access.ts';
 import { hexOf } from '../core/base/ids.ts';
+import type { InspectorAddress } from '../inspector/data/records.ts';
 import type { Inspector } from '../inspector/inspector.ts';
 import { hostsOf, isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -17,6 +19,7 @@ import { certificateMetrics } from '../node/metrics.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminRoute } from '../ports/admin.ts';
 import type { Credentials } from '../ports/credentials.ts';
+import type { Storage } from '../ports/storage.ts';
 import type { Trace } from '../ports/trace.ts';
 
 /** Does not exist in a program bundled as CommonJS: there only the page is missing. */
@@ -28,6 +31,7 @@ export type Admin = { readonly inspectorUrl: string; close(): void };
 export const openAdmin = async (
   options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise'>,
   node: Node,
+  storage: Storage,
   inspector: Inspector | undefined,
   credentials: Credentials,
   trace: Trace,
@@ -35,13 +39,22 @@ export const openAdmin = async (
   if (options.admin === undefined || inspector === undefined) return undefined;
   const { host, port } = parseListen(options.admin, 'admin');
   const token = isLoopback(host) ? undefined : hexOf(systemRandom.bytes(16));
-  const viewers = inspector.attach(node);
+  let address: InspectorAddress | undefined;
+  const viewers = inspector.attach(node, {
+    address: () => address,
+    keys: () => storage.recordCount?.() ?? 0,
+    memoryBytes: () => process.memoryUsage.rss(),
+  });
   const pages = staticRoutes(INSPECTOR_PAGE, '/inspector');
   const listener = await openAdminListener({
     host,
     port,
     routes: {
-      pages: new Map([...pages, ...watchRoutes(node, credentials)]),
+      pages: new Map([
+        ...pages,
+        ['/', redirectTo('/inspector')],
+        ...watchRoutes(node, credentials),
+      ]),
       sockets: viewers.sockets,
     },
     failed: (path, error) => trace.log('error', 'admin.failed', { path, error: String(error) }),
@@ -50,6 +63,11 @@ export const openAdmin = async (
     // On all addresses health checks come by address, whatever the names are.
     ...(isWildcard(host) ? {} : hostsOf(host, options)),
   });
+  address = {
+    url: `${isWildcard(host) ? advertisedOrigin(node, listener.port) : listener.address()}/inspector`,
+    access: token === undefined ? 'loopback' : 'token',
+    machine: hostname(),
+  };
   const query = token === undefined ? '' : `?token=${token}`;
   const inspectorUrl = `${listener.address()}/inspector${query}`;
   trace.log('info', 'admin.listening', { inspector: inspectorUrl });
@@ -61,6 +79,19 @@ export const openAdmin = async (
     },
   };
 };
+
+/** A listener on all addresses is reached under the name that the node gives to its peers. */
+const advertisedOrigin = (node: Node, port: number): string => {
+  const { node: self, nodes } = node.status();
+  const advertised = nodes.find(({ id }) => id === self)?.address ?? '';
+  return `http://${URL.canParse(advertised) ? new URL(advertised).hostname : hostname()}:${port}`;
+};
+
+/** It asks for the token like the page, so that `/?token=…` works too. */
+const redirectTo = (location: string): AdminRoute => ({
+  access: 'token',
+  serve: () => ({ status: 302, type: 'text/plain', body: `see ${location}\n`, location }),
+});
 
 /** Health and metrics. */
 const watchRoutes = (node: Node, credentials: Credentials): ReadonlyMap<string, AdminRoute> => {
@@ -94,7 +125,11 @@ export const serveRecording = async (
   const listener = await openAdminListener({
     ...parseListen(listen),
     routes: {
-      pages: new Map([...pages, ['/inspector/recording.json', route]]),
+      pages: new Map([
+        ...pages,
+        ['/', redirectTo('/inspector?recording')],
+        ['/inspector/recording.json', route],
+      ]),
       sockets: new Map(),
     },
   });

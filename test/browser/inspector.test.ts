@@ -17,6 +17,7 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import type { FeedMessage } from '../../src/inspector/data/records.ts';
+import { until } from '../live/lone-node.ts';
 import { suite } from '../suite.ts';
 
 const inspector = suite('the page of the inspector');
@@ -160,7 +161,7 @@ inspector('one put is stepped through: arrows, states lit in its chart, quorum',
   await form.getByRole('button', { name: 'show its steps' }).click();
   const chart = panel('story').locator('.chart');
   const lit = () => chart.getAttribute('data-state');
-  await page.waitForSelector('[data-panel=story] .step:has-text("done, buried")');
+  await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
   const writes = await page.locator('.step.is-arrow:has-text("write")').count();
   assert.equal(writes, 2);
   assert.equal(await page.locator('.step.lost').count(), 0);
@@ -180,6 +181,90 @@ inspector('one put is stepped through: arrows, states lit in its chart, quorum',
   assert.ok((await chart.locator('.state.lit').count()) === 1);
   await page.getByRole('button', { name: 'waterfall' }).click();
   assert.ok((await page.locator('.bar-row').count()) >= 4);
+});
+
+inspector('the waterfall shows on its time axis that a put waited for a slow disk', async () => {
+  await view('faults');
+  await page.getByLabel('disk of n1').selectOption('100');
+  const form = panel('write');
+  await form.getByRole('button', { name: 'put', exact: true }).click();
+  await says(form.locator('output'), 'applied');
+  await page.getByLabel('disk of n1').selectOption('0');
+  await form.getByRole('button', { name: 'show its steps' }).click();
+  await page.getByRole('button', { name: 'waterfall' }).click();
+  await says(page.locator('[data-bar=disk]'), /n1 waiting for disk\s*(?:\d{3} ms|[\d.]+ s)/);
+  await says(page.locator('.waterfall p'), /Waiting for the disk of n\d took/);
+  const axis = await page.locator('.axis-label').allInnerTexts();
+  assert.ok(axis[0] === '0 ms' && axis.length >= 2, axis.join());
+  await says(page.locator('.chart .state.shared'), 'any state');
+  await says(page.locator('.chart .edge.shared'), 'after timeout');
+  assert.doesNotMatch(await panel('story').innerText(), /mint|buried|born|patience|linger/);
+  const overflows =
+    "(({ scrollWidth: a, clientWidth: b }) => a > b)(document.querySelector('.chart'))";
+  assert.equal(await page.evaluate(overflows), false);
+});
+
+inspector('Health charts requests, errors, memory, disk and keys', async () => {
+  await view('health');
+  const latest = async (name: string): Promise<number> => {
+    const values = await panel(name).locator('[data-latest]').allInnerTexts();
+    return values.reduce((sum, text) => sum + Number(text.split(/\s/).at(-1)), 0);
+  };
+  for (const name of ['memory, MiB', 'disk used, MiB', 'disk free, GiB']) {
+    await until(name, async () => (await latest(name)) > 0);
+  }
+  const keys = await latest('keys stored');
+  for (let i = 0; i < 5; i++) await client.put(`counted:${i}`, 'x');
+  await until('each node counts them', async () => (await latest('keys stored')) >= keys + 15);
+  await until('requests are counted', async () => {
+    await client.get('counted:0');
+    return (await latest('requests a second')) > 0;
+  });
+  await until('errors are counted', async () => {
+    await assert.rejects(client.get('counted:0', { r: 7 }));
+    return (await latest('errors a second')) > 0;
+  });
+});
+
+inspector('the log hides idle ticks until they are asked for', async () => {
+  await view('log');
+  const button = page.getByRole('button', { name: 'idle ticks' });
+  const ticks = panel('log').locator('tr', { hasText: /failureDetector.*after tick/ });
+  assert.equal(await button.getAttribute('aria-pressed'), 'false');
+  await button.click();
+  await ticks.nth(5).waitFor();
+  await button.click();
+  await ticks.first().waitFor({ state: 'detached' });
+  await client.put('not:idle', 'x');
+  await says(panel('log').locator('tr'), /writeBuffer.*commit\.done/);
+});
+
+inspector('the root of the admin port leads to the page', async () => {
+  await page.goto(new URL('/', ready.nodes[0]!.inspector).href);
+  await page.waitForSelector('[data-chip=n1]:not(.silent)');
+  assert.equal(new URL(page.url()).pathname, '/inspector');
+});
+
+inspector('when the serving node dies, the banner leads to the page of another', async () => {
+  await view('faults');
+  const other = await browser.newPage();
+  try {
+    await other.goto(`${ready.nodes[2]!.inspector}#health`);
+    for (const id of ['n1', 'n3']) await other.waitForSelector(`[data-chip=${id}]:not(.silent)`);
+    const row = page.locator('[data-process=n3]');
+    await row.getByRole('button', { name: 'kill' }).click();
+    await other.locator('.banner').getByRole('link', { name: 'n1' }).click();
+    await other.waitForURL(`${ready.nodes[0]!.inspector}#health`);
+    await other.waitForSelector('[data-chip=n1]:not(.silent)');
+    await page.waitForSelector('[data-chip=n3].silent');
+    await row.getByRole('button', { name: 'start', exact: true }).click();
+    await page.waitForSelector('[data-chip=n3]:not(.silent)');
+    await until('all nodes are healthy again', async () =>
+      (await statusNow()).nodes.every(({ health }) => health === 'healthy'),
+    );
+  } finally {
+    await other.close();
+  }
 });
 
 inspector('what was read of one key is not put with another', async () => {
@@ -204,7 +289,7 @@ inspector('a request opened while it lingers goes on to its end by itself', asyn
   await says(form.locator('output'), 'applied');
   await form.getByRole('button', { name: 'show its steps' }).click();
   await page.waitForSelector('[data-panel=story] .chart[data-state=lingering]');
-  await page.waitForSelector('[data-panel=story] .step:has-text("done, buried")');
+  await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
   await view('faults');
   await row.getByRole('button', { name: 'resume' }).click();
   await page.waitForSelector('[data-chip=n3]:not(.silent)');
@@ -221,7 +306,7 @@ inspector('a put that too few nodes answer tells how it ended', async () => {
   await says(form.locator('output .tag'), /unknown|TIMEOUT|QUORUM_NOT_MET/);
   await form.getByRole('button', { name: 'show its steps' }).click();
   await says(panel('story').locator('.note.failed'), /: \w+/);
-  assert.equal(await page.locator('.step:has-text("after patience")').count(), 1);
+  assert.equal(await page.locator('.step:has-text("after retry delay")').count(), 1);
   await view('faults');
   for (const row of rows) await row.getByRole('button', { name: 'resume' }).click();
   for (const id of ['n2', 'n3']) await page.waitForSelector(`[data-chip=${id}]:not(.silent)`);
@@ -241,10 +326,10 @@ inspector('the address says what is open: for a link, a reload and the back butt
   await view('requests');
   await page.getByLabel('filter requests').fill('linked:to');
   await page.locator('tr[data-cause]', { hasText: 'siblings' }).first().click();
-  await page.waitForSelector('[data-panel=story] .step:has-text("done, buried")');
+  await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
   await page.reload();
   await says(panel('story').locator('h2'), 'linked:to');
-  await page.waitForSelector('[data-panel=story] .step:has-text("done, buried")');
+  await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
   await page.keyboard.press('Escape');
   await panel('story').waitFor({ state: 'detached' });
   await page.goBack();
@@ -263,7 +348,7 @@ inspector('a paused list of requests stays as it is', async () => {
   await says(panel('log').locator('tbody'), 'while:paused:list');
   await view('requests');
   assert.deepEqual(await keys(), before);
-  await list.getByRole('button', { name: 'go on' }).click();
+  await list.getByRole('button', { name: 'resume' }).click();
   await list.locator('tr', { hasText: 'while:paused:list' }).first().waitFor();
 });
 
@@ -296,6 +381,7 @@ inspector('a list stands still under the pointer, so that its rows can be clicke
 
 inspector('the log is in the order of time, whichever node tells first', async () => {
   await view('log');
+  await page.getByRole('button', { name: 'idle ticks' }).click();
   const rows = panel('log').locator('tbody tr');
   for (const id of ['n1', 'n2', 'n3']) await rows.filter({ hasText: id }).nth(5).waitFor();
   const times = await rows.locator('td:first-child').allInnerTexts();
@@ -310,7 +396,7 @@ inspector('a long key hides nothing, and the chosen step is in sight', async () 
   // Until the page's wish to record everything has reached every node.
   while ((await row.count()) === 0) await client.put(long, 'x');
   await row.click();
-  await page.waitForSelector('[data-panel=story] .step:has-text("done, buried")');
+  await page.waitForSelector('[data-panel=story] .step:has-text("coordinator done")');
   const staysInside = `[
     ['[data-panel=requests] td.number', '[data-panel=requests]'],
     ['[data-panel=story] h2 code', '[data-panel=story]'],
@@ -512,6 +598,7 @@ inspector(
   async () => {
     await view('log');
     await page.waitForSelector('[data-panel=log] tbody tr');
+    await page.getByRole('button', { name: 'idle ticks' }).click();
     await page.getByLabel('filter the log').fill('membership');
     await says(panel('log').locator('tbody'), 'gossip');
     await panel('log')
@@ -669,7 +756,7 @@ inspector('of fifty nodes the silent come first, and what is alike is told toget
   const { height } = (await panel('links').boundingBox())!;
   assert.ok(height < 860, `${height} px`);
   await view('health');
-  await says(page.locator('[data-debts=n1]'), '49 that are equal');
+  await says(page.locator('[data-debts=n1]'), '49 in sync');
   assert.equal(await panel('put, ms').locator('[data-latest]').count(), 8);
 });
 

@@ -10,6 +10,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gunzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
 import type { Recording } from '../../src/inspector/data/records.ts';
@@ -18,6 +19,8 @@ import { suite } from '../suite.ts';
 
 const recording = suite('recordings in the page');
 const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+/** Written by `coterie simulate --seed 42 --nodes 3 --operations 4 --inspect` of commit f69e112. */
+const RELEASED = new URL('../../../test/release/f69e112/recording.json.gz', import.meta.url);
 
 const dir = mkdtempSync(join(tmpdir(), 'coterie-recording-'));
 const file = join(dir, 'run.json');
@@ -129,6 +132,26 @@ recording('of real nodes it shows who fell silent, and which requests have no ev
   await page.click('[data-view-button=requests]');
   await page.click(`[data-cause="${cause}"]`);
   await page.locator('[data-panel=story]', { hasText: 'its outcome, not its events' }).waitFor();
+});
+
+recording('a recording of the first release loads, and is shown in plain words', async () => {
+  const path = join(dir, 'released.json');
+  writeFileSync(path, gunzipSync(readFileSync(RELEASED)));
+  await inspect(path);
+  await page.goto(new URL('/', page.url()).href);
+  await page.waitForSelector('.timeline');
+  for (const view of ['ring', 'actors', 'log', 'requests']) {
+    await page.click(`[data-view-button=${view}]`);
+    await page.waitForSelector(`main[data-view=${view}] .panel`);
+    assert.doesNotMatch(await page.locator('main').innerText(), /mint|buried|born|patience/);
+  }
+  await page
+    .locator('tr[data-cause]', { hasText: /put.*applied/ })
+    .first()
+    .click();
+  await page.waitForSelector('.step:has-text("assigning dot")');
+  await page.getByRole('button', { name: 'waterfall' }).click();
+  await page.waitForSelector('[data-bar=disk]');
 });
 
 recording('what is no recording is refused', async () => {

@@ -3,6 +3,7 @@ import ElkConstructor from 'elkjs/lib/elk.bundled.js';
 import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk-api.js';
 import { MACHINES } from '../data/machines.ts';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
+import { inPlainWords } from '../data/words.ts';
 
 type StateNode = {
   readonly id: string;
@@ -32,9 +33,9 @@ const OPTIONS = {
   'elk.layered.spacing.nodeNodeBetweenLayers': '34',
   'elk.layered.spacing.edgeNodeBetweenLayers': '14',
   'elk.layered.considerModelOrder.strategy': 'NODES_AND_EDGES',
-  'elk.edgeLabels.inline': 'false',
 } as const;
-const PADDING = { 'elk.padding': '[top=26,left=14,bottom=14,right=14]' } as const;
+/** The name of the box where the transitions start that all states share. */
+const ANY_STATE = 'any state';
 const TEXT_PX = 6.3;
 const LINE_PX = 14;
 /** Regions of a parallel machine fill rows of this width. */
@@ -64,7 +65,7 @@ const layOutRegions = async (root: StateNode): Promise<Chart> => {
     width = Math.max(width, x);
     rowHeight = Math.max(rowHeight, chart.height);
   }
-  return { width, height: y + rowHeight, states, edges, onAny: [] };
+  return { width, height: y + rowHeight, states, edges };
 };
 
 const movedEdge = (edge: ChartEdge, dx: number, dy: number): ChartEdge => ({
@@ -80,7 +81,8 @@ const layOut = async (
   const edges: ElkExtendedEdge[] = [];
   const inner = new Map<string, readonly string[]>();
   const children = regions.map((state) => elkNode(state, edges, inner));
-  addTransitions(root, edges, inner);
+  const shared = sharedState(root, regions);
+  if (shared.transitions.size > 0) children.push(elkNode(shared, edges, inner));
   const elk = new ElkConstructor.default();
   const graph: ElkNode = { id: root.id, layoutOptions: OPTIONS, children, edges: merged(edges) };
   const laid: ElkNode = await elk.layout(graph);
@@ -92,7 +94,30 @@ const layOut = async (
     height: Math.ceil(laid.height ?? 0),
     states: states.map((state) => ({ ...state, initial: initial.has(state.id) })),
     edges: edgesOf(laid, states),
-    onAny: inner.get(root.id) ?? [],
+  };
+};
+
+/**
+ * A stand-alone state that has the root's transitions into `regions`. Those without a target are
+ * drawn once, with the first region.
+ */
+const sharedState = (root: StateNode, regions: readonly StateNode[]): StateNode => {
+  const isDrawnHere = ({ target }: Transition): boolean => {
+    const to = target?.[0];
+    if (to === undefined || to === root) return regions[0] === Object.values(root.states)[0];
+    return regions.some(({ id }) => to.id === id || to.id.startsWith(`${id}.`));
+  };
+  const here = [...root.transitions.values(), root.always ?? []]
+    .flat()
+    .filter(isDrawnHere)
+    .map((each) => (each.target?.[0] === root ? { ...each, target: [] } : each));
+  return {
+    id: `${root.id}.*${regions[0]?.key}`,
+    key: ANY_STATE,
+    type: 'atomic',
+    initial: {},
+    states: {},
+    transitions: new Map(here.length === 0 ? [] : [['', here]]),
   };
 };
 
@@ -101,12 +126,19 @@ const merged = (edges: readonly ElkExtendedEdge[]): ElkExtendedEdge[] => {
   const byEnds = new Map<string, string[]>();
   for (const { sources, targets, labels } of edges) {
     const ends = `${sources[0]} ${targets[0]}`;
-    byEnds.set(ends, [...(byEnds.get(ends) ?? []), ...(labels ?? []).map(({ text }) => text!)]);
+    // A guard gets a line of its own, which keeps the chart narrow.
+    const lines = (labels ?? []).flatMap(({ text }) => text!.split(/ (?=\[)/));
+    byEnds.set(ends, [...(byEnds.get(ends) ?? []), ...lines]);
   }
   return [...byEnds].map(([ends, lines]) => {
     const [from, to] = ends.split(' ') as [string, string];
     const width = Math.max(0, ...lines.map((line) => line.length)) * TEXT_PX + 4;
-    const label = { text: lines.join('\n'), width, height: lines.length * LINE_PX };
+    const label = {
+      text: lines.join('\n'),
+      width,
+      height: lines.length * LINE_PX,
+      layoutOptions: { 'elk.edgeLabels.inline': 'true' },
+    };
     const labels = lines.length === 0 ? {} : { labels: [label] };
     return { id: ends, sources: [from], targets: [to], ...labels };
   });
@@ -120,14 +152,17 @@ const elkNode = (
   const children = Object.values(state.states).map((child) => elkNode(child, edges, inner));
   addTransitions(state, edges, inner);
   const lines = inner.get(state.id) ?? [];
-  const widest = Math.max(state.key.length + 1, ...lines.map((line) => line.length * 0.9));
+  const widest = Math.max(
+    inPlainWords(state.key).length + 2,
+    ...lines.map((line) => line.length * 0.9),
+  );
   const size = { width: Math.max(64, widest * 7 + 24), height: 30 + lines.length * LINE_PX };
   if (children.length === 0) return { id: state.id, ...size };
   return {
     id: state.id,
     children,
     layoutOptions: {
-      ...PADDING,
+      'elk.padding': `[top=${26 + lines.length * LINE_PX},left=14,bottom=14,right=14]`,
       'elk.nodeSize.constraints': 'MINIMUM_SIZE',
       'elk.nodeSize.minimum': `(${size.width},${size.height})`,
     },
@@ -143,12 +178,9 @@ const addTransitions = (
   const told: string[] = [];
   const all = [...state.transitions.values(), state.always ?? []].flat();
   for (const { target, guard, eventType } of all) {
-    const label = [eventText(eventType), guardText(guard)].filter((text) => text !== '').join(' ');
+    const label = inPlainWords(`${eventText(eventType)} ${guardText(guard)}`.trim());
     const to = target?.[0];
     if (to === undefined || state.id === to.id) told.push(label + (to === undefined ? '' : ' ↻'));
-    // The root's transitions apply in every state: a line of text says more than an edge from
-    // nowhere.
-    else if (!state.id.includes('.')) told.push(`${label} → ${to.key}`);
     else {
       const labels = label === '' ? {} : { labels: [{ text: label }] };
       edges.push({ id: '', sources: [state.id], targets: [to.id], ...labels });
@@ -185,12 +217,13 @@ const collect = (
 ): void => {
   const [x, y] = [Math.round(left + (node.x ?? 0)), Math.round(top + (node.y ?? 0))];
   const path = node.id.slice(rootId.length + 1);
-  const name = path.split('.').at(-1)!;
+  const shared = path.startsWith('*');
+  const name = shared ? ANY_STATE : inPlainWords(path.split('.').at(-1)!);
   const [width, height] = [Math.round(node.width ?? 0), Math.round(node.height ?? 0)];
   const box = { x, y, width, height };
   const compound = (node.children ?? []).length > 0;
   const handles = inner.get(node.id) ?? [];
-  states.push({ id: node.id, path, name, ...box, compound, initial: false, handles });
+  states.push({ id: node.id, path, name, ...box, compound, initial: false, shared, handles });
   for (const child of node.children ?? []) collect(child, x, y, rootId, inner, states);
 };
 
@@ -215,7 +248,7 @@ const edgesOf = (laid: ElkNode, states: readonly ChartState[]): readonly ChartEd
         ? {}
         : {
             label: label.text!,
-            labelX: Math.round((label.x ?? 0) + dx),
+            labelX: Math.round((label.x ?? 0) + (label.width ?? 0) / 2 + dx),
             labelY: Math.round((label.y ?? 0) + dy),
           }),
     };

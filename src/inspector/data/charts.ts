@@ -11,6 +11,8 @@ export type ChartState = {
   readonly height: number;
   readonly compound: boolean;
   readonly initial: boolean;
+  /** True for the box “any state”, where the transitions start that all states share. */
+  readonly shared: boolean;
   /** Events taken without leaving the state. */
   readonly handles: readonly string[];
 };
@@ -20,6 +22,7 @@ export type ChartEdge = {
   readonly to: string;
   readonly points: readonly (readonly [number, number])[];
   readonly label?: string;
+  /** The middle of the label's top edge; the label lies on the arrow. */
   readonly labelX?: number;
   readonly labelY?: number;
 };
@@ -29,6 +32,4 @@ export type Chart = {
   readonly height: number;
   readonly states: readonly ChartState[];
   readonly edges: readonly ChartEdge[];
-  /** What the machine does in any state. */
-  readonly onAny: readonly string[];
 };

@@ -70,6 +70,29 @@ export type HotKey = {
   readonly count: number;
 };
 
+/** Request rates and resource use of one node. */
+export type Usage = {
+  /** Client requests that this node answered. Both rates are absent in the first sample. */
+  readonly requestsPerSecond?: number;
+  readonly errorsPerSecond?: number;
+  /** The resident memory of the process. */
+  readonly memoryBytes: number;
+  /** The size of the data file, and the free space on its disk. */
+  readonly fileBytes: number;
+  readonly freeBytes: number;
+  /** Stored keys, including deleted ones that have not been reaped. */
+  readonly keys: number;
+};
+
+/** Where a node serves its own page. */
+export type InspectorAddress = {
+  /** It never holds the token. */
+  readonly url: string;
+  readonly access: 'loopback' | 'token';
+  /** The host name, which tells whether two loopback addresses are on one machine. */
+  readonly machine: string;
+};
+
 export type Gauges = {
   readonly atMs: number;
   readonly status: Status;
@@ -90,6 +113,9 @@ export type Gauges = {
   /** One in so many requests is recorded; 0: none. */
   readonly sampleEvery: number;
   readonly faults?: FaultsView;
+  /** Nodes of older releases send neither of these. */
+  readonly usage?: Usage;
+  readonly inspector?: InspectorAddress;
 };
 
 export type RingPicture = {

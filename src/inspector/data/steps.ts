@@ -1,5 +1,6 @@
 /** Turns the records of one request into the steps of a diagram: who did what when and where. */
 import type { Facts, InspectionRecord } from './records.ts';
+import { inPlainWords } from './words.ts';
 
 export type Step = {
   /** Milliseconds since the request began, on the coordinator's clock. */
@@ -10,6 +11,8 @@ export type Step = {
   /** `client` or a node. */
   readonly from: string;
   readonly to?: string;
+  /** The name in the record, and the text that is shown for it. */
+  readonly what: string;
   readonly label: string;
   /** The machine this is about: `put 17`. */
   readonly actor: string;
@@ -116,7 +119,7 @@ export const stepsOf = (
   for (const record of records) {
     if (used.has(record)) continue;
     const { node, actor, what, type, facts, peer } = record;
-    const base = { atMs: time(record), from: node, actor, certainty: 'known' as const };
+    const base = { atMs: time(record), from: node, actor, what, certainty: 'known' as const };
     const shown = facts === undefined ? {} : { facts };
     if (type === 'born') {
       if (entry === undefined) {
@@ -126,14 +129,14 @@ export const stepsOf = (
       if (refused.has(actor)) continue;
       steps.push({ ...base, ...shown, kind: 'born', label: `${what} coordinator` });
     } else if (type === 'ended') {
-      const label = refused.has(actor) ? 'no coordinator was born' : `${what}, buried`;
+      const label = refused.has(actor) ? 'refused without a coordinator' : `coordinator ${what}`;
       steps.push({ ...base, kind: 'ended', label });
     } else if (type === 'state') {
-      steps.push({ ...base, ...shown, kind: 'state', label: what, state: record.state ?? what });
+      steps.push({ ...base, ...shown, kind: 'state', label: inPlainWords(what), state: record.state ?? what });
     } else if (type === 'did' && what === 'reply' && node === entry) {
       const label = String(facts?.['outcome'] ?? 'reply');
       steps.push({ ...base, ...shown, kind: 'reply-arrow', to: CLIENT, label });
-    } else if (type === 'did') steps.push({ ...base, ...shown, kind: 'did', label: what });
+    } else if (type === 'did') steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
     else if (type === 'sent' && peer !== undefined) {
       const heard = heardAs.get(record);
       // The pages of a scan are asked for without a cause, so no replica records that.
@@ -178,17 +181,17 @@ const isHearing = (said: InspectionRecord, heard: InspectionRecord): boolean =>
 /** `base`: what all steps of the node that received the event have. */
 const eventStep = (
   { what, facts, node }: InspectionRecord,
-  base: Pick<Step, 'atMs' | 'from' | 'actor' | 'certainty'>,
+  base: Pick<Step, 'atMs' | 'from' | 'actor' | 'what' | 'certainty'>,
 ): Step => {
   const shown = facts === undefined ? {} : { facts };
-  if (what.startsWith('after ')) return { ...base, kind: 'timer', label: what };
+  if (what.startsWith('after ')) return { ...base, kind: 'timer', label: inPlainWords(what) };
   const from = facts?.['node'];
   if (typeof from === 'string' && from !== node) {
     const label = arrowLabel(what.replace('replica.', ''), facts);
     const arrow = { kind: 'reply-arrow', from, to: node, label, certainty: 'assumed' } as const;
     return { ...base, ...shown, ...arrow };
   }
-  return { ...base, ...shown, kind: 'event', label: arrowLabel(what, facts) };
+  return { ...base, ...shown, kind: 'event', label: arrowLabel(inPlainWords(what), facts) };
 };
 
 const arrowLabel = (what: string, facts: Facts | undefined): string => {

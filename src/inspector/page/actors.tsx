@@ -1,6 +1,7 @@
 /** The long-lived actors of each node, as a tree, and one of them with its chart. */
 import { signal } from '@preact/signals';
 import type { ActorGauge, InspectionRecord } from '../data/records.ts';
+import { inPlainWords } from '../data/words.ts';
 import { Empty, NodeName, Panel, clockTime, duration, factsText, moveFocus } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { ask, happened, isSilent, memberIds, nodes, recording, records, tick } from './store.ts';
@@ -71,9 +72,9 @@ const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chos
           <span class="muted">
             {seen === undefined
               ? known === undefined
-                ? 'not heard yet'
+                ? 'no report yet'
                 : 'silent now'
-              : `${alive} coordinators alive${coordinatorText(seen.gauges.coordinators)}`}
+              : `${alive} requests in progress${coordinatorText(seen.gauges.coordinators)}`}
           </span>
         </th>
       </tr>
@@ -95,7 +96,7 @@ const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chos
             {gauge.actor}
           </td>
           <td class="state-text">
-            {gauge.actor === 'node' ? gauge.state.split(',')[0] : gauge.state}
+            {inPlainWords(gauge.actor === 'node' ? gauge.state.split(',')[0]! : gauge.state)}
           </td>
           <td class="number mono">{rateOf(id, gauge.actor).toFixed(1)}</td>
           <td class="number mono">{mailboxOf(id, gauge.actor)}</td>
@@ -201,7 +202,8 @@ const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
           {events.map((record) => (
             <li key={record.seq} class={record.type}>
               <span class="mono muted">{clockTime(record.atMs)}</span>{' '}
-              {record.type === 'state' ? `▸ ${record.what}` : record.what}{' '}
+              {record.type === 'state' ? '▸ ' : ''}
+              {inPlainWords(record.what)}{' '}
               <span class="muted">{record.type === 'state' ? '' : factsText(record.facts)}</span>
             </li>
           ))}

@@ -79,7 +79,7 @@ export const Pause = <T,>({
     aria-pressed={frozen.value !== undefined}
     onClick={() => (frozen.value = frozen.value === undefined ? [...rows()] : undefined)}
   >
-    {frozen.value === undefined ? 'pause' : 'go on'}
+    {frozen.value === undefined ? 'pause' : 'resume'}
   </button>
 );
 
@@ -114,7 +114,7 @@ export const Steady = <T,>({
 
 /** What tells that `Steady` holds a list. */
 export const Held = ({ held }: { readonly held: Signal<unknown> }) =>
-  held.value === undefined ? null : <small class="muted"> held under the pointer</small>;
+  held.value === undefined ? null : <small class="muted"> paused while you point at it</small>;
 
 /** 0.42 ms, 17 ms, 3.2 s, 4 min. */
 export const duration = (ms: number | undefined): string => {

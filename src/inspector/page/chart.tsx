@@ -1,6 +1,7 @@
 /** A machine's statechart, with the states it is in lit. */
 import charts from 'charts';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
+import { inPlainWords } from '../data/words.ts';
 
 const LINE_PX = 14;
 
@@ -21,6 +22,7 @@ export const MachineChart = ({
   const isLit = ({ path }: ChartState): boolean =>
     [...lit].some((each) => each === path || each.startsWith(`${path}.`));
   const litIds = new Set(chart.states.filter(isLit).map(({ id }) => id));
+  const sharedIds = new Set(chart.states.filter(({ shared }) => shared).map(({ id }) => id));
   const width = Math.max(chart.width, 240);
   return (
     <figure class="chart" data-machine={machine} data-state={state}>
@@ -32,7 +34,7 @@ export const MachineChart = ({
           minWidth: `${Math.round(width * 0.8)}px`,
         }}
         role="img"
-        aria-label={`${machine}: ${state ?? 'not running'}`}
+        aria-label={`${machine}: ${inPlainWords(state ?? 'not running')}`}
       >
         <defs>
           <marker
@@ -51,25 +53,27 @@ export const MachineChart = ({
           <StateBox key={each.id} state={each} lit={isLit(each)} />
         ))}
         {chart.edges.map((edge, i) => (
-          <Edge key={i} edge={edge} taken={litIds.has(edge.to) && mentions(edge, event)} />
+          <Edge
+            key={i}
+            edge={edge}
+            shared={sharedIds.has(edge.from)}
+            taken={litIds.has(edge.to) && mentions(edge, event)}
+          />
         ))}
       </svg>
-      {chart.onAny.length === 0 ? null : (
-        <figcaption>in any state: {chart.onAny.join(', ')}</figcaption>
-      )}
     </figure>
   );
 };
 
 const mentions = ({ label }: ChartEdge, event: string | undefined): boolean =>
-  event !== undefined && label !== undefined && label.includes(event);
+  event !== undefined && label !== undefined && label.includes(inPlainWords(event));
 
 const StateBox = ({ state, lit }: { readonly state: ChartState; readonly lit: boolean }) => {
-  const { x, y, width, height, name, handles, compound, initial } = state;
+  const { x, y, width, height, name, handles, compound, initial, shared } = state;
   const middle = compound ? 18 : handles.length === 0 ? height / 2 + 4 : 19;
   return (
     <g
-      class={`state ${lit ? 'lit' : ''} ${compound ? 'compound' : ''}`}
+      class={`state ${lit ? 'lit' : ''} ${compound ? 'compound' : ''} ${shared ? 'shared' : ''}`}
       transform={`translate(${x} ${y})`}
     >
       <rect width={width} height={height} rx="7" />
@@ -83,27 +87,41 @@ const StateBox = ({ state, lit }: { readonly state: ChartState; readonly lit: bo
         {lit ? '▸ ' : ''}
         {name}
       </text>
-      {compound
-        ? null
-        : handles.map((line, i) => (
-            <text class="handles" x={width / 2} y={34 + i * LINE_PX} text-anchor="middle">
-              {line}
-            </text>
-          ))}
+      {handles.map((line, i) => (
+        <text
+          class="handles"
+          x={compound ? 12 : width / 2}
+          y={34 + i * LINE_PX}
+          text-anchor={compound ? 'start' : 'middle'}
+        >
+          {line}
+        </text>
+      ))}
     </g>
   );
 };
 
-const Edge = ({ edge, taken }: { readonly edge: ChartEdge; readonly taken: boolean }) => (
-  <g class={`edge ${taken ? 'taken' : ''}`}>
+const Edge = ({
+  edge,
+  shared,
+  taken,
+}: {
+  readonly edge: ChartEdge;
+  readonly shared: boolean;
+  readonly taken: boolean;
+}) => (
+  <g class={`edge ${shared ? 'shared' : ''} ${taken ? 'taken' : ''}`}>
     <polyline
       points={edge.points.map((point) => point.join()).join(' ')}
       marker-end="url(#arrow)"
     />
     {edge.label?.split('\n').map((line, i) => (
-      <text x={edge.labelX! + 2} y={edge.labelY! + 11 + i * LINE_PX}>
-        {line}
-      </text>
+      <>
+        <rect x={edge.labelX! - 8} y={edge.labelY! + i * LINE_PX} width={16} height={LINE_PX + 1} />
+        <text x={edge.labelX} y={edge.labelY! + 11 + i * LINE_PX} text-anchor="middle">
+          {line}
+        </text>
+      </>
     ))}
   </g>
 );

@@ -10,7 +10,7 @@ import { SceneList } from './tour.tsx';
 
 const DELAYS = [0, 20, 100, 500] as const;
 const SKEWS = [
-  [0, 'right'],
+  [0, 'correct'],
   [60_000, '1 min ahead'],
   [-60_000, '1 min behind'],
   [3_600_000, '1 h ahead'],
@@ -24,7 +24,7 @@ const faultsOf = (id: string): FaultsView | undefined => nodes.value.get(id)?.ga
 
 export const Faults = () => {
   if (recording.value !== undefined) {
-    return <Empty title="A recording cannot be broken">It holds what has happened.</Empty>;
+    return <Empty title="Faults need a live cluster">This is a recording.</Empty>;
   }
   if (welcome.value?.mayFault !== true) {
     return (
@@ -50,8 +50,8 @@ export const Faults = () => {
                 <tr>
                   <th>node</th>
                   <th colSpan={2}>process</th>
-                  <th>syncs of its disk</th>
-                  <th>its clock is</th>
+                  <th>disk delay</th>
+                  <th>clock</th>
                 </tr>
               </thead>
               <tbody>
@@ -104,7 +104,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
       </th>
       <td>
         <span class={`tag ${dead ? 'failed' : state === 'running' || external ? 'ok' : 'slow'}`}>
-          {external ? 'started by hand' : (state ?? 'not ours')}
+          {external ? 'started by hand' : (state ?? 'not managed')}
         </span>
       </td>
       <td>
@@ -163,9 +163,7 @@ const NodeRow = ({ id }: { readonly id: string }) => {
           }
         >
           {DELAYS.map((delayMs) => (
-            <option value={String(delayMs)}>
-              {delayMs === 0 ? 'as fast as it is' : `${delayMs} ms later`}
-            </option>
+            <option value={String(delayMs)}>{delayMs === 0 ? 'none' : `${delayMs} ms`}</option>
           ))}
         </select>
       </td>

@@ -1,12 +1,14 @@
-/** How the cluster is doing: latencies, event loops, buffers, hints, repair. */
+/** How the cluster is doing: requests, latencies, memory, disks, hints, repair. */
 import { signal } from '@preact/signals';
 import type { Gauges } from '../data/records.ts';
+import { inPlainWords } from '../data/words.ts';
 import { Empty, NodeName, Panel, duration } from './bits.tsx';
 import { Plot } from './plot.tsx';
 import type { Measure } from './plot.tsx';
 import { isSilent, memberIds, nodes, recording } from './store.ts';
 
-type Line = { readonly title: string; readonly of: Measure };
+/** `operation`: the line shows the chosen percentile of that operation's latency. */
+type Line = { readonly title: string; readonly of: Measure; readonly operation?: string };
 
 const PERCENTILES = ['p50', 'p99', 'p999'] as const;
 const percentile = signal<(typeof PERCENTILES)[number]>('p99');
@@ -17,17 +19,26 @@ const latency = (operation: string) => (gauges: Gauges) => {
   return found === undefined || found.count === 0 ? null : found[percentile.value];
 };
 
+const scaled = (bytes: number | undefined, unit: number): number | null =>
+  bytes === undefined ? null : bytes / unit;
+
 const LINES: readonly Line[] = [
-  { title: 'get, ms', of: latency('get') },
-  { title: 'put, ms', of: latency('put') },
-  { title: 'event loop delay, at most, ms', of: ({ loopDelay }) => loopDelay.max },
+  { title: 'requests a second', of: ({ usage }) => usage?.requestsPerSecond ?? null },
+  { title: 'get, ms', of: latency('get'), operation: 'get' },
+  { title: 'put, ms', of: latency('put'), operation: 'put' },
+  { title: 'errors a second', of: ({ usage }) => usage?.errorsPerSecond ?? null },
+  { title: 'memory, MiB', of: ({ usage }) => scaled(usage?.memoryBytes, 2 ** 20) },
+  { title: 'keys stored', of: ({ usage }) => usage?.keys ?? null },
+  { title: 'disk used, MiB', of: ({ usage }) => scaled(usage?.fileBytes, 2 ** 20) },
+  { title: 'disk free, GiB', of: ({ usage }) => scaled(usage?.freeBytes, 2 ** 30) },
+  { title: 'longest event loop delay, ms', of: ({ loopDelay }) => loopDelay.max },
   { title: 'hints kept for others', of: (gauges) => hintsKept(gauges) },
-  { title: 'buffered objects', of: ({ status }) => status.buffered },
-  { title: 'coordinators alive', of: ({ status }) => status.coordinators },
+  { title: 'writes not yet on disk', of: ({ status }) => status.buffered },
+  { title: 'requests in progress', of: ({ status }) => status.coordinators },
   { title: 'records repaired by anti-entropy', of: (gauges) => repaired(gauges) },
   { title: 'partitions moving', of: ({ status: { transfers } }) => transfers.moving },
   {
-    title: 'slices of background work, of 100',
+    title: 'time allowed for background work, %',
     of: ({ status: { admission } }) => admission.slices,
   },
 ];
@@ -41,14 +52,14 @@ const hintsKept = ({ status }: Gauges): number =>
 export const HealthView = () => {
   if (recording.value !== undefined) {
     return (
-      <Empty title="A recording has no gauges">
+      <Empty title="A recording has no health data">
         It holds requests and events: see the other views.
       </Empty>
     );
   }
   const seen = memberIds.value.flatMap((id) => nodes.value.get(id) ?? []);
   if (seen.length === 0)
-    return <Empty title="No gauges yet">Waiting for the first answer of a node.</Empty>;
+    return <Empty title="No health data yet">Waiting for the first answer of a node.</Empty>;
   const telling = seen.filter(({ id }) => !isSilent(id));
   const notes = telling.flatMap(({ id, gauges }) =>
     gauges.status.notes.map((note) => ({ id, note })),
@@ -65,16 +76,16 @@ export const HealthView = () => {
         </ul>
       )}
       <div class="plots">
-        {LINES.map((line, i) => (
+        {LINES.map((line) => (
           <Panel
             name={line.title}
             title={
-              i < 2
-                ? `${line.title.split(',')[0]} ${percentileText(percentile.value)}, ms`
+              line.operation !== undefined
+                ? `${line.operation} ${percentileText(percentile.value)}, ms`
                 : line.title
             }
             aside={
-              i === 0 ? (
+              line.operation === 'get' ? (
                 <div class="segments" role="group" aria-label="percentile">
                   {PERCENTILES.map((each) => (
                     <button
@@ -92,7 +103,7 @@ export const HealthView = () => {
           </Panel>
         ))}
       </div>
-      <Panel name="latencies" title="Latencies of the last 5–10 s, from birth to reply">
+      <Panel name="latencies" title="Latencies of the last 5–10 s, measured at the coordinator">
         <div class="scroll tall" tabIndex={0}>
           <table class="rows">
             <thead>
@@ -131,14 +142,14 @@ export const HealthView = () => {
               <tr>
                 <th>node</th>
                 <th>keeps hints for</th>
-                <th class="number">siblings seen</th>
-                <th class="number">mail dropped</th>
-                <th>anti-entropy: with</th>
-                <th class="number">rounds</th>
+                <th class="number">gets with siblings</th>
+                <th class="number">messages dropped</th>
+                <th>anti-entropy with</th>
+                <th class="number">exchanges</th>
                 <th class="number">pulled</th>
                 <th class="number">pushed</th>
                 <th class="number">differ now</th>
-                <th>equal</th>
+                <th>last in sync</th>
               </tr>
             </thead>
             {telling.map(({ id, gauges }) => (
@@ -147,15 +158,15 @@ export const HealthView = () => {
           </table>
         </div>
       </Panel>
-      <Panel name="admission" title="Background work, and the slices it has">
+      <Panel name="admission" title="Background work">
         <div class="scroll tall" tabIndex={0}>
           <table class="rows">
             <thead>
               <tr>
                 <th>node</th>
-                <th>foreground</th>
-                <th class="number">slices of 100</th>
-                <th>at work now</th>
+                <th>client load</th>
+                <th class="number">time allowed</th>
+                <th>running now, with its share of the time</th>
               </tr>
             </thead>
             <tbody>
@@ -164,12 +175,12 @@ export const HealthView = () => {
                   <td>
                     <NodeName id={id} />
                   </td>
-                  <td>{status.admission.pressure}</td>
-                  <td class="number mono">{Math.round(status.admission.slices)}</td>
+                  <td>{inPlainWords(status.admission.pressure)}</td>
+                  <td class="number mono">{Math.round(status.admission.slices)}%</td>
                   <td class="muted">
                     {status.admission.tasks
                       .filter(({ active }) => active)
-                      .map(({ task, slices }) => `${task} ${Math.round(slices)}`)
+                      .map(({ task, slices }) => `${task} ${Math.round(slices)}%`)
                       .join(', ') || 'nothing'}
                   </td>
                 </tr>
@@ -205,7 +216,7 @@ const Debts = ({ id, gauges }: { readonly id: string; readonly gauges: Gauges })
   const told = repair.filter((each) => !equal.includes(each));
   const rows = [
     ...told.map((each) => ({ ...each, name: <NodeName id={each.peer} /> })),
-    ...(equal.length === 0 ? [] : [{ ...together(equal), name: `${equal.length} that are equal` }]),
+    ...(equal.length === 0 ? [] : [{ ...together(equal), name: `${equal.length} in sync` }]),
     ...(repair.length === 0 ? [undefined] : []),
   ];
   const hints = gauges.hintsByTarget.map(
@@ -231,7 +242,7 @@ const Debts = ({ id, gauges }: { readonly id: string; readonly gauges: Gauges })
           )}
           {report === undefined ? (
             <td colSpan={6} class="muted">
-              no round yet
+              no exchange yet
             </td>
           ) : (
             <>
@@ -242,7 +253,7 @@ const Debts = ({ id, gauges }: { readonly id: string; readonly gauges: Gauges })
               <td class="number mono">{report.pending}</td>
               <td class="muted">
                 {report.equalSinceMs === undefined
-                  ? 'not seen yet'
+                  ? 'not yet'
                   : `${duration(report.equalSinceMs)} ago`}
               </td>
             </>

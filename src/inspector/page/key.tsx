@@ -68,7 +68,7 @@ export const KeyDetail = () => {
   if (first === undefined) {
     return (
       <Panel name="key" title={looked.value?.key}>
-        <Empty title="Nobody could tell">{found[0]?.trouble ?? 'Asking every node…'}</Empty>
+        <Empty title="No node has answered">{found[0]?.trouble ?? 'Asking every node…'}</Empty>
       </Panel>
     );
   }
@@ -135,7 +135,7 @@ const ReplicaCard = ({
   return (
     <div class={`replica ${colourOf(node)}`} data-replica={node}>
       <h3>
-        <NodeName id={node} /> <span class="muted">{owner ? 'owner' : 'no owner'}</span>
+        <NodeName id={node} /> <span class="muted">{owner ? 'owner' : 'not an owner'}</span>
         {(picture?.siblings.length ?? 0) > 1 ? (
           <span class="tag siblings">{picture!.siblings.length} siblings</span>
         ) : null}

@@ -1,5 +1,6 @@
 /** Everything that happened, to filter, pause and export. */
 import { signal } from '@preact/signals';
+import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { InspectionRecord, Recording } from '../data/records.ts';
 import {
   ClockTime,
@@ -15,17 +16,29 @@ import {
 } from './bits.tsx';
 import { spansOf } from '../data/spans.ts';
 import { exportOf } from '../data/story-rows.ts';
+import { inPlainWords } from '../data/words.ts';
 import { perfettoOf } from './perfetto.ts';
 import { openStory } from './story.tsx';
 import { droppedTotal, frozen, happened, memberIds, records, stories, tick } from './store.ts';
 
 const ROWS_MAX = 300;
-const KINDS = ['log', 'event', 'state', 'sent', 'heard', 'did', 'born', 'ended'] as const;
+/** The types of records, and what the page calls them. */
+const KINDS: Readonly<Record<InspectionRecord['type'], string>> = {
+  log: 'log',
+  event: 'event',
+  state: 'state',
+  sent: 'sent',
+  heard: 'received',
+  did: 'action',
+  born: 'started',
+  ended: 'ended',
+};
 type Row = (typeof records)[number];
 
 const text = signal('');
 const held = signal<readonly Row[] | undefined>(undefined);
 const hidden = signal<ReadonlySet<string>>(new Set());
+const showsIdleTicks = signal(false);
 
 export const Log = () => {
   void tick.value;
@@ -76,11 +89,18 @@ export const Log = () => {
       }
     >
       <div class="segments wrap pad" role="group" aria-label="kinds">
-        {KINDS.map((kind) => (
+        {Object.entries(KINDS).map(([kind, name]) => (
           <button aria-pressed={!hidden.value.has(kind)} onClick={() => toggle(kind)}>
-            {kind}
+            {name}
           </button>
         ))}
+        <button
+          aria-pressed={showsIdleTicks.value}
+          title="timers and gossip that found nothing to do"
+          onClick={() => (showsIdleTicks.value = !showsIdleTicks.value)}
+        >
+          idle ticks
+        </button>
         {droppedTotal.value > 0 ? (
           <span class="muted">
             {droppedTotal.value} records were dropped since this page was opened
@@ -90,8 +110,8 @@ export const Log = () => {
       {rows.length === 0 ? (
         <Empty title={records.length === 0 ? 'Nothing happened yet' : 'Nothing matches'}>
           {records.length === 0
-            ? 'A cluster at rest gossips once a second.'
-            : 'Change the filter or the kinds.'}
+            ? 'Requests, log lines and the events of actors appear here.'
+            : `Change the filter or the kinds${showsIdleTicks.value ? '' : ', or show idle ticks'}.`}
         </Empty>
       ) : (
         <Steady held={held} rows={happened}>
@@ -111,9 +131,9 @@ export const Log = () => {
                   >
                     <WhenAndWhere row={row} />
                     <td>{shortActor(row.actor)}</td>
-                    <td class="kind wide">{row.type}</td>
+                    <td class="kind wide">{KINDS[row.type]}</td>
                     <td>
-                      {row.what}
+                      {whatOf(row)}
                       {row.peer === undefined
                         ? ''
                         : ` ${row.type === 'sent' ? '→' : '←'} ${row.peer}`}
@@ -151,20 +171,25 @@ const isRecord = (row: Row): row is InspectionRecord => 'seq' in row;
 const newest = (all: readonly Row[]): readonly Row[] => {
   const rows: Row[] = [];
   const wanted = text.value.toLowerCase();
+  const idle = idleTicksOf(showsIdleTicks.value ? [] : all.filter(isRecord));
   for (let i = all.length - 1; i >= 0 && rows.length < ROWS_MAX; i--) {
     const row = all[i]!;
     if (!isRecord(row)) {
       // Dropped records match no filter.
       if (wanted === '' && hidden.value.size === 0) rows.push(row);
-    } else if (!hidden.value.has(row.type) && (wanted === '' || lineOf(row).includes(wanted))) {
-      rows.push(row);
+    } else if (!hidden.value.has(row.type) && !idle.has(row)) {
+      if (wanted === '' || lineOf(row).includes(wanted)) rows.push(row);
     }
   }
   return rows;
 };
 
+/** Log lines keep their names, by which users find them in the node's own log. */
+const whatOf = ({ type, what }: InspectionRecord): string =>
+  type === 'log' ? what : inPlainWords(what);
+
 const lineOf = (row: InspectionRecord): string =>
-  `${row.node} ${row.actor} ${row.type} ${row.what} ${row.peer ?? ''} ${factsText(row.facts)}`.toLowerCase();
+  `${row.node} ${row.actor} ${KINDS[row.type]} ${whatOf(row)} ${row.peer ?? ''} ${factsText(row.facts)}`.toLowerCase();
 
 const toggle = (kind: string): void => {
   const next = new Set(hidden.value);

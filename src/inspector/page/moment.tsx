@@ -1,5 +1,6 @@
 /** A recorded cluster at one moment: which nodes live, what actors do, which requests are open. */
 import type { InspectionRecord } from '../data/records.ts';
+import { inPlainWords } from '../data/words.ts';
 import { NodeName, Panel, clockTime, shortActor } from './bits.tsx';
 import { openStory } from './story.tsx';
 import { happened, memberIds, stories } from './store.ts';
@@ -81,7 +82,7 @@ const follow = (node: NodeThen, { type, actor, state, cause, atMs }: InspectionR
 
 const lifeText = ({ alive, life }: NodeThen): string => {
   if (life === 0) return alive ? 'alive' : 'silent';
-  return alive ? `life ${life}` : 'dead';
+  return alive ? `running, start ${life}` : 'dead';
 };
 
 const NodeCard = ({ id, node }: { readonly id: string; readonly node: NodeThen }) => (
@@ -96,7 +97,7 @@ const NodeCard = ({ id, node }: { readonly id: string; readonly node: NodeThen }
         .map(([actor, state]) => (
           <>
             <dt>{actor}</dt>
-            <dd>▸ {state}</dd>
+            <dd>▸ {inPlainWords(state)}</dd>
           </>
         ))}
       {[...node.requests].slice(0, 6).map(([actor, cause]) => (

@@ -8,6 +8,7 @@ import { followAddress } from './address.ts';
 import { NodeName } from './bits.tsx';
 import { HealthView } from './health.tsx';
 import { Log } from './log.tsx';
+import { LostNode } from './lost-node.tsx';
 import { Requests } from './requests.tsx';
 import { selectStory } from './story.tsx';
 import { Ring } from './ring.tsx';
@@ -34,7 +35,7 @@ const RATES = [
   [1, 'record all'],
   [10, '1 in 10'],
   [100, '1 in 100'],
-  [0, 'only odd ones'],
+  [0, 'only slow, failed or siblings'],
 ] as const;
 
 const helping = signal(false);
@@ -134,7 +135,7 @@ const Chip = ({ id }: { readonly id: string }) => {
     <li
       class={silent ? 'silent' : ''}
       data-chip={id}
-      title={silent ? 'not heard lately' : (own?.state ?? '')}
+      title={silent ? 'has not reported for a few seconds' : (own?.state ?? '')}
     >
       <NodeName id={id} />
       {silent ? <span class="muted"> silent</span> : null}
@@ -171,9 +172,7 @@ const Banner = () => {
   if (link.value === 'connected' && !isMute) return null;
   return (
     <div class="banner bad" role="status" data-link={link.value}>
-      {link.value === 'connecting'
-        ? 'Connecting…'
-        : `${serving ?? 'The node that served this page'} does not answer, and this page sees all others through it. Trying again; the inspector of another node shows the same cluster. If it asks for a token, a restart has made a new one: its log has the address.`}
+      {link.value === 'connecting' ? 'Connecting…' : <LostNode id={serving} />}
     </div>
   );
 };
@@ -234,10 +233,10 @@ const Help = () => (
       <dt>Esc</dt>
       <dd>close</dd>
     </dl>
-    <h2>Signs</h2>
+    <h2>Symbols</h2>
     <p>
-      ● healthy · ◐ suspect · ✕ down, each as one node believes it · ≠ nodes disagree · ▸ the state
-      a machine is in · ◔ a timer fired
+      ● healthy · ◐ suspect · ✕ down, as one node sees another · ≠ nodes disagree · ▸ the state a
+      machine is in · ◔ a timer fired
     </p>
     <button onClick={() => (helping.value = false)}>close</button>
   </dialog>

@@ -1,5 +1,6 @@
 /** Lines over the last two minutes, one for each node; pointing at one plot reads all of them. */
 import { signal } from '@preact/signals';
+import { ticksUpTo } from '../data/axis.ts';
 import type { Gauges } from '../data/records.ts';
 import { NodeName, useWidth } from './bits.tsx';
 import { colourOf, memberIds, nodes } from './store.ts';
@@ -33,7 +34,7 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
     id,
     points: (nodes.value.get(id)?.history ?? []).filter(({ atMs }) => nowMs - atMs < SPAN_MS),
   }));
-  const [most, step] = scaleOf(lines.flatMap(({ points }) => points.map(valueBy(measure))));
+  const [most, ticks] = scaleOf(lines.flatMap(({ points }) => points.map(valueBy(measure))));
   const y = (value: number): number => HEIGHT - BOTTOM - (value / most) * (HEIGHT - BOTTOM - TOP);
   const pointed = pointedMs.value;
   const latest = lines.map(({ id, points }) => {
@@ -57,7 +58,7 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
           }
           onPointerLeave={() => (pointedMs.value = undefined)}
         >
-          {Array.from({ length: Math.floor(most / step) + 1 }, (_, i) => i * step).map((value) => (
+          {ticks.map((value) => (
             <g class="tick">
               <line x1={LEFT} x2={width - RIGHT} y1={y(value)} y2={y(value)} />
               <text x={LEFT - 6} y={y(value) + 4} text-anchor="end">
@@ -114,13 +115,11 @@ const valueBy =
   ({ gauges }: HistoryPoint): number =>
     measure(gauges) ?? 0;
 
-/** The top of the axis, at least 1, and the distance of its lines: 1, 2 or 5 of a power of ten. */
-const scaleOf = (values: readonly number[]): readonly [most: number, step: number] => {
+/** The top of the axis, at least 1, and the values of its lines. */
+const scaleOf = (values: readonly number[]): readonly [most: number, ticks: readonly number[]] => {
   const most = values.reduce((top, value) => Math.max(top, value), 1 / 1.15) * 1.15;
-  const power = 10 ** Math.floor(Math.log10(most / 4));
-  const step = [1, 2, 5, 10].find((each) => each * power >= most / 4)! * power;
   // Counts have no halves.
-  return [most, values.every(Number.isInteger) ? Math.max(1, step) : step];
+  return [most, ticksUpTo(most, values.every(Number.isInteger) ? 1 : 0)];
 };
 
 const pathOf = (
@@ -148,6 +147,10 @@ const at = (points: readonly HistoryPoint[], atMs: number): HistoryPoint | undef
 
 /** Room on an axis is scarce. */
 const shortNumber = (value: number): string =>
-  value >= 10_000 ? `${Math.round(value / 1000)}k` : String(Number(value.toPrecision(3)));
+  value >= 1e6
+    ? `${Number((value / 1e6).toPrecision(3))}M`
+    : value >= 10_000
+      ? `${Math.round(value / 1000)}k`
+      : String(Number(value.toPrecision(3)));
 
 const agoText = (ms: number): string => (ms < 500 ? 'now' : `−${Math.round(ms / 1000)} s`);

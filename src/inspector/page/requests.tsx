@@ -89,7 +89,8 @@ export const Requests = () => {
           aside={<button onClick={() => selectStory(undefined)}>close</button>}
         >
           <Empty title="No node knows this request">
-            Only requests that were slow, failed or met siblings are kept, and the latest of those.
+            Only requests that were slow, failed or found siblings are kept, and only the latest of
+            those.
           </Empty>
         </Panel>
       ) : null}
@@ -157,7 +158,7 @@ const unanswered = (node: string, startMs: number): string => {
   if (recording.value !== undefined) return 'under way';
   if (isSilent(node)) return 'its node is silent';
   const life = nodes.value.get(node)?.gauges.actors.find(({ actor }) => actor === 'node');
-  return life !== undefined && life.bornAtMs > startMs ? 'lost with its node' : 'under way';
+  return life !== undefined && life.bornAtMs > startMs ? 'its node restarted' : 'under way';
 };
 
 const isBirth = ({ type }: InspectionRecord): boolean => type === 'born';

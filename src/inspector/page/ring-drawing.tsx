@@ -184,9 +184,9 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
           <li>
             <NodeName id={id} />{' '}
             {[
-              arriving > 0 ? `pulls ${arriving}` : '',
-              incomplete > 0 ? `refills ${incomplete}` : '',
-              departing > 0 ? `gives ${departing} away, ${recordsGiven} records so far` : '',
+              arriving > 0 ? `receives ${arriving}` : '',
+              incomplete > 0 ? `rebuilds ${incomplete}` : '',
+              departing > 0 ? `hands off ${departing}, ${recordsGiven} records so far` : '',
             ]
               .filter((part) => part !== '')
               .join(', ')}
@@ -221,8 +221,8 @@ export const Legend = ({ picture }: { readonly picture: RingPicture }) => (
       const first = picture.owners.filter(([owner]) => owner === index).length;
       return (
         <li>
-          <NodeName id={id} /> <span class="muted">zone {zone}</span> {owned} partitions, first in{' '}
-          {first}
+          <NodeName id={id} /> <span class="muted">zone {zone}</span> {owned} partitions, first
+          owner of {first}
         </li>
       );
     })}

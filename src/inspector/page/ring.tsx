@@ -108,7 +108,7 @@ const Members = () => {
         <table class="matrix">
           <thead>
             <tr>
-              <th>believes ↓ of →</th>
+              <th>seen by ↓</th>
               {ids.map((id) => (
                 <th
                   class={disputed(id) ? 'disputed' : ''}
@@ -119,7 +119,7 @@ const Members = () => {
                 </th>
               ))}
               <th class="number">keeps hints</th>
-              <th>ring</th>
+              <th>ring version</th>
             </tr>
           </thead>
           <tbody>
@@ -137,7 +137,7 @@ const Members = () => {
                   {isSilent(from) ? (
                     <td colSpan={ids.length + 2}>
                       <Health health="silent" />
-                      {seen === undefined ? ', not heard yet' : ''}
+                      {seen === undefined ? ', no report yet' : ''}
                     </td>
                   ) : (
                     <>

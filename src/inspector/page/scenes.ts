@@ -98,7 +98,7 @@ const quorumWrite: Scene = {
       {
         say: () =>
           'One put, recorded on every node it touched. Each arrow is a message between nodes, each pill a state of the coordinator. Use ← and →, or press ▶.',
-        waits: 'until the coordinator has lingered and is buried',
+        waits: 'until the coordinator is done',
         act: async () => {
           ({ cause } = await put(writerAmong(await ownersOf(key)), key, 'milk'));
           show('requests');
@@ -108,7 +108,7 @@ const quorumWrite: Scene = {
       },
       {
         say: () =>
-          'It mints the dot of this write, stores it here and sends it to the other owners. After W = 2 acknowledgements, one of them from a disk, it answers the client; then it lingers for the third.',
+          'The coordinator gives the write a dot (its unique id), stores it and sends it to the other owners. After W = 2 acknowledgements, one of them from a disk, it answers the client; then it waits for the third.',
         act: async () => playStory(),
       },
     ];
@@ -125,7 +125,7 @@ const hints: Scene = {
         say: () =>
           dead === ''
             ? 'One node is about to be killed.'
-            : `${dead} was killed: SIGKILL, no goodbye. Each of the others finds out on its own, within seconds.`,
+            : `${dead} was killed with SIGKILL. Each of the others finds out on its own, within seconds.`,
         waits: 'until every other node believes it is down',
         act: async () => {
           show('ring');
@@ -144,7 +144,7 @@ const hints: Scene = {
       },
       {
         say: () =>
-          `${dead} starts again. Handoff delivers every hint, and forgets it only after ${dead} has it on disk.`,
+          `${dead} starts again. Handoff delivers every hint, and deletes it only after ${dead} has it on disk.`,
         waits: 'until no hint is left',
         act: heal,
         until: () => heard(dead) && hintsFor(dead) === 0,

@@ -1,6 +1,6 @@
-/** One request as a sequence diagram and as a waterfall over the nodes. */
+/** One request as a sequence diagram over the nodes. */
 import { useLayoutEffect } from 'preact/hooks';
-import { duration, shortActor, useWidth } from './bits.tsx';
+import { useWidth } from './bits.tsx';
 import { CLIENT } from '../data/steps.ts';
 import type { Step } from '../data/steps.ts';
 import { colourOf, memberIds } from './store.ts';
@@ -100,7 +100,7 @@ const StepMark = ({ step, x, y }: { step: Step; x: (lane: string) => number; y: 
         <Words
           x={(a + b) / 2}
           y={y - 2}
-          text={certainty === 'lost' ? `${label} (never heard)` : label}
+          text={certainty === 'lost' ? `${label} (not received)` : label}
         />
         <line
           class="arrow"
@@ -156,108 +156,3 @@ const Arrowheads = () => (
     </marker>
   </defs>
 );
-
-/** Bars on one time axis: the life and states of each machine, and the travel of each message. */
-export const Waterfall = ({ steps, cursor, onSelect }: Props) => {
-  const endMs = Math.max(0.1, ...steps.map(({ atMs, endMs: end }) => end ?? atMs));
-  // Lingering would squeeze what happens before the reply into a corner.
-  const reply =
-    steps.find(({ kind, to }) => kind === 'reply-arrow' && to === CLIENT)?.atMs ?? endMs;
-  const shownMs = Math.min(endMs, Math.max(reply * 1.6, 1));
-  const percent = (ms: number): number => Math.min(100, (ms / shownMs) * 100);
-  const bars = barsOf(steps, endMs);
-  return (
-    <div class="waterfall">
-      {bars.map((bar) => (
-        <div
-          class={`bar-row ${bar.step <= cursor ? '' : 'later'}`}
-          onClick={() => onSelect(bar.step)}
-        >
-          <span class="bar-name">
-            <b class={`node ${colourOf(bar.node)}`}>
-              <i aria-hidden="true" />
-              {bar.node}
-            </b>{' '}
-            {bar.label}
-          </span>
-          <span class="bar-space">
-            <span
-              class={`span ${colourOf(bar.node)} ${bar.kind}`}
-              style={{
-                left: `${percent(bar.fromMs)}%`,
-                width: `${Math.max(0.4, percent(bar.toMs) - percent(bar.fromMs))}%`,
-              }}
-            />
-            <span class="bar-time" style={timePlace(percent(bar.fromMs), percent(bar.toMs))}>
-              {duration(bar.toMs - bar.fromMs)}
-            </span>
-          </span>
-        </div>
-      ))}
-      <p class="muted">
-        0 to {duration(shownMs)}, reply after {duration(reply)}
-        {endMs > shownMs ? `; it lingered until ${duration(endMs)}` : ''}
-      </p>
-    </div>
-  );
-};
-
-/** Places a label after its bar, else before it, else upon it. Percents of the space. */
-const timePlace = (from: number, to: number): { left?: string; right?: string } => {
-  if (to <= 84 || from < 16) return { left: `min(${Math.min(84, to)}%, 100% - 62px)` };
-  return { right: `${100 - from}%` };
-};
-
-type Bar = {
-  readonly node: string;
-  readonly label: string;
-  readonly kind: 'state' | 'message';
-  readonly fromMs: number;
-  readonly toMs: number;
-  /** The index of the step that begins it. */
-  readonly step: number;
-};
-
-const barsOf = (steps: readonly Step[], endMs: number): readonly Bar[] => {
-  const bars: Bar[] = [];
-  const open = new Map<string, { index: number; step: Step; state: string }>();
-  const close = (actor: string, atMs: number): void => {
-    const begun = open.get(actor);
-    if (begun === undefined) return;
-    const { step, index, state } = begun;
-    const label = `${shortActor(actor)} ${state}`;
-    bars.push({
-      node: step.from,
-      label,
-      kind: 'state',
-      fromMs: step.atMs,
-      toMs: atMs,
-      step: index,
-    });
-    open.delete(actor);
-  };
-  steps.forEach((step, index) => {
-    if (step.kind === 'state' && open.get(step.actor)?.state !== step.state) {
-      close(step.actor, step.atMs);
-      if (step.state !== 'done') open.set(step.actor, { index, step, state: step.state! });
-    } else if (step.kind === 'ended') close(step.actor, step.atMs);
-    else if (
-      step.to !== undefined &&
-      step.to !== CLIENT &&
-      step.from !== CLIENT &&
-      step.endMs !== undefined
-    ) {
-      const label = `${step.label} → ${step.to}`;
-      bars.push({
-        node: step.from,
-        label,
-        kind: 'message',
-        fromMs: step.atMs,
-        toMs: step.endMs,
-        step: index,
-      });
-    }
-  });
-  for (const actor of [...open.keys()]) close(actor, endMs);
-  return bars.sort((a, b) => a.fromMs - b.fromMs);
-};

@@ -6,11 +6,12 @@ import type { InspectionRecord } from '../data/records.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import { Empty, Icon, NodeName, Panel, duration, factsText, shortActor } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
-import { Sequence, Waterfall } from './sequence.tsx';
+import { Sequence } from './sequence.tsx';
 import { CLIENT, stepsOf } from '../data/steps.ts';
 import type { Step } from '../data/steps.ts';
 import { ask, recording, selectedCause, stories, tellingSince, tick } from './store.ts';
 import { show } from './views.ts';
+import { Waterfall } from './waterfall.tsx';
 
 const cursor = signal(0);
 const drawing = signal<'sequence' | 'waterfall'>('sequence');
@@ -108,7 +109,9 @@ export const Story = ({
       {steps.length === 0 ? (
         <Empty
           title={
-            trouble.value === undefined ? 'Replaying its events…' : 'This story is not available'
+            trouble.value === undefined
+              ? 'Replaying its events…'
+              : 'No trace of this request is available'
           }
         >
           {trouble.value ?? 'The node that coordinated it runs them through the machine again.'}

@@ -75,6 +75,8 @@ const HELD_BACK_SHARE = 1 / 8;
 const PLACED_SIZE_FACTOR = 2;
 /** Obsolete log rows that a commit removes, besides four for each new one. */
 const TRIMMED_ROWS = 64;
+/** Held records that are looked up in their table to count the records. */
+const COUNTED_ROWS_MAX = 1000;
 
 type Pass = {
   /** All log rows up to this one are obsolete once the pass is done. */
@@ -102,7 +104,9 @@ export const withWriteLog = (
     checkLog: (rowsMax, isSound) => log.check(rowsMax, isSound),
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
-    ...(base.pages === undefined ? {} : { pages: () => base.pages!() }),
+    ...(base.pages === undefined
+      ? {}
+      : { pages: () => base.pages!(), recordCount: () => log.recordCount() }),
     ...(base.reusableBytes === undefined ? {} : { reusableBytes: () => base.reusableBytes!() }),
     saveSpace: (spareBytes) => log.saveSpace(spareBytes),
     close: (done) => log.close(done),
@@ -257,6 +261,18 @@ class WriteLog {
       }
       done(result);
     });
+  }
+
+  /** Keys are in the order of their hashes, so the first held records are a fair sample of all. */
+  recordCount(): number {
+    const placed = this.#base.pages?.().find(({ table }) => table === 'records')?.entries ?? 0;
+    let [sampled, added] = [0, 0];
+    for (const row of this.#held.between(undefined, undefined)) {
+      const isInTable = this.#base.get('records', row.key) !== undefined;
+      added += Number(row.value !== undefined) - Number(isInTable);
+      if (++sampled === COUNTED_ROWS_MAX) break;
+    }
+    return Math.max(0, placed + Math.round((added * this.#held.size) / Math.max(1, sampled)));
   }
 
   saveSpace(spareBytes: number | undefined): void {

@@ -78,9 +78,9 @@ steps('a timer that fires again and again is one step', () => {
   assert.deepEqual(
     told.slice(2).map(({ label, times }) => [label, times]),
     [
-      ['after patience', 3],
+      ['after retry delay', 3],
       ['sync', undefined],
-      ['after patience', undefined],
+      ['after retry delay', undefined],
       ['after timeout', undefined],
     ],
   );
@@ -118,7 +118,7 @@ steps('what was refused at once had no coordinator', () => {
     record('n1', 'ended', 'refused'),
   ];
   const labels = stepsOf(story).map(({ label }) => label);
-  assert.deepEqual(labels, ['put', 'QUORUM_NOT_MET', 'no coordinator was born']);
+  assert.deepEqual(labels, ['put', 'QUORUM_NOT_MET', 'refused without a coordinator']);
 });
 
 steps.run();

@@ -1,0 +1,41 @@
+/** What the charts of the machines draw, and the words on them. */
+import * as assert from 'node:assert/strict';
+import { layOutCharts } from '../../../src/inspector/build/charts.ts';
+import { MACHINES } from '../../../src/inspector/data/machines.ts';
+import { suite } from '../../suite.ts';
+
+const drawn = suite('the charts of the machines');
+let charts;
+
+drawn.before(async () => {
+  charts = await layOutCharts();
+});
+
+drawn('every transition that all states share is an arrow from “any state”', () => {
+  let checked = 0;
+  for (const [name, { root }] of Object.entries(MACHINES)) {
+    const { states, edges } = charts[name];
+    const shared = new Set(states.filter((state) => state.shared).map(({ id }) => id));
+    const drawnTo = edges.filter(({ from }) => shared.has(from)).map(({ to }) => to);
+    const targets = [...root.transitions.values()]
+      .flat()
+      .flatMap(({ target }) => target?.[0] ?? []);
+    assert.deepEqual(new Set(drawnTo), new Set(targets.map(({ id }) => id)), name);
+    checked += targets.length;
+  }
+  assert.ok(checked >= 8);
+});
+
+drawn('no chart shows a word that only the code knows', () => {
+  const texts = Object.values(charts).flatMap(({ states, edges }) => [
+    ...states.flatMap(({ name, handles }) => [name, ...handles]),
+    ...edges.map(({ label }) => label ?? ''),
+  ]);
+  const unknown = /mint|patience|linger|slice|scribe|buri|\b(?:book|life|easy|pressed)\b/i;
+  assert.deepEqual(
+    texts.filter((text) => unknown.test(text)),
+    [],
+  );
+});
+
+drawn.run();
