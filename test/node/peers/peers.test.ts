@@ -239,7 +239,7 @@ links('what was said on a link that another has replaced is answered on the new 
   assert.deepEqual([former.heard.at(-1), next.heard.at(-1)], ['hello', 'pong']);
   assert.equal(former.state(), 'open');
   clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
-  assert.deepEqual([former.state(), next.state()], ['linked anew', 'open']);
+  assert.deepEqual([former.state(), next.state()], ['reconnected', 'open']);
 });
 
 links('why a node cannot be reached is logged once it lasts, and once for each reason', () => {
