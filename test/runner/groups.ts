@@ -7,17 +7,57 @@ export type Group = {
   readonly fileSecondsMax: number;
 };
 
+/** Run by `npm run test:long`: files that start many processes or take over 15 s of CPU time. */
+const LONG: readonly string[] = [
+  'endurance/',
+  'live/always-writable',
+  'live/backup',
+  'live/clocks',
+  'live/cluster',
+  'live/cluster-command',
+  'live/command',
+  'live/coordination',
+  'live/doc-programs',
+  'live/keys-and-values',
+  'live/membership',
+  'live/operations',
+  'live/operator',
+  'live/repair',
+  'live/rolling',
+  'live/security',
+  'live/shell',
+  'live/slow-wire',
+  'live/space',
+  'live/spellings',
+  'live/strange-peers',
+  'live/trouble',
+  'live/unread-log',
+  'sim/move-stories',
+  'sim/reap-stories',
+  'sim/repair-stories',
+  'sim/strict-move-stories',
+  'sim/swarm',
+];
+
 /** A file belongs to the first group that names it, so a new file is part of `npm test`. */
 export const GROUPS: Readonly<Record<string, Group>> = {
   browser: { paths: ['browser/'], fileSecondsMax: 400 },
   interop: { paths: ['interop/'], fileSecondsMax: 400 },
   upgrade: { paths: ['upgrade/'], fileSecondsMax: 500 },
-  long: { paths: ['endurance/'], fileSecondsMax: 500 },
+  long: { paths: LONG, fileSecondsMax: 500 },
   quick: { paths: [''], fileSecondsMax: 180 },
 };
 
 /** The slowest kinds start first, so that no core idles while a last slow file runs. */
-const SLOWEST_FIRST: readonly string[] = ['endurance/', 'live/', 'sim/', 'contract/', 'node/', ''];
+const SLOWEST_FIRST: readonly string[] = [
+  'sim/swarm',
+  'endurance/',
+  'live/',
+  'sim/',
+  'contract/',
+  'node/',
+  '',
+];
 
 export const groupOf = (name: string): string =>
   Object.keys(GROUPS).find((group) => GROUPS[group]!.paths.some((path) => name.startsWith(path)))!;
