@@ -120,11 +120,16 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     const { renewTls } = links;
     const url = links.address();
     if (options.advertise === undefined && isWildcard(host)) {
-      trace.log('warn', 'advertise.missing', { url, why: 'nobody on another machine can dial it' });
+      trace.log('warn', 'advertise.missing', {
+        url,
+        why: 'other machines cannot connect to this address: set advertise',
+      });
     }
     if (founders !== undefined && claim.founders === undefined) {
       // Its directory may have been lost: then it would split the clients of its old cluster.
-      trace.log('warn', 'cluster.new', { why: 'no data here, and no seed or founders given' });
+      trace.log('warn', 'cluster.new', {
+        why: 'creating a new cluster: the data directory is empty, and neither seed nor bootstrap is set',
+      });
     }
     const parts: NodeParts = {
       self: id,
