@@ -85,11 +85,16 @@ for (const release of RELEASES) {
       const hints = () => first.status().nodes[0].hints;
       assert.ok(found.hints > 0);
       assert.equal(hints(), found.hints);
-      const [, last] = [
+      const [second, last] = [
         await start('n2', { id: 'n2', seeds: [first.url] }),
         await start('n3', { id: 'n3', seeds: [first.url] }),
       ];
-      await eventually('n3 is refilled', () => isSettled(last.status()) && hints() === 0);
+      // The directory of n1 is a copy, so n1 too answers no read until it has been refilled.
+      const isRefilled = (node) => isSettled(node.status());
+      await eventually(
+        'all refill',
+        () => [first, second, last].every(isRefilled) && hints() === 0,
+      );
       await checkSample(last.client(), library, { r: 3 });
     }),
   );
