@@ -1,0 +1,40 @@
+/**
+ * Plain names for the states, events and timers of the machines. Records keep the names that the
+ * code uses, so that older recordings still load; the page translates them when it draws.
+ */
+const PLAIN_NAMES: ReadonlyMap<string, string> = new Map([
+  ['mint', 'assign dot'],
+  ['minting', 'assigning dot'],
+  ['replica.minted', 'dot.assigned'],
+  ['mint.refused', 'dot.refused'],
+  ['patience', 'retry delay'],
+  ['lingering', 'awaiting late replies'],
+  ['linger', 'grace period'],
+  ['quorumWon', 'quorum met'],
+  ['quorumComplete', 'quorum met'],
+  ['allAnswered', 'all answered'],
+  ['quorumLost', 'quorum impossible'],
+  ['someoneHurries', 'sync wanted'],
+  ['somethingWaits', 'writes buffered'],
+  ['tooMuchWaits', 'buffer full'],
+  ['slice.checked', 'batch.checked'],
+  ['life', 'lifecycle'],
+  ['batch.testified', 'batch.confirmed'],
+  ['crashMemory', 'crash window'],
+  ['book', 'gossip'],
+  ['looking', 'measuring'],
+  ['alone', 'no requests'],
+  ['easy', 'low load'],
+  ['close', 'near the limit'],
+  ['pressed', 'over the limit'],
+]);
+
+const plainName = (name: string): string =>
+  PLAIN_NAMES.get(name) ??
+  name
+    .split('.')
+    .map((part) => PLAIN_NAMES.get(part) ?? part)
+    .join('.');
+
+/** Translates each name in `text`, which must come from a machine and never hold a user's key. */
+export const inPlainWords = (text: string): string => text.replace(/(?:xstate\.)?done\.actor\.\S+/, 'child finished').replace(/[\w.]+/g, plainName);
