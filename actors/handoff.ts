@@ -1,35 +1,51 @@
 /**
  * Hinted handoff (paper § 4.6): at intervals, and whenever a peer recovers, it delivers hinted
  * records in batches to the owners that lack them. A hint is forgotten only once its record is
- * durable there.
+ * durable there. The open batch exists only in the context, so a restarted actor keeps its hints
+ * and sends them again under a new number.
  *
  *   idle ──scan interval / peer recovered──▶ choosing ──a reachable target──▶ delivering
  *     ▲                                        │  ▲ ▲                            │ │
- *     └──────────nobody to deliver to──────────┘  │ └─pace── pausing ◀─delivered─┘ │
+ *     └──────────nobody to deliver to──────────┘  │ └─pace── pausing ◀─confirmed─┘ │
  *                                                 └──silence, lost link: pass over─┘
  */
 import { assign, setup } from 'xstate';
+import type { Key, NodeId } from '../src/core/base/ids.ts';
+import { NOTHING_CARRIED, travelMs } from '../src/core/load/admission.ts';
+import type { Carried } from '../src/core/load/admission.ts';
+
+/** A hint as it was when its record was sent. A renewed hint has another stamp. */
+export type SentHint = {
+  readonly target: NodeId;
+  readonly key: Key;
+  readonly stamp: number;
+  readonly sinceMs: number;
+};
+
+export type HandoffBatch = {
+  readonly number: number;
+  readonly target: NodeId;
+  readonly hints: readonly SentHint[];
+};
 
 export type HandoffEvent =
   | { readonly type: 'peer.recovered' }
-  /** The answer of `sendBatch`: a batch went out, or no hint has a reachable target. */
-  | { readonly type: 'batch.sent'; readonly batch: number }
+  | { readonly type: 'peer.lost'; readonly peer: NodeId }
+  | ({ readonly type: 'batch.sent'; readonly carried: Carried } & HandoffBatch)
+  /** No hint has a reachable target. */
   | { readonly type: 'batch.none' }
-  | { readonly type: 'batch.delivered'; readonly batch: number }
-  /** The link to its target is gone. */
-  | { readonly type: 'batch.lost'; readonly batch: number };
+  /** A peer has made the records of a batch durable. */
+  | { readonly type: 'peer.confirmed'; readonly from: NodeId; readonly batch: number };
 
 export type HandoffPorts = {
-  /** Sends the next batch for a healthy target; answers with `batch.sent` or `batch.none`. */
-  sendBatch(): void;
-  /** The target has made this batch durable: its hints may go. */
-  forgetBatch(batch: number): void;
-  /** The target did not answer: it is passed over until the next scan. */
-  giveUpBatch(batch: number): void;
-  /** How long the target of this batch may be silent, ms: the longer, the larger it is. */
+  /** Sends a batch to a target that is not passed over; answers `batch.sent` or `batch.none`. */
+  sendBatch(passedOver: readonly NodeId[]): void;
+  /** Forgets the hints of a confirmed batch, except those that were renewed since. */
+  forgetHints(batch: HandoffBatch): void;
+  /** How long the target of an empty batch may be silent, ms. */
   deliveryTimeoutMs(): number;
-  /** How long to rest after a batch, ms: what admission grants (paper § 6.5). */
-  paceMs(): number;
+  /** How long to rest after this much work, ms: what admission grants (paper § 6.5). */
+  paceMs(carried: Carried): number;
 };
 
 export type HandoffInput = {
@@ -37,7 +53,14 @@ export type HandoffInput = {
   readonly scanIntervalMs: number;
 };
 
-type HandoffContext = HandoffInput & { readonly batch: number };
+type HandoffContext = HandoffInput & {
+  /** The batch that its target has not confirmed yet. */
+  readonly batch: HandoffBatch | undefined;
+  /** Targets that did not answer. They get no batch until the next scan. */
+  readonly passedOver: readonly NodeId[];
+  /** The size of the newest batch. */
+  readonly carried: Carried;
+};
 
 export const handoffMachine = setup({
   types: {
@@ -47,21 +70,42 @@ export const handoffMachine = setup({
   },
   delays: {
     scanInterval: ({ context }) => context.scanIntervalMs,
-    deliveryTimeout: ({ context }) => context.ports.deliveryTimeoutMs(),
-    pace: ({ context }) => context.ports.paceMs(),
+    deliveryTimeout: ({ context: { ports, carried } }) =>
+      ports.deliveryTimeoutMs() + travelMs(carried.bytes),
+    pace: ({ context }) => context.ports.paceMs(context.carried),
   },
   guards: {
-    isThisBatch: ({ context, event }) => 'batch' in event && event.batch === context.batch,
+    confirmsBatch: ({ context: { batch }, event }) =>
+      event.type === 'peer.confirmed' &&
+      event.batch === batch?.number &&
+      event.from === batch.target,
+    isTarget: ({ context, event }) =>
+      event.type === 'peer.lost' && event.peer === context.batch?.target,
   },
   actions: {
-    sendBatch: ({ context }) => context.ports.sendBatch(),
-    recordBatch: assign(({ event }) => (event.type === 'batch.sent' ? { batch: event.batch } : {})),
-    forgetBatch: ({ context }) => context.ports.forgetBatch(context.batch),
-    giveUpBatch: ({ context }) => context.ports.giveUpBatch(context.batch),
+    sendBatch: ({ context }) => context.ports.sendBatch(context.passedOver),
+    recordBatch: assign(({ event }) => {
+      if (event.type !== 'batch.sent') return {};
+      const { number, target, hints, carried } = event;
+      return { batch: { number, target, hints }, carried };
+    }),
+    forgetHints: ({ context: { ports, batch } }) => {
+      if (batch !== undefined) ports.forgetHints(batch);
+    },
+    closeBatch: assign({ batch: undefined }),
+    passOver: assign(({ context: { batch, passedOver } }) =>
+      batch === undefined ? {} : { batch: undefined, passedOver: [...passedOver, batch.target] },
+    ),
+    endScan: assign({ passedOver: [] }),
   },
 }).createMachine({
   id: 'handoff',
-  context: ({ input }) => ({ ...input, batch: -1 }),
+  context: ({ input }) => ({
+    ...input,
+    batch: undefined,
+    passedOver: [],
+    carried: NOTHING_CARRIED,
+  }),
   initial: 'idle',
   states: {
     idle: {
@@ -72,15 +116,19 @@ export const handoffMachine = setup({
       entry: 'sendBatch',
       on: {
         'batch.sent': { target: 'delivering', actions: 'recordBatch' },
-        'batch.none': 'idle',
+        'batch.none': { target: 'idle', actions: 'endScan' },
       },
     },
     delivering: {
       on: {
-        'batch.delivered': { guard: 'isThisBatch', target: 'pausing', actions: 'forgetBatch' },
-        'batch.lost': { guard: 'isThisBatch', target: 'choosing', actions: 'giveUpBatch' },
+        'peer.confirmed': {
+          guard: 'confirmsBatch',
+          target: 'pausing',
+          actions: ['forgetHints', 'closeBatch'],
+        },
+        'peer.lost': { guard: 'isTarget', target: 'choosing', actions: 'passOver' },
       },
-      after: { deliveryTimeout: { target: 'choosing', actions: 'giveUpBatch' } },
+      after: { deliveryTimeout: { target: 'choosing', actions: 'passOver' } },
     },
     pausing: { after: { pace: 'choosing' } },
   },

@@ -2,30 +2,68 @@
  * Reap and prune (RULES A9), in three regions. One walks slowly over this node's partitions and notes
  * what could be forgotten. Another leads rounds for the partitions of which this node is the
  * first owner: every member enters the round, and old messages get time to arrive. Then, batch by
- * batch, all members put up a fence and testify, and the owners forget what all have testified to.
- * The third drops the bytes of expired values (A15), for which it needs no other node.
+ * batch, all members put up a fence and confirm what they hold, and the owners purge what all have
+ * confirmed. The third drops the bytes of expired values (A15), for which it needs no other node.
+ *
+ * The open reap round and its batch exist only in the context, so a restarted actor purges nothing
+ * of them. The fences are not the actor's, and stay up.
  *
  *   expiry  resting ──rest──▶ sweeping ──pace──▶ sweeping … ──through──▶ resting
  *
  *   walk    resting ──rest──▶ walking ──pace──▶ walking … ──through, or enough──▶ resting
  *
- *   rounds  resting ──interval, something to do──▶ opening ──all entered──▶ settling ──delay──▶ fencing
- *            ▲                                       │                                          │ │  ▲
- *            ├──────────silence / another membership─┘                   nothing left / silence │ │  │ pace
- *            └──────────────────────────────────────────────────────────────────────────────────┘ │  │
- *                                                                      all testified: forget──▶ pausing
+ *   rounds  resting ──work──▶ opening ──▶ entering ──all entered──▶ settling ──delay──▶ fencing ◀──┐
+ *              ▲                 │           │                                           │  │      │ pace
+ *              ├─────────────────┴───────────┴──refusal, silence, nothing left───────────┘  ▼      │
+ *              └──────────────────────────objection, silence───────────────────────── confirming   │
+ *                                                                 all answered: purge └──▶ pausing ┘
  */
 import { assign, setup } from 'xstate';
+import type { Key, NodeId, PartitionId } from '../src/core/base/ids.ts';
+
+/** The keys that have had their turn in a reap round, by partition. */
+export type CheckedKeys = ReadonlyMap<PartitionId, ReadonlySet<Key>>;
+
+export type ReapBatch = {
+  readonly number: number;
+  readonly partition: PartitionId;
+  readonly keys: readonly Key[];
+  /** The indexes of the keys that every answer so far has confirmed. */
+  readonly agreed: readonly number[];
+};
+
+/** Why a member confirms less than it was asked to, and whether other partitions may go on. */
+export type Objection = { readonly reason: string; readonly scope: 'partition' | 'round' };
 
 export type ReapEvent =
-  /** Every member is in the round. */
-  | { readonly type: 'round.entered.by.all' }
+  | { readonly type: 'reap.wanted' }
+  | { readonly type: 'round.opened'; readonly round: number; readonly members: readonly NodeId[] }
+  /** No reap round may be opened now. */
   | { readonly type: 'round.refused' }
-  | { readonly type: 'batch.fenced'; readonly batch: number }
+  /** A member is in this reap round, which may be an earlier or a later one than the open one. */
+  | {
+      readonly type: 'member.entered';
+      readonly from: NodeId;
+      readonly round: number;
+      readonly hasSameMembership: boolean;
+    }
+  | {
+      readonly type: 'batch.fenced';
+      readonly number: number;
+      readonly partition: PartitionId;
+      readonly keys: readonly Key[];
+      readonly members: readonly NodeId[];
+      readonly checked: CheckedKeys;
+    }
   | { readonly type: 'batch.none' }
-  /** Every member has testified to what it can. */
-  | { readonly type: 'batch.testified'; readonly batch: number }
-  | { readonly type: 'reap.wanted' };
+  /** A member has put up its fence, and confirms the keys of the batch at the indexes `agreed`. */
+  | {
+      readonly type: 'member.answered';
+      readonly from: NodeId;
+      readonly batch: number;
+      readonly agreed: readonly number[];
+      readonly objection: Objection | undefined;
+    };
 
 export type ReapPorts = {
   /** Takes a step of the walk; false if that was the last, or enough was found for now. */
@@ -36,12 +74,16 @@ export type ReapPorts = {
   sweepRestMs(): number;
   /** Whether this node leads anything that is old enough. */
   hasWork(): boolean;
-  openRound(): void;
-  /** Asks all members about the next batch; answers with `batch.fenced` or `batch.none`. */
-  fenceBatch(): void;
-  forgetBatch(batch: number): void;
-  /** Ends the round, because a member was silent or refused. */
-  giveUp(): void;
+  /** Asks all members into a reap round above `highestRound`; answers `round.opened` or `round.refused`. */
+  openRound(highestRound: number): void;
+  /** Asks all members about keys not checked yet; answers `batch.fenced` or `batch.none`. */
+  fenceBatch(round: number, checked: CheckedKeys): void;
+  /** Has the owners purge the agreed keys of a batch that every member has answered. */
+  purgeBatch(batch: ReapBatch): void;
+  /** Leaves keys that a member did not confirm to the next walk. */
+  postpone(keys: readonly Key[]): void;
+  /** Names in the node's status what holds reaping up. */
+  reportBlocked(reason: string): void;
   paceMs(): number;
 };
 
@@ -53,10 +95,27 @@ export type ReapInput = {
 };
 
 type ReapContext = ReapInput & {
-  readonly batch: number;
+  /** The open reap round. */
+  readonly round: number | undefined;
+  /** The highest reap round that this actor opened or heard of. */
+  readonly highestRound: number;
+  /** The members that have not entered the reap round, or have not answered the batch. */
+  readonly awaited: readonly NodeId[];
+  readonly batch: ReapBatch | undefined;
+  readonly checked: CheckedKeys;
+  /** A member objects to the entire reap round, which ends once all have answered. */
+  readonly isRefused: boolean;
   readonly isThrough: boolean;
   readonly isSwept: boolean;
 };
+
+const NO_ROUND = {
+  round: undefined,
+  awaited: [],
+  batch: undefined,
+  checked: new Map(),
+  isRefused: false,
+} as const;
 
 export const reapMachine = setup({
   types: {
@@ -76,23 +135,82 @@ export const reapMachine = setup({
     isThrough: ({ context }) => context.isThrough,
     isSwept: ({ context }) => context.isSwept,
     hasWork: ({ context }) => context.ports.hasWork(),
-    isThisBatch: ({ context, event }) => 'batch' in event && event.batch === context.batch,
+    isAhead: ({ context, event }) =>
+      event.type === 'member.entered' && event.round > context.highestRound,
+    hasOtherMembership: ({ event }) => event.type === 'member.entered' && !event.hasSameMembership,
+    isThisRound: ({ context, event }) =>
+      event.type === 'member.entered' && event.round === context.round,
+    isAwaited: ({ context: { batch, awaited }, event }) =>
+      event.type === 'member.answered' &&
+      event.batch === batch?.number &&
+      awaited.includes(event.from),
+    allAnswered: ({ context }) => context.awaited.length === 0,
+    roundRefused: ({ context }) => context.awaited.length === 0 && context.isRefused,
   },
   actions: {
     walkOn: assign(({ context }) => ({ isThrough: !context.ports.walkOn() })),
     sweepOn: assign(({ context }) => ({ isSwept: !context.ports.sweepOn() })),
-    openRound: ({ context }) => context.ports.openRound(),
-    fenceBatch: ({ context }) => context.ports.fenceBatch(),
-    recordBatch: assign(({ event }) =>
-      event.type === 'batch.fenced' ? { batch: event.batch } : {},
+    openRound: ({ context }) => context.ports.openRound(context.highestRound),
+    fenceBatch: ({ context: { ports, round, checked } }) => {
+      if (round !== undefined) ports.fenceBatch(round, checked);
+    },
+    purgeBatch: ({ context: { ports, batch } }) => {
+      if (batch !== undefined && batch.agreed.length > 0) ports.purgeBatch(batch);
+    },
+    reportSilence: ({ context: { ports, awaited } }) =>
+      ports.reportBlocked(`no answer from ${awaited.join(', ')}`),
+    reportMembership: ({ context, event }) => {
+      if (event.type !== 'member.entered') return;
+      context.ports.reportBlocked(`${event.from} knows another membership`);
+    },
+    handleUnconfirmed: ({ context: { ports, batch }, event }) => {
+      if (event.type !== 'member.answered' || batch === undefined) return;
+      const { from, objection } = event;
+      if (objection !== undefined) return ports.reportBlocked(`${from}: ${objection.reason}`);
+      const agreed = new Set(event.agreed);
+      ports.postpone(batch.keys.filter((_, index) => !agreed.has(index)));
+    },
+    recordRound: assign(({ event }) =>
+      event.type === 'round.opened'
+        ? { round: event.round, highestRound: event.round, awaited: event.members }
+        : {},
     ),
-    forgetBatch: ({ context }) => context.ports.forgetBatch(context.batch),
-    giveUp: ({ context }) => context.ports.giveUp(),
+    recordHigherRound: assign(({ event }) =>
+      event.type === 'member.entered' ? { highestRound: event.round } : {},
+    ),
+    recordEntry: assign(({ context, event }) =>
+      event.type === 'member.entered'
+        ? { awaited: context.awaited.filter((member) => member !== event.from) }
+        : {},
+    ),
+    recordBatch: assign(({ event }) => {
+      if (event.type !== 'batch.fenced') return {};
+      const { number, partition, keys, members, checked } = event;
+      const batch = { number, partition, keys, agreed: [...keys.keys()] };
+      return { batch, awaited: members, checked };
+    }),
+    recordAnswer: assign(({ context: { batch, awaited, isRefused }, event }) => {
+      if (event.type !== 'member.answered' || batch === undefined) return {};
+      const agreed = new Set(event.agreed);
+      return {
+        batch: { ...batch, agreed: batch.agreed.filter((index) => agreed.has(index)) },
+        awaited: awaited.filter((member) => member !== event.from),
+        isRefused: isRefused || event.objection?.scope === 'round',
+      };
+    }),
+    closeBatch: assign({ batch: undefined }),
+    closeRound: assign(() => NO_ROUND),
   },
 }).createMachine({
   id: 'reap',
   type: 'parallel',
-  context: ({ input }) => ({ ...input, batch: -1, isThrough: false, isSwept: false }),
+  context: ({ input }) => ({
+    ...input,
+    ...NO_ROUND,
+    highestRound: 0,
+    isThrough: false,
+    isSwept: false,
+  }),
   states: {
     walk: {
       initial: 'resting',
@@ -120,7 +238,11 @@ export const reapMachine = setup({
       initial: 'resting',
       states: {
         resting: {
-          on: { 'reap.wanted': { guard: 'hasWork', target: 'opening' } },
+          entry: 'closeRound',
+          on: {
+            'reap.wanted': { guard: 'hasWork', target: 'opening' },
+            'member.entered': { guard: 'isAhead', actions: 'recordHigherRound' },
+          },
           after: {
             interval: [
               { guard: 'hasWork', target: 'opening' },
@@ -131,24 +253,45 @@ export const reapMachine = setup({
         opening: {
           entry: 'openRound',
           on: {
-            'round.entered.by.all': 'settling',
-            'round.refused': { target: 'resting', actions: 'giveUp' },
+            'round.opened': { target: 'entering', actions: 'recordRound' },
+            'round.refused': 'resting',
           },
-          after: { answerTimeout: { target: 'resting', actions: 'giveUp' } },
+        },
+        entering: {
+          always: { guard: 'allAnswered', target: 'settling' },
+          on: {
+            'member.entered': [
+              {
+                guard: 'isAhead',
+                target: 'resting',
+                actions: ['recordHigherRound', 'reportSilence'],
+              },
+              { guard: 'hasOtherMembership', actions: 'reportMembership' },
+              { guard: 'isThisRound', actions: 'recordEntry' },
+            ],
+          },
+          after: { answerTimeout: { target: 'resting', actions: 'reportSilence' } },
         },
         settling: { after: { fenceDelay: 'fencing' } },
         fencing: {
           entry: 'fenceBatch',
           on: {
-            'batch.fenced': { actions: 'recordBatch' },
+            'batch.fenced': { target: 'confirming', actions: 'recordBatch' },
             'batch.none': 'resting',
-            'batch.testified': {
-              guard: 'isThisBatch',
-              target: 'pausing',
-              actions: 'forgetBatch',
+          },
+        },
+        confirming: {
+          always: [
+            { guard: 'roundRefused', target: 'resting' },
+            { guard: 'allAnswered', target: 'pausing', actions: ['purgeBatch', 'closeBatch'] },
+          ],
+          on: {
+            'member.answered': {
+              guard: 'isAwaited',
+              actions: ['handleUnconfirmed', 'recordAnswer'],
             },
           },
-          after: { answerTimeout: { target: 'resting', actions: 'giveUp' } },
+          after: { answerTimeout: { target: 'resting', actions: 'reportSilence' } },
         },
         pausing: { after: { pace: 'fencing' } },
       },

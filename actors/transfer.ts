@@ -1,8 +1,9 @@
 /**
  * The giving side of a move (RULES C6). It offers the records that this node should no longer hold,
  * including copies it kept in place of an owner, to all current owners, batch by batch. It deletes
- * exactly those that every owner, under the same register, has confirmed as durable. (The
- * taking side is anti-entropy: a newcomer refills itself.)
+ * exactly those that every owner, under the same register, has confirmed as durable. The open batch
+ * exists only in the context, so a restarted actor keeps its records and offers them again under a
+ * new number.
  *
  *   resting ──round──▶ choosing ──a batch──▶ offering ──confirmed by all: delete──▶ pausing
  *      ▲                  │  ▲                   │                                     │
@@ -10,24 +11,45 @@
  *      └──nothing to give─┴──silence / refused───┘
  */
 import { assign, setup } from 'xstate';
+import type { Key, NodeId, PartitionId } from '../src/core/base/ids.ts';
+import { NOTHING_CARRIED } from '../src/core/load/admission.ts';
+import type { Carried } from '../src/core/load/admission.ts';
+
+export type TransferBatch = {
+  readonly number: number;
+  readonly partition: PartitionId;
+  /** The version of the partition's register under which the offer is made. */
+  readonly version: number;
+  readonly entries: readonly { readonly key: Key; readonly hash: bigint }[];
+};
+
+type Answer = { readonly from: NodeId; readonly batch: number };
 
 export type TransferEvent =
-  | { readonly type: 'batch.offered'; readonly batch: number }
-  | { readonly type: 'batch.none' }
-  /** All its records are durable on every owner. */
-  | { readonly type: 'batch.confirmed'; readonly batch: number }
-  /** An owner has another register. */
-  | { readonly type: 'batch.refused'; readonly batch: number }
   /** A register changed, or a node was told to leave: do not wait for the next round. */
-  | { readonly type: 'transfer.wanted' };
+  | { readonly type: 'transfer.wanted' }
+  | ({ readonly type: 'batch.offered'; readonly owners: readonly NodeId[] } & TransferBatch)
+  /** Nothing is offered now. With `isScanComplete`, every partition has had its turn. */
+  | { readonly type: 'batch.none'; readonly isScanComplete: boolean }
+  /** The partition had nothing to offer, or nothing of its confirmed batch could be deleted. */
+  | { readonly type: 'partition.skipped'; readonly partition: PartitionId }
+  /** An owner lacks the entries of the batch at these indexes. */
+  | ({ readonly type: 'owner.lacks'; readonly wanted: readonly number[] } & Answer)
+  | { readonly type: 'records.sent'; readonly records: number; readonly bytes: number }
+  /** All records of the batch are durable on an owner. */
+  | ({ readonly type: 'owner.confirmed' } & Answer)
+  /** An owner has another register. */
+  | ({ readonly type: 'owner.refused' } & Answer);
 
 export type TransferPorts = {
-  /** Offers the next batch to all owners; answers with `batch.offered` or `batch.none`. */
-  offerBatch(): void;
-  /** Deletes what was confirmed and has not changed since. */
-  deleteBatch(batch: number): void;
-  giveUpBatch(batch: number): void;
-  paceMs(): number;
+  /** Offers a batch of a partition that is not passed over; answers `batch.offered` or `batch.none`. */
+  offerBatch(passedOver: ReadonlySet<PartitionId>): void;
+  /** Sends an owner the records that it lacks; answers `records.sent`. */
+  sendRecords(to: NodeId, batch: TransferBatch, wanted: readonly number[]): void;
+  /** Deletes the records of a confirmed batch that have not changed since. */
+  deleteBatch(batch: TransferBatch): void;
+  /** How long to rest after this much work, ms. */
+  paceMs(carried: Carried): number;
 };
 
 export type TransferInput = {
@@ -36,7 +58,15 @@ export type TransferInput = {
   readonly confirmTimeoutMs: number;
 };
 
-type TransferContext = TransferInput & { readonly batch: number };
+type TransferContext = TransferInput & {
+  /** The batch on offer, and the owners that have not confirmed it yet. */
+  readonly batch: TransferBatch | undefined;
+  readonly unconfirmed: readonly NodeId[];
+  /** Partitions that made no progress. They wait until all others have had their turn. */
+  readonly passedOver: ReadonlySet<PartitionId>;
+  /** The work done for the newest batch. */
+  readonly carried: Carried;
+};
 
 export const transferMachine = setup({
   types: {
@@ -47,22 +77,59 @@ export const transferMachine = setup({
   delays: {
     round: ({ context }) => context.roundMs,
     confirmTimeout: ({ context }) => context.confirmTimeoutMs,
-    pace: ({ context }) => context.ports.paceMs(),
+    pace: ({ context }) => context.ports.paceMs(context.carried),
   },
   guards: {
-    isThisBatch: ({ context, event }) => 'batch' in event && event.batch === context.batch,
+    isAwaited: ({ context: { batch, unconfirmed }, event }) =>
+      'from' in event && event.batch === batch?.number && unconfirmed.includes(event.from),
+    allConfirmed: ({ context }) => context.unconfirmed.length === 0,
   },
   actions: {
-    offerBatch: ({ context }) => context.ports.offerBatch(),
-    recordBatch: assign(({ event }) =>
-      event.type === 'batch.offered' ? { batch: event.batch } : {},
+    offerBatch: ({ context }) => context.ports.offerBatch(context.passedOver),
+    sendRecords: ({ context: { ports, batch }, event }) => {
+      if (event.type !== 'owner.lacks' || batch === undefined) return;
+      ports.sendRecords(event.from, batch, event.wanted);
+    },
+    deleteBatch: ({ context: { ports, batch } }) => {
+      if (batch !== undefined) ports.deleteBatch(batch);
+    },
+    recordBatch: assign(({ event }) => {
+      if (event.type !== 'batch.offered') return {};
+      const { number, partition, version, entries, owners } = event;
+      return {
+        batch: { number, partition, version, entries },
+        unconfirmed: owners,
+        carried: { ...NOTHING_CARRIED, looked: entries.length },
+      };
+    }),
+    recordSent: assign(({ context: { carried }, event }) => {
+      if (event.type !== 'records.sent') return {};
+      const records = carried.records + event.records;
+      return { carried: { ...carried, records, bytes: carried.bytes + event.bytes } };
+    }),
+    recordConfirmation: assign(({ context, event }) =>
+      event.type === 'owner.confirmed'
+        ? { unconfirmed: context.unconfirmed.filter((owner) => owner !== event.from) }
+        : {},
     ),
-    deleteBatch: ({ context }) => context.ports.deleteBatch(context.batch),
-    giveUpBatch: ({ context }) => context.ports.giveUpBatch(context.batch),
+    passOver: assign(({ context: { batch, passedOver }, event }) => {
+      const partition = event.type === 'partition.skipped' ? event.partition : batch?.partition;
+      return partition === undefined ? {} : { passedOver: new Set(passedOver).add(partition) };
+    }),
+    closeBatch: assign({ batch: undefined, unconfirmed: [] }),
+    endScan: assign(({ event }) =>
+      event.type === 'batch.none' && event.isScanComplete ? { passedOver: new Set() } : {},
+    ),
   },
 }).createMachine({
   id: 'transfer',
-  context: ({ input }) => ({ ...input, batch: -1 }),
+  context: ({ input }) => ({
+    ...input,
+    batch: undefined,
+    unconfirmed: [],
+    passedOver: new Set(),
+    carried: NOTHING_CARRIED,
+  }),
   initial: 'resting',
   states: {
     resting: {
@@ -72,17 +139,28 @@ export const transferMachine = setup({
     choosing: {
       entry: 'offerBatch',
       on: {
+        'partition.skipped': { actions: 'passOver' },
         'batch.offered': { target: 'offering', actions: 'recordBatch' },
-        'batch.none': 'resting',
+        'batch.none': { target: 'resting', actions: 'endScan' },
       },
     },
     offering: {
+      always: { guard: 'allConfirmed', target: 'pausing', actions: ['deleteBatch', 'closeBatch'] },
       on: {
-        'batch.confirmed': { guard: 'isThisBatch', target: 'pausing', actions: 'deleteBatch' },
-        'batch.refused': { guard: 'isThisBatch', target: 'resting', actions: 'giveUpBatch' },
+        'owner.lacks': { guard: 'isAwaited', actions: 'sendRecords' },
+        'records.sent': { actions: 'recordSent' },
+        'owner.confirmed': { guard: 'isAwaited', actions: 'recordConfirmation' },
+        'owner.refused': {
+          guard: 'isAwaited',
+          target: 'resting',
+          actions: ['passOver', 'closeBatch'],
+        },
       },
-      after: { confirmTimeout: { target: 'resting', actions: 'giveUpBatch' } },
+      after: { confirmTimeout: { target: 'resting', actions: ['passOver', 'closeBatch'] } },
     },
-    pausing: { after: { pace: 'choosing' } },
+    pausing: {
+      on: { 'partition.skipped': { actions: 'passOver' } },
+      after: { pace: 'choosing' },
+    },
   },
 });

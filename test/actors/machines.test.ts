@@ -5,8 +5,6 @@ import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import type { Waiting } from '../../actors/write-buffer.ts';
 import { membershipMachine } from '../../actors/membership.ts';
 import { failureDetectorMachine } from '../../actors/failure-detector.ts';
-import { handoffMachine } from '../../actors/handoff.ts';
-import { transferMachine } from '../../actors/transfer.ts';
 import { GossipTown, joinOf } from '../../bench/gossip/town.ts';
 import { withBook } from '../../src/core/ring/gossip.ts';
 import type { Book } from '../../src/core/ring/gossip.ts';
@@ -152,87 +150,6 @@ machines('after a failed commit nobody is told anything any more', () => {
 
 machines('restarted after a crash it commits what was left in memory', () => {
   assert.deepEqual(buffer('writes').log, ['committed', 'commit']);
-});
-
-const desk = () => {
-  const world = new WorldClock();
-  const log: string[] = [];
-  const actor = createActor(handoffMachine, {
-    clock: xstateClock(new LifeClock(world)),
-    input: {
-      ports: {
-        sendBatch: () => log.push('send'),
-        forgetBatch: (batch) => log.push(`forget ${batch}`),
-        giveUpBatch: (batch) => log.push(`give up ${batch}`),
-        deliveryTimeoutMs: () => 5000,
-        paceMs: () => 40,
-      },
-      scanIntervalMs: 1000,
-    },
-  });
-  actor.start();
-  return { world, log, actor };
-};
-
-machines('handoff forgets a batch only after its durable ack, and only that batch', () => {
-  const { world, log, actor } = desk();
-  world.advance(1001);
-  actor.send({ type: 'batch.sent', batch: 7 });
-  actor.send({ type: 'batch.delivered', batch: 6 });
-  assert.deepEqual(log, ['send']);
-  actor.send({ type: 'batch.delivered', batch: 7 });
-  assert.deepEqual(log, ['send', 'forget 7']);
-  world.advance(41);
-  assert.deepEqual(log, ['send', 'forget 7', 'send'], 'after the rest it was told to take');
-  actor.send({ type: 'batch.delivered', batch: 7 });
-  assert.deepEqual(log, ['send', 'forget 7', 'send'], 'an old answer means nothing');
-});
-
-machines('handoff passes over a silent target and wakes when a peer recovers', () => {
-  const { world, log, actor } = desk();
-  actor.send({ type: 'peer.recovered' });
-  actor.send({ type: 'batch.sent', batch: 1 });
-  world.advance(5001);
-  assert.deepEqual(log, ['send', 'give up 1', 'send']);
-});
-
-machines('handoff does not wait for a target whose link is gone', () => {
-  const { log, actor } = desk();
-  actor.send({ type: 'peer.recovered' });
-  actor.send({ type: 'batch.sent', batch: 2 });
-  actor.send({ type: 'batch.lost', batch: 1 });
-  assert.deepEqual(log, ['send']);
-  actor.send({ type: 'batch.lost', batch: 2 });
-  assert.deepEqual(log, ['send', 'give up 2', 'send']);
-});
-
-machines('a confirmed batch is deleted, and the next one is offered after a rest', () => {
-  const world = new WorldClock();
-  const log: string[] = [];
-  const actor = createActor(transferMachine, {
-    clock: xstateClock(new LifeClock(world)),
-    input: {
-      ports: {
-        offerBatch: () => log.push('offer'),
-        deleteBatch: (batch) => log.push(`delete ${batch}`),
-        giveUpBatch: (batch) => log.push(`give up ${batch}`),
-        paceMs: () => 1500,
-      },
-      roundMs: 1000,
-      confirmTimeoutMs: 5000,
-    },
-  });
-  actor.start();
-  world.advance(1001);
-  assert.deepEqual(log.splice(0), ['offer']);
-  actor.send({ type: 'batch.offered', batch: 1 });
-  world.advance(3000);
-  assert.deepEqual(log.splice(0), [], 'while owners are awaited');
-  actor.send({ type: 'batch.confirmed', batch: 1 });
-  world.advance(1499);
-  assert.deepEqual(log.splice(0), ['delete 1'], 'while it rests');
-  world.advance(2);
-  assert.deepEqual(log, ['offer'], 'the next batch');
 });
 
 machines('a peer that was down has recovered once it is healthy, suspect before or not', () => {

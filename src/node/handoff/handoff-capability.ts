@@ -4,7 +4,7 @@ import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { gauge } from '../telemetry/metric-kinds.ts';
 import { handHintsOver } from './hand-over.ts';
-import { HandoffDesk } from './handoff-desk.ts';
+import { HandoffService } from './handoff-service.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'send' | 'tell' | 'state'> & {
@@ -15,7 +15,7 @@ type Dependencies = DeskParts &
 
 export const handoff = (dependencies: Dependencies): Capability => {
   const { config, clock, clocks, ring, store, tell, state, stopping } = dependencies;
-  const service = new HandoffDesk({ ...dependencies, tell: (event) => tell('handoff', event) });
+  const service = new HandoffService({ ...dependencies, tell: (event) => tell('handoff', event) });
   const hurry = (): void => tell('handoff', { type: 'peer.recovered' });
   return {
     actors: { handoff: { ports: service, scanIntervalMs: config.hintScanIntervalMs } },

@@ -4,7 +4,7 @@ import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
-import { ReapDesk } from './reap-desk.ts';
+import { ReapService } from './reap-service.ts';
 import { ReapWatch } from './reap-watch.ts';
 
 type Dependencies = DeskParts &
@@ -21,7 +21,7 @@ export const reap = (dependencies: Dependencies): Capability => {
     limits: config.reap,
     restMs: config.replica.retryHorizonMs + config.replica.writtenAtAheadMs,
   });
-  const service = new ReapDesk({ ...dependencies, watch, tell: (event) => tell('reap', event) });
+  const service = new ReapService({ ...dependencies, watch, tell: (event) => tell('reap', event) });
   return {
     actors: {
       reap: {

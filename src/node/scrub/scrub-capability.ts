@@ -4,7 +4,7 @@ import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { counter, total } from '../telemetry/metric-kinds.ts';
 import { damageNote } from './disk-damage.ts';
-import { ScrubDesk } from './scrub-desk.ts';
+import { ScrubService } from './scrub-service.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'random' | 'trace' | 'incidents' | 'tell' | 'commands'> & {
@@ -15,7 +15,7 @@ const FINDINGS = ['damaged', 'misplaced', 'miscounted', 'logged', 'hints'] as co
 
 export const scrub = (dependencies: Dependencies): Capability => {
   const { self, store, incidents, tell, commands } = dependencies;
-  const service = new ScrubDesk({ ...dependencies, tell: (event) => tell('scrub', event) });
+  const service = new ScrubService({ ...dependencies, tell: (event) => tell('scrub', event) });
   return {
     actors: { scrub: { ports: service } },
     on: {

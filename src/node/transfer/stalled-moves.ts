@@ -12,14 +12,14 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Awaited } from '../telemetry/status.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { TransferDesk } from './transfer-desk.ts';
+import type { TransferService } from './transfer-service.ts';
 
 export type StalledMovesParts = {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly ring: RingView;
   readonly completeness: Pick<Completeness, 'enoughOf' | 'missing' | 'neededFor'>;
-  readonly transfers: Pick<TransferDesk, 'departing'>;
+  readonly transfers: Pick<TransferService, 'departing'>;
 };
 
 export class StalledMoves {

@@ -6,7 +6,7 @@ import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { MovePause } from '../ring/move-pause.ts';
 import { StalledMoves } from './stalled-moves.ts';
-import { TransferDesk } from './transfer-desk.ts';
+import { TransferService } from './transfer-service.ts';
 import {
   transferMetrics,
   transferNotes,
@@ -22,7 +22,7 @@ type Dependencies = DeskParts &
 
 export const transfer = (dependencies: Dependencies): Capability => {
   const { config, tell, isSilent, movePause } = dependencies;
-  const transfers = new TransferDesk({
+  const transfers = new TransferService({
     ...dependencies,
     movesArePaused: () => movePause.isPaused,
     tell: (event) => tell('transfer', event),

@@ -9,7 +9,7 @@ import type { RecordStore } from '../storage/record-store.ts';
 import { gauge, total } from '../telemetry/metric-kinds.ts';
 import type { Awaited, Status } from '../telemetry/status.ts';
 import type { StalledMoves } from './stalled-moves.ts';
-import type { TransferDesk } from './transfer-desk.ts';
+import type { TransferService } from './transfer-service.ts';
 
 type Sources = {
   readonly self: NodeId;
@@ -17,7 +17,7 @@ type Sources = {
   readonly peers: Pick<Peers, 'linked'>;
   readonly store: Pick<RecordStore, 'hints'>;
   readonly movePause: MovePause;
-  readonly transfers: Pick<TransferDesk, 'departing' | 'given' | 'sent'>;
+  readonly transfers: Pick<TransferService, 'departing' | 'given' | 'sent'>;
   readonly stalledMoves: StalledMoves;
 };
 

@@ -8,7 +8,7 @@
  * is written again if its name still makes sense. Otherwise it is dropped: anti-entropy or a
  * transfer brings the owners what it stood for (RULES C6).
  */
-import type { ScrubEvent, ScrubPorts } from '../../../actors/scrub.ts';
+import type { ScrubCursor, ScrubEvent, ScrubPorts } from '../../../actors/scrub.ts';
 import { hexOf, partitionId } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
@@ -21,7 +21,7 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { nameOfHint } from '../storage/stored.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 
-export type ScrubDeskParts = DeskParts & {
+export type ScrubDependencies = DeskParts & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly random: Random;
   readonly trace: Trace;
@@ -40,34 +40,32 @@ const MISS_ROWS_PER_SECOND = 2500;
 /** A check costs as much as this many rows, besides those of its leaf. */
 const MISS_ROWS_EACH = 16;
 
-type Cursor = {
-  phase: 'log' | 'hints' | 'records';
-  hintsAfter: Uint8Array | undefined;
-  partition: PartitionId;
-  leaf: number;
-  left: number;
-};
+type Slice = { readonly cursor: ScrubCursor; readonly partitionsLeft: number };
 
-export class ScrubDesk implements ScrubPorts {
-  readonly #parts: ScrubDeskParts;
+export class ScrubService implements ScrubPorts {
+  readonly #dependencies: ScrubDependencies;
   readonly #found = { rows: 0, damaged: 0, misplaced: 0, miscounted: 0, logged: 0, hints: 0 };
   #missRate: Rate | undefined;
   #lastMissWork = 0;
-  #cursor: Cursor | undefined;
+  /** For status: the partitions left in the scrub round that has not ended yet. */
+  #partitionsLeft: number | undefined;
+  /** The slice whose check threw, and so crashed the actor. */
+  #failedSlice: Slice | undefined;
   #rounds = 0;
   #roundEndedAtMs: number | undefined;
+  /** A request for a fast scrub round holds until one has ended, also across a restart. */
   #isHurried = false;
 
-  constructor(parts: ScrubDeskParts) {
-    this.#parts = parts;
+  constructor(dependencies: ScrubDependencies) {
+    this.#dependencies = dependencies;
   }
 
-  /** Begins a whole round now, as fast as clients allow. */
+  /** Begins a complete scrub round now, as fast as clients allow. */
   hurry(): void {
     if (this.#isHurried) return;
     this.#isHurried = true;
-    if (this.#cursor !== undefined) this.#cursor.left = this.#parts.ring.inForce.partitions;
-    this.#parts.tell({ type: 'scrub.wanted' });
+    const { ring, tell } = this.#dependencies;
+    tell({ type: 'scrub.wanted', partitions: ring.inForce.partitions });
   }
 
   /** Looks at these leaves at once, because an exchange found their tree to be wrong. */
@@ -75,8 +73,8 @@ export class ScrubDesk implements ScrubPorts {
     let next = 0;
     for (const leaf of leaves) {
       if (leaf < next) continue;
-      const found = this.#parts.store.audit.look(partition, leaf, 1);
-      this.#mend(partition, found);
+      const found = this.#dependencies.store.audit.look(partition, leaf, 1);
+      this.#repair(partition, found);
       next = found.next;
     }
   }
@@ -86,7 +84,7 @@ export class ScrubDesk implements ScrubPorts {
    * stay in the Merkle tree, so the key's leaf is compared with its rows before the read is answered.
    */
   checkMiss(key: Key): void {
-    const { ring, store, clock } = this.#parts;
+    const { ring, store, clock } = this.#dependencies;
     const { partition, position } = ring.placeOf(key);
     const leaf = leafOf(position, ring.inForce.partitions);
     if (store.forest.tree(partition).leafAt(leaf) === NO_HASH) return;
@@ -96,7 +94,7 @@ export class ScrubDesk implements ScrubPorts {
     if (this.#missRate.take(MISS_ROWS_PER_SECOND, clock.monotonicMs(), cost) > 0) return;
     const found = store.audit.look(partition, leaf, 1, key);
     this.#lastMissWork = found.work;
-    this.#mend(partition, found);
+    this.#repair(partition, found);
     // The same page held rows of other partitions, too.
     if (found.miscounted.length > 0) this.hurry();
   }
@@ -104,87 +102,119 @@ export class ScrubDesk implements ScrubPorts {
   report(): ScrubReport {
     const endedAtMs = this.#roundEndedAtMs;
     return {
-      state: this.#cursor === undefined && !this.#isHurried ? 'resting' : 'checking',
-      left: this.#cursor?.left ?? 0,
+      state: this.#partitionsLeft === undefined && !this.#isHurried ? 'resting' : 'checking',
+      left: this.#partitionsLeft ?? 0,
       rounds: this.#rounds,
       ...this.#found,
       roundEndedMs:
-        endedAtMs === undefined ? undefined : this.#parts.clock.monotonicMs() - endedAtMs,
+        endedAtMs === undefined ? undefined : this.#dependencies.clock.monotonicMs() - endedAtMs,
     };
   }
 
   restMs(): number {
-    const { config, random } = this.#parts;
+    const { config, random } = this.#dependencies;
     const { scrubIntervalMs } = config;
-    // The actor crashed: go on at the same rows, and if they crash it each time, the node ends.
+    // A crash of the actor cut the last scrub round short, so the next one begins at once.
     if (this.report().state === 'checking') return 0;
     if (this.#rounds > 0) return scrubIntervalMs * (0.5 + random.fraction());
     return Math.min(scrubIntervalMs, FIRST_ROUND_MS) * random.fraction();
   }
 
   paceMs(): number {
-    const { admission, config } = this.#parts;
+    const { admission, config } = this.#dependencies;
     const grantedMs = admission.grant('scrub');
     return this.#isHurried ? grantedMs : Math.max(config.scrubPaceMs, grantedMs);
   }
 
-  checkSlice(): void {
-    const { ring, admission, store, tell } = this.#parts;
+  startRound(): void {
+    const { ring, random, tell } = this.#dependencies;
     const { partitions, table } = ring.inForce;
     // Without a ring nobody knows where a row belongs.
     if (table.length === 0) {
       this.#isHurried = false;
       return tell({ type: 'round.done' });
     }
+    // Rows that crash the actor every time must end the node, so they are tried again first.
+    if (this.#failedSlice !== undefined) this.#check(this.#failedSlice);
+    this.#partitionsLeft = partitions;
+    // A random start gives each partition its turn even if no scrub round ever ends.
+    const partition = partitionId(random.integer(partitions));
+    const cursor = { phase: 'log', hintsAfter: undefined, partition, leaf: 0 } as const;
+    tell({ type: 'round.started', cursor, partitions });
+  }
+
+  checkSlice(cursor: ScrubCursor, partitionsLeft: number): void {
+    const { admission, clock, trace, tell } = this.#dependencies;
     admission.begin('scrub');
-    const cursor = (this.#cursor ??= this.#newRound(partitions));
-    if (cursor.phase !== 'records') {
-      if (cursor.phase === 'log') this.#checkLog(cursor);
-      else this.#checkHints(cursor);
-      return tell({ type: 'slice.checked' });
+    const next = this.#check({ cursor, partitionsLeft });
+    this.#partitionsLeft = next?.partitionsLeft;
+    if (next !== undefined) {
+      const finished = partitionsLeft - next.partitionsLeft;
+      return tell({ type: 'slice.checked', cursor: next.cursor, finished });
     }
-    let work = 0;
-    for (let looks = 0; looks < PARTITIONS_PER_SLICE && work < ROWS_PER_SLICE; looks++) {
-      if (cursor.left === 0) return this.#endRound();
-      const { partition, leaf } = cursor;
-      const found = store.audit.look(partition, leaf, ROWS_PER_SLICE - work);
-      work += found.work;
-      this.#mend(partition, found);
-      cursor.leaf = found.next;
-      if (found.next < LEAVES) continue;
-      cursor.partition = partitionId((partition + 1) % partitions);
-      cursor.leaf = 0;
-      cursor.left -= 1;
-    }
-    tell({ type: 'slice.checked' });
+    this.#isHurried = false;
+    this.#rounds += 1;
+    this.#roundEndedAtMs = clock.monotonicMs();
+    trace.log('info', 'scrub.done', this.#found);
+    tell({ type: 'round.done' });
   }
 
-  /** Begins at a random partition, so that each has its turn even if no round ever ends. */
-  #newRound(partitions: number): Cursor {
-    const partition = partitionId(this.#parts.random.integer(partitions));
-    return { phase: 'log', hintsAfter: undefined, partition, leaf: 0, left: partitions };
+  /** Checks one slice and returns the next, or undefined at the end of the scrub round. */
+  #check(slice: Slice): Slice | undefined {
+    const { cursor } = slice;
+    this.#failedSlice = slice;
+    let next: Slice | undefined;
+    if (cursor.phase === 'log') next = { ...slice, cursor: this.#checkLog(cursor) };
+    else if (cursor.phase === 'hints') next = { ...slice, cursor: this.#checkHints(cursor) };
+    else next = this.#checkRecords(slice);
+    this.#failedSlice = undefined;
+    return next;
   }
 
-  #checkLog(cursor: Cursor): void {
-    const { store, trace } = this.#parts;
+  #checkLog(cursor: ScrubCursor): ScrubCursor {
+    const { store, trace } = this.#dependencies;
     const { rows, damaged, done } = store.audit.checkLog(LOG_ROWS_PER_SLICE);
     this.#found.rows += rows;
     this.#found.logged += damaged;
     if (damaged > 0) trace.log('error', 'log.corrupt', { rows: damaged });
-    if (done) cursor.phase = 'hints';
+    return done ? { ...cursor, phase: 'hints' } : cursor;
   }
 
-  #checkHints(cursor: Cursor): void {
-    const { rows, damaged, next } = this.#parts.store.hints.look(cursor.hintsAfter, ROWS_PER_SLICE);
+  #checkHints(cursor: ScrubCursor): ScrubCursor {
+    const { rows, damaged, next } = this.#dependencies.store.hints.look(
+      cursor.hintsAfter,
+      ROWS_PER_SLICE,
+    );
     this.#found.rows += rows;
     this.#found.hints += damaged.length;
-    if (damaged.length > 0) this.#mendHints(damaged);
-    cursor.hintsAfter = next;
-    if (next === undefined) cursor.phase = 'records';
+    if (damaged.length > 0) this.#repairHints(damaged);
+    return { ...cursor, hintsAfter: next, phase: next === undefined ? 'records' : 'hints' };
   }
 
-  #mendHints(damaged: readonly Uint8Array[]): void {
-    const { store, replica, ring, clocks, trace } = this.#parts;
+  #checkRecords({ cursor, partitionsLeft }: Slice): Slice | undefined {
+    const { ring, store } = this.#dependencies;
+    let { partition, leaf } = cursor;
+    let left = partitionsLeft;
+    let work = 0;
+    for (let looks = 0; looks < PARTITIONS_PER_SLICE && work < ROWS_PER_SLICE; looks++) {
+      if (left === 0) {
+        this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE));
+        return undefined;
+      }
+      const found = store.audit.look(partition, leaf, ROWS_PER_SLICE - work);
+      work += found.work;
+      this.#repair(partition, found);
+      leaf = found.next;
+      if (leaf < LEAVES) continue;
+      partition = partitionId((partition + 1) % ring.inForce.partitions);
+      leaf = 0;
+      left -= 1;
+    }
+    return { cursor: { ...cursor, partition, leaf }, partitionsLeft: left };
+  }
+
+  #repairHints(damaged: readonly Uint8Array[]): void {
+    const { store, replica, ring, clocks, trace } = this.#dependencies;
     const lost: Uint8Array[] = [];
     for (const name of damaged) {
       trace.log('error', 'hint.corrupt', { name: hexOf(name) });
@@ -200,19 +230,8 @@ export class ScrubDesk implements ScrubPorts {
     store.hints.recount();
   }
 
-  #endRound(): void {
-    const { store, clock, trace, tell } = this.#parts;
-    this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE));
-    this.#cursor = undefined;
-    this.#isHurried = false;
-    this.#rounds += 1;
-    this.#roundEndedAtMs = clock.monotonicMs();
-    trace.log('info', 'scrub.done', this.#found);
-    tell({ type: 'round.done' });
-  }
-
-  #mend(partition: PartitionId, { rows, damaged, misplaced, miscounted }: Findings): void {
-    const { replica, completeness, store, ring, trace } = this.#parts;
+  #repair(partition: PartitionId, { rows, damaged, misplaced, miscounted }: Findings): void {
+    const { replica, completeness, store, ring, trace } = this.#dependencies;
     this.#found.rows += rows;
     this.#found.damaged += damaged.length;
     this.#found.miscounted += miscounted.length;
@@ -227,7 +246,7 @@ export class ScrubDesk implements ScrubPorts {
   }
 
   #removeMisplaced(names: readonly Uint8Array[]): void {
-    const { store, trace } = this.#parts;
+    const { store, trace } = this.#dependencies;
     this.#found.misplaced += names.length;
     for (const name of names) {
       trace.log('error', 'record.misplaced', { name: hexOf(name) });

@@ -1,0 +1,184 @@
+/**
+ * Both sides of a transfer (RULES C6). The giving side, driven by the transfer actor, offers
+ * records of partitions that it does not own to their owners, and deletes what all of them have.
+ * The actor holds the open batch and counts the confirmations. The owners' side answers offers.
+ */
+import type { TransferBatch, TransferEvent, TransferPorts } from '../../../actors/transfer.ts';
+import { NOTHING_CARRIED, carriedOf } from '../../core/load/admission.ts';
+import type { Carried } from '../../core/load/admission.ts';
+import { partitionId } from '../../core/base/ids.ts';
+import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { decodeHashes, encodeHashes } from '../../core/merkle/merkle.ts';
+import { encodeRecord } from '../../core/record/record-bytes.ts';
+import type { Surrender } from '../../wire/peer-messages.ts';
+import type { DeskParts } from '../background/desk-parts.ts';
+
+export type TransferDependencies = DeskParts & {
+  readonly send: (to: NodeId, message: Surrender) => void;
+  readonly movesArePaused: () => boolean;
+  readonly tell: (event: TransferEvent) => void;
+};
+
+/** Records in one offer. */
+const BATCH_MAX = 64;
+/** Partitions searched in vain in one round, since each search reads all rows. */
+const SEARCHES_MAX = 16;
+/** With more hints for an owner the handoff comes first, since it delivers the same records. */
+const HINTED_ROWS_MAX = 1000;
+
+export class TransferService implements TransferPorts {
+  readonly #dependencies: TransferDependencies;
+  #given = 0;
+  #sent = { records: 0, bytes: 0 };
+
+  constructor(dependencies: TransferDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Records given away since the start. */
+  get given(): number {
+    return this.#given;
+  }
+
+  /** Records that owners lacked, counted for each owner, and their bytes. */
+  get sent(): { readonly records: number; readonly bytes: number } {
+    return this.#sent;
+  }
+
+  /** Partitions that this node should hold nothing of, and does. */
+  departing(): readonly PartitionId[] {
+    const { ring, store } = this.#dependencies;
+    return [...store.partitionsHeld()].filter((partition) => !ring.isHolder(partition));
+  }
+
+  offerBatch(passedOver: ReadonlySet<PartitionId>): void {
+    const { ring, tell, send, admission, nextNumber, movesArePaused } = this.#dependencies;
+    admission.begin('transfer');
+    if (movesArePaused()) return tell({ type: 'batch.none', isScanComplete: false });
+    let searches = 0;
+    for (const partition of this.departing()) {
+      const owners = ring.ownersIn(partition);
+      if (passedOver.has(partition) || !this.#canOfferTo(owners)) continue;
+      if (searches++ === SEARCHES_MAX) return tell({ type: 'batch.none', isScanComplete: false });
+      const entries = this.#entriesOf(partition, owners);
+      if (entries.length === 0) {
+        tell({ type: 'partition.skipped', partition });
+        continue;
+      }
+      const number = nextNumber();
+      const version = ring.versionOf(partition);
+      tell({ type: 'batch.offered', number, partition, version, entries, owners });
+      const hashes = entries.map(({ key, hash }) => ({ key, hash: encodeHashes([hash]) }));
+      for (const owner of owners) {
+        send(owner, { type: 'offer', batch: number, partition, version, entries: hashes });
+      }
+      return;
+    }
+    tell({ type: 'batch.none', isScanComplete: true });
+  }
+
+  sendRecords(to: NodeId, batch: TransferBatch, wanted: readonly number[]): void {
+    const { tell, replica, rounds, send } = this.#dependencies;
+    const { number, partition, version } = batch;
+    const entries = wanted.flatMap((index) => {
+      const key = batch.entries[index]?.key;
+      const held = key === undefined ? undefined : replica.read(key);
+      if (key === undefined || held === undefined) return [];
+      return [{ key, record: encodeRecord(held, 'with-values') }];
+    });
+    const { records, bytes } = carriedOf(entries);
+    this.#sent = { records: this.#sent.records + records, bytes: this.#sent.bytes + bytes };
+    tell({ type: 'records.sent', records, bytes });
+    const round = rounds.current;
+    send(to, { type: 'surrender', batch: number, round, partition, version, entries });
+  }
+
+  /** Deletes what has not changed, provided that the owners confirmed under the present register. */
+  deleteBatch({ partition, version, entries }: TransferBatch): void {
+    const { ring, store, tell } = this.#dependencies;
+    if (ring.versionOf(partition) !== version || ring.isHolder(partition)) return;
+    const before = this.#given;
+    store.change(() => {
+      for (const { key, hash } of entries) {
+        const slot = store.open(key);
+        if (store.hashOf(slot) !== hash) continue;
+        store.put(slot, 'removed');
+        // Every owner has this record: no hint has to deliver it.
+        store.hints.forgetAll(key);
+        this.#given += 1;
+      }
+    });
+    // Everything changed meanwhile, or memory and disk disagree: the same batch would fail again.
+    if (this.#given === before) tell({ type: 'partition.skipped', partition });
+  }
+
+  /** Passes an owner's answer on to the actor. */
+  answered(from: NodeId, answer: Surrender): void {
+    const { tell } = this.#dependencies;
+    const { batch } = answer;
+    if (answer.type === 'offer.refused') {
+      tell({ type: 'owner.refused', from, batch });
+    } else if (answer.type === 'offer.answered' && answer.wanted.length > 0) {
+      tell({ type: 'owner.lacks', from, batch, wanted: answer.wanted });
+    } else if (answer.type === 'offer.answered' || answer.type === 'surrendered') {
+      tell({ type: 'owner.confirmed', from, batch });
+    }
+  }
+
+  /** The owners' side: confirms only under the same register, and only what is durable. */
+  asked(message: Surrender, say: (answer: Surrender) => void): void {
+    const { ring, store, replica, admission } = this.#dependencies;
+    if (message.type !== 'offer' && message.type !== 'surrender') return;
+    const { batch, version } = message;
+    // A leaving node has no clients to consider, but its receivers have.
+    const reply = admission.paced('transfer', () => takenBy(message), say);
+    const partition = partitionId(message.partition);
+    const agrees = (): boolean => ring.versionOf(partition) === version && ring.isOwner(partition);
+    if (!agrees()) return reply({ type: 'offer.refused', batch });
+    if (message.type === 'surrender') {
+      if (!replica.takeAll(message)) return;
+      store.whenAllDurable(() => {
+        if (agrees()) reply({ type: 'surrendered', batch });
+      });
+      return;
+    }
+    const wanted = message.entries.flatMap(({ key, hash }, index) => {
+      const slot = store.open(key);
+      return store.hashOf(slot) === decodeHashes(hash)[0] ? [] : [index];
+    });
+    store.whenAllDurable(() => {
+      if (agrees()) reply({ type: 'offer.answered', batch, wanted });
+    });
+  }
+
+  paceMs(carried: Carried): number {
+    const { admission, config } = this.#dependencies;
+    return Math.max(config.repairPaceMs, admission.grant('transfer', carried));
+  }
+
+  /** All owners have to confirm, and a search would read all the rows that the handoff delivers. */
+  #canOfferTo(owners: readonly NodeId[]): boolean {
+    const { ring, store } = this.#dependencies;
+    const isReady = (owner: NodeId): boolean =>
+      ring.healthOf(owner) !== 'down' && store.hints.countOf(owner) <= HINTED_ROWS_MAX;
+    return owners.length > 0 && owners.every(isReady);
+  }
+
+  #entriesOf(partition: PartitionId, owners: readonly NodeId[]): TransferBatch['entries'] {
+    const { store, replica, config } = this.#dependencies;
+    // The records must fit one message, in case an owner lacks them all.
+    const most = { records: BATCH_MAX, bytes: config.hintBatchBytesMax };
+    return store.someOf(partition, most, {
+      // The handoff delivers the records that have a hint.
+      wanted: (key) => !owners.some((owner) => store.hints.find(owner, key)),
+      // Nothing else would remove the row, and a leaving node would wait for it for ever.
+      damaged: (key) => void replica.readDamaged(key),
+    });
+  }
+}
+
+/** The work of an owner: to compare a batch, or to take it in. */
+const takenBy = (message: Extract<Surrender, { readonly entries: unknown }>): Carried =>
+  message.type === 'surrender'
+    ? carriedOf(message.entries)
+    : { ...NOTHING_CARRIED, looked: message.entries.length };
