@@ -15,6 +15,7 @@ import { reap } from './reap/reap-capability.ts';
 import { replication } from './replica/replica-capability.ts';
 import { scrub } from './scrub/scrub-capability.ts';
 import { localStorage } from './storage/storage-capability.ts';
+import { streaming } from './streaming/streaming-capability.ts';
 import { transfer } from './transfer/transfer-capability.ts';
 
 /** Their handlers run, and their notes are shown, in this order. */
@@ -24,6 +25,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   localStorage,
   scrub,
   replication,
+  streaming,
   coordinator,
   clientApi,
   background,

@@ -36,6 +36,7 @@ import { countingFailedReads } from './scrub/disk-damage.ts';
 import { META } from './storage/meta-rows.ts';
 import { RecordStore } from './storage/record-store.ts';
 import { Witness } from './storage/witness.ts';
+import { Rebuild } from './streaming/rebuild.ts';
 import { Incidents } from './telemetry/incidents.ts';
 import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
@@ -71,6 +72,7 @@ export type Components = NodeBasics &
     readonly witness: Witness;
     readonly store: RecordStore;
     readonly completeness: Completeness;
+    readonly rebuild: Rebuild;
     readonly rounds: ReapRounds;
     readonly replica: Replica;
     readonly admission: AdmissionDesk;
@@ -172,10 +174,20 @@ export const composeComponents = (
     trace,
     ring,
     store,
+    lost: (partitions) => {
+      rebuild.restart(partitions);
+      tell('antiEntropy', { type: 'exchange.wanted' });
+    },
+    caughtUp: () => rebuild.reviewAll(),
+  });
+  const rebuild: Rebuild = new Rebuild({
+    self,
+    ring,
+    store,
+    completeness,
     defaultW: config.defaultW,
     movesArePaused: () => movePause.isPaused,
     filled: (partitions) => map.stepIn(partitions),
-    lost: () => tell('antiEntropy', { type: 'exchange.wanted' }),
   });
   const replica = new Replica({
     self,
@@ -276,6 +288,7 @@ export const composeComponents = (
     incidents,
     map,
     movePause,
+    rebuild,
     features,
     peers,
     witness,

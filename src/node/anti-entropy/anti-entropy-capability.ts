@@ -3,7 +3,7 @@ import type { Metric } from '../../ports/metric.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
-import type { MovePause } from '../ring/move-pause.ts';
+import type { Rebuild } from '../streaming/rebuild.ts';
 import { counter, gauge } from '../telemetry/metric-kinds.ts';
 import type { ExchangeReport } from '../telemetry/status.ts';
 import { ExchangeDesk } from './exchange-desk.ts';
@@ -11,17 +11,16 @@ import { repairCommands } from './repair-commands.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'random' | 'meters' | 'send' | 'tell' | 'events' | 'takesPart' | 'status'> & {
-    readonly movePause: MovePause;
+    readonly rebuild: Rebuild;
   };
 
 const QUESTIONS = ['roots.ask', 'branches.ask', 'leaves.ask', 'records.ask', 'fetch'] as const;
 const ANSWERS = ['roots', 'hashes', 'records', 'fetched'] as const;
 
 export const antiEntropy = (dependencies: Dependencies): Capability => {
-  const { config, meters, tell, events, takesPart, movePause } = dependencies;
+  const { config, meters, tell, events, takesPart } = dependencies;
   const exchanges = new ExchangeDesk({
     ...dependencies,
-    movesArePaused: () => movePause.isPaused,
     suspect: events.leavesSuspected,
     tell: (event) => tell('antiEntropy', event),
     tellExchange: (event) => tell('exchange', event),

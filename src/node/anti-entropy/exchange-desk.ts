@@ -16,7 +16,6 @@ import { stepDone } from '../../core/merkle/exchange.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Handoff, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
-import { Rebuild } from '../streaming/rebuild.ts';
 import { ExchangeLog } from './exchange-log.ts';
 import type { ExchangeReport } from '../telemetry/status.ts';
 import { keepAllLooks, keepOtherLooks, stableDifferences } from './exchange-looks.ts';
@@ -58,10 +57,7 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
   #run: RepairRun | undefined;
   #runs = 0;
 
-  constructor(
-    given: Omit<ExchangeDeskParts, 'rebuild'> & { readonly movesArePaused: () => boolean },
-  ) {
-    const parts = { ...given, rebuild: new Rebuild(given) };
+  constructor(parts: ExchangeDeskParts) {
     this.#parts = parts;
     this.#log = new ExchangeLog(parts.clock);
     this.#turns = new ExchangeTurns(parts, this.#log);
@@ -159,8 +155,8 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     tally.exchanges += 1;
     exchange.looksBefore = tally.looks;
     tally.looks = new Map();
-    exchange.snapshot = rebuild.beginSnapshot(exchange.peer);
-    if (exchange.snapshot !== undefined) {
+    if (rebuild.wants(exchange.peer)) {
+      exchange.snapshot = rebuild.beginSnapshot(exchange.peer);
       this.#ask(exchange, { type: 'roots.ask' });
       return;
     }

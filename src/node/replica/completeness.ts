@@ -1,7 +1,7 @@
 /**
  * Marks the partitions of which this node has every record (RULES C4, C7). An owner that lost its
- * disk, or a single row, answers reads with NOT_READY, never "not found", until it holds a snapshot
- * of enough other owners. A newcomer fills itself in the same way before it becomes an owner (C5).
+ * disk, or a single row, answers reads with NOT_READY, never "not found", until it is filled again.
+ * ../streaming/rebuild.ts decides when that is.
  *
  * The marks are valid only in the file they were written in. A copy may be of any age, so a node
  * that starts on one refills itself first.
@@ -23,27 +23,20 @@ export type CompletenessParts = {
   readonly storage: Storage;
   readonly store: RecordStore;
   readonly trace: Trace;
-  /** The cluster's default W: writes with a smaller one rely on hints alone (C4). */
-  readonly defaultW: number;
-  /** Whether an operator has paused moves (`coterie transfers pause`). */
-  readonly movesArePaused: () => boolean;
-  /** As a newcomer this node is complete in these partitions, and may become their owner (C5). */
-  readonly filled: (partitions: readonly PartitionId[]) => void;
-  /** Something has to be refilled. */
-  readonly lost: () => void;
+  /** Records of these partitions are lost, so they have to be refilled. */
+  readonly lost: (partitions: readonly PartitionId[]) => void;
+  /** The node has turned out to have missed no move, and may need fewer sources now (C7). */
+  readonly caughtUp: () => void;
 };
 
 export class Completeness {
   readonly #parts: CompletenessParts;
   readonly #complete: Set<PartitionId>;
-  readonly #snapshots = new Map<PartitionId, Snapshots>();
   /**
    * Partitions that are incomplete although the registers on disk are right: they lost a single
    * row, or were filled by a newcomer just as the ring changed.
    */
   readonly #informed = new Set<PartitionId>();
-  /** Partitions that a newcomer has filled and is about to own. */
-  readonly #earned = new Set<PartitionId>();
   /** What other owners say they are refilling. */
   readonly #lackedBy = new Map<NodeId, Uint8Array>();
   /** Rounds of gossip in which peers will still hear what is lacking here. */
@@ -110,82 +103,27 @@ export class Completeness {
     this.#toTell = TOLD_AGAIN;
   }
 
-  /**
-   * C5: whether the owners that stay can answer for the partition alone. While one of them is being
-   * refilled the leavers are needed, unless they are dead.
-   */
-  canSpareLeavers(partition: PartitionId): boolean {
-    const { ring, self } = this.#parts;
-    if (!this.isComplete(partition)) return false;
-    const [owners, wanted] = [ring.ownersIn(partition), ring.targetOf(partition)];
-    if (!owners.some((node) => !wanted.includes(node) && !ring.isRemoved(node))) return true;
-    if (this.#isLeftWithFew(partition) && !this.#isFilled(partition)) return false;
-    // A node that has not said yet may lack it, and one that is down answers nothing.
-    const mayLack = (node: NodeId): boolean => {
-      const lacked = ring.healthOf(node) === 'down' ? undefined : this.#lackedBy.get(node);
-      return node !== self && (lacked === undefined || hasBit(lacked, partition));
-    };
-    return !owners.some((node) => wanted.includes(node) && mayLack(node));
+  /** Whether another owner may be refilling the partition: it has said so, or has said nothing yet. */
+  mayBeLackedBy(peer: NodeId, partition: PartitionId): boolean {
+    const lacked = this.#lackedBy.get(peer);
+    return lacked === undefined || hasBit(lacked, partition);
   }
 
-  /** Whether this node needs everything that other owners hold of the partition. */
-  isFilling(partition: PartitionId): boolean {
-    return !this.isComplete(partition) || this.#isLeftWithFew(partition);
+  /** C7: whether the partition's register may have been lost together with records. */
+  mayHaveLostRegister(partition: PartitionId): boolean {
+    return this.#hasLost || (this.#parts.ring.isOwner(partition) && !this.#informed.has(partition));
   }
 
-  /**
-   * C5: whether so few owners stay that each of them may have missed a write that W others
-   * acknowledged. Then they take a snapshot of the leavers before these go.
-   */
-  #isLeftWithFew(partition: PartitionId): boolean {
-    const { ring, self } = this.#parts;
-    const [owners, wanted] = [ring.ownersIn(partition), ring.targetOf(partition)];
-    if (!wanted.includes(self) || !owners.some((node) => !wanted.includes(node))) return false;
-    const staying = owners.filter((node) => wanted.includes(node));
-    return staying.length === wanted.length && staying.length < this.enoughOf(partition);
-  }
-
-  /** Whether an exchange with `peer` could help to complete a partition. */
-  wants(peer: NodeId): boolean {
-    const { movesArePaused, ring } = this.#parts;
-    const few = ring.moving().filter((each) => this.#isLeftWithFew(each));
-    const wanted = [...this.missing(), ...few, ...(movesArePaused() ? [] : ring.arriving())];
-    return wanted.some((partition) => this.lacks(partition, peer));
-  }
-
-  /** Whether a snapshot of what `peer` holds of a partition is still to be taken. */
-  lacks(partition: PartitionId, peer: NodeId): boolean {
-    return (
-      this.isFilling(partition) &&
-      this.#sourcesOf(partition).includes(peer) &&
-      !this.#heldOf(partition).has(peer)
-    );
-  }
-
-  /** The nodes that are down and without which a partition that this node refills stays incomplete. */
-  neededFor(partition: PartitionId): readonly NodeId[] {
-    const held = this.#heldOf(partition);
-    const sources = this.#sourcesOf(partition);
-    const down = sources.filter(
-      (node) => !held.has(node) && this.#parts.ring.healthOf(node) === 'down',
-    );
-    const isEnough = sources.length - down.length >= this.enoughOf(partition);
-    return isEnough && !this.#mayHaveForgottenMove(partition) ? [] : down;
-  }
-
-  /** Everything that `peer` held of these partitions when the exchange began is durable here now. */
-  recordSnapshots(
-    partitions: readonly PartitionId[],
-    peer: NodeId,
-    peerIsComplete: (partition: PartitionId) => boolean,
-  ): void {
-    const filling = partitions.filter((partition) => this.isFilling(partition));
-    for (const partition of filling) {
-      const seenAs = this.#parts.ring.seenAs(partition);
-      const from = new Map(this.#heldOf(partition)).set(peer, peerIsComplete(partition));
-      this.#snapshots.set(partition, { seenAs, from });
+  /** These partitions, which this node owns, have been refilled. */
+  markComplete(partitions: readonly PartitionId[]): void {
+    for (const partition of partitions) {
+      this.#complete.add(partition);
+      this.#informed.delete(partition);
     }
-    if (filling.length > 0) this.#review(filling);
+    this.#save();
+    if (this.missing().length === 0) {
+      this.#parts.trace.log('info', 'node.complete', { partitions: this.#complete.size });
+    }
   }
 
   /**
@@ -204,26 +142,20 @@ export class Completeness {
     this.#hasLost = false;
     store.change(() => store.putMeta(META.lost, Uint8Array.of(0)));
     this.#save();
-    this.#review([...this.missing(), ...ring.arriving()]);
+    this.#parts.caughtUp();
   }
 
   /** Drops marks of partitions that this node no longer owns, and adds those it filled as a newcomer. */
-  ringChanged(): void {
+  ringChanged(filled: readonly PartitionId[]): void {
     for (const peers of Object.values(this.#equals)) peers.clear();
     const owned = new Set(this.#parts.ring.owned());
-    const holds = new Set([...owned, ...this.#parts.ring.arriving()]);
     const lost = [...this.#complete].filter((partition) => !owned.has(partition));
-    const won = [...this.#earned].filter((partition) => owned.has(partition));
+    const won = filled.filter((partition) => owned.has(partition));
     for (const partition of lost) this.#complete.delete(partition);
     for (const partition of won) this.#complete.add(partition);
     // Another newcomer was first (C5), or the register is still being written.
-    for (const partition of this.#earned) if (!owned.has(partition)) this.#informed.add(partition);
-    this.#earned.clear();
-    for (const partition of this.#snapshots.keys()) {
-      if (!holds.has(partition)) this.#snapshots.delete(partition);
-    }
+    for (const partition of filled) if (!owned.has(partition)) this.#informed.add(partition);
     if (lost.length + won.length > 0) this.#save();
-    this.#review([...this.missing(), ...this.#parts.ring.arriving()]);
   }
 
   /** Some records of these partitions are lost: they are refilled before they are read again. */
@@ -232,12 +164,9 @@ export class Completeness {
     for (const partition of partitions) {
       if (this.#complete.has(partition)) this.#informed.add(partition);
       this.#complete.delete(partition);
-      this.#snapshots.delete(partition);
-      this.#earned.delete(partition);
     }
     this.#save();
-    this.#review(partitions.filter((partition) => this.#parts.ring.isHolder(partition)));
-    this.#parts.lost();
+    this.#parts.lost(partitions);
   }
 
   /** Anything may be lost, registers included. */
@@ -245,77 +174,6 @@ export class Completeness {
     this.#hasLost = true;
     for (const peers of Object.values(this.#equals)) peers.clear();
     this.forget([...this.#complete, ...this.missing(), ...this.#parts.ring.arriving()]);
-  }
-
-  #review(partitions: readonly PartitionId[]): void {
-    const { ring, trace, filled: tellFilled } = this.#parts;
-    const filled = partitions.filter(
-      (partition) => !this.#complete.has(partition) && this.#isFilled(partition),
-    );
-    const owned = filled.filter((each) => ring.isOwner(each));
-    for (const partition of owned) {
-      this.#complete.add(partition);
-      this.#snapshots.delete(partition);
-      this.#informed.delete(partition);
-    }
-    if (owned.length > 0) {
-      this.#save();
-      if (this.missing().length === 0) {
-        trace.log('info', 'node.complete', { partitions: this.#complete.size });
-      }
-    }
-    const arrived = filled.filter((each) => ring.isNext(each) && !this.#earned.has(each));
-    for (const partition of arrived) this.#earned.add(partition);
-    if (arrived.length > 0) tellFilled(arrived);
-  }
-
-  /** C4: a snapshot of N - W + 1 complete owners is enough, or one of all sources, complete or not. */
-  #isFilled(partition: PartitionId): boolean {
-    const held = this.#heldOf(partition);
-    const sources = this.#sourcesOf(partition);
-    if (sources.every((source) => held.has(source))) return true;
-    if (this.#mayHaveForgottenMove(partition)) return false;
-    const complete = sources.filter((source) => held.get(source) === true);
-    return complete.length >= this.enoughOf(partition);
-  }
-
-  /**
-   * N - W + 1: so many nodes include one of any W that acknowledged a write. N is the cluster's,
-   * even where fewer owners are left, since those that went may have been among the W; or the
-   * number of owners, where N was lowered.
-   */
-  enoughOf(partition: PartitionId): number {
-    const { ring, defaultW } = this.#parts;
-    const n = Math.max(ring.inForce.n, ring.ownersIn(partition).length);
-    return n - Math.min(defaultW, n) + 1;
-  }
-
-  /** Nodes that may have what this one lacks. */
-  #sourcesOf(partition: PartitionId): readonly NodeId[] {
-    const { ring, self } = this.#parts;
-    const asked = this.#mayHaveForgottenMove(partition)
-      ? ring.holdersOf(partition)
-      : ring.ownersIn(partition);
-    return asked.filter((node) => node !== self && !ring.isRemoved(node));
-  }
-
-  /**
-   * C7: a node that lost records while the partition moves may have lost a register, too. A
-   * newcomer may then have become an owner, and hold acknowledged writes, without this node
-   * knowing.
-   */
-  #mayHaveForgottenMove(partition: PartitionId): boolean {
-    const { ring } = this.#parts;
-    const lost = this.#hasLost || (ring.isOwner(partition) && !this.#informed.has(partition));
-    return lost && ring.isMoving(partition);
-  }
-
-  /** The snapshots that were taken under the present register and history (C3). */
-  #heldOf(partition: PartitionId): ReadonlyMap<NodeId, boolean> {
-    const held = this.#snapshots.get(partition);
-    // Without one the digest of the view is not needed, which takes an MD5.
-    if (held === undefined) return NO_SNAPSHOTS;
-    return held.seenAs === this.#parts.ring.seenAs(partition) ? held.from : NO_SNAPSHOTS;
   }
 
   /** The marks go into the same commit as the row that was given up. */
@@ -353,11 +211,6 @@ export const carryMarks = (
 
 /** Frames may be lost, so the news that an owner is complete again is repeated. */
 const TOLD_AGAIN = 10;
-
-/** The peers a partition was filled from, whether each was complete, and the view of the ring then. */
-type Snapshots = { readonly seenAs: bigint; readonly from: ReadonlyMap<NodeId, boolean> };
-
-const NO_SNAPSHOTS: ReadonlyMap<NodeId, boolean> = new Map();
 
 const toBits = (partitions: ReadonlySet<PartitionId>): Uint8Array => {
   const bits = new Uint8Array(Math.floor(Math.max(0, ...partitions) / 8) + 1);

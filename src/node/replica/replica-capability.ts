@@ -28,7 +28,6 @@ type Dependencies = Pick<NodeBasics, 'self' | 'state' | 'takesPart'> & {
 export const replication = (dependencies: Dependencies): Capability => {
   const { state, takesPart, peers, map, store, witness, replica, completeness, rounds } =
     dependencies;
-  const dropLeavers = (): void => map.dropLeavers((each) => completeness.canSpareLeavers(each));
   return {
     messages: {
       deliver: (_, message, reply) => {
@@ -56,17 +55,12 @@ export const replication = (dependencies: Dependencies): Capability => {
       },
     },
     on: {
-      ringChanged: () => {
-        completeness.ringChanged();
-        dropLeavers();
-      },
       housekeeping: () => {
         const [peer, news] = [peers.anyLinked, completeness.news()];
         if (peer !== undefined) peers.send(peer, map.registers.comparison());
         for (const each of peers.linked) {
           for (const message of [...witness.progressFor(each), ...news]) peers.send(each, message);
         }
-        dropLeavers();
       },
     },
     status: () => ({ incomplete: completeness.missing().length }),

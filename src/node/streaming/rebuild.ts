@@ -1,7 +1,8 @@
 /**
  * Fills the partitions of a node that is new or has lost data (RULES C3 to C5, C7). It says which
  * partitions need a snapshot from which peer, and moves no records itself: whoever does begins a
- * `Snapshot` here and reports to it.
+ * `Snapshot` here and reports to it. Once a partition has enough snapshots, an owner marks it as
+ * complete and a pending replica becomes its owner.
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Completeness } from '../replica/completeness.ts';
@@ -17,10 +18,22 @@ export type RebuildDependencies = {
   readonly completeness: Completeness;
   /** Whether an operator has paused moves (`coterie transfers pause`). */
   readonly movesArePaused: () => boolean;
+  /** The cluster's default W. Writes with a smaller one rely on hints alone (C4). */
+  readonly defaultW: number;
+  /** This pending replica has filled these partitions, and may become their owner (C5). */
+  readonly filled: (partitions: readonly PartitionId[]) => void;
 };
+
+/** The peers a partition was filled from, whether each was complete, and the view of the ring then. */
+type Snapshots = { readonly seenAs: bigint; readonly from: ReadonlyMap<NodeId, boolean> };
+
+const NO_SNAPSHOTS: ReadonlyMap<NodeId, boolean> = new Map();
 
 export class Rebuild {
   readonly #dependencies: RebuildDependencies;
+  readonly #snapshots = new Map<PartitionId, Snapshots>();
+  /** Partitions that this node has filled as a pending replica and is about to own. */
+  readonly #awaitingOwnership = new Set<PartitionId>();
 
   constructor(dependencies: RebuildDependencies) {
     this.#dependencies = dependencies;
@@ -28,24 +41,45 @@ export class Rebuild {
 
   /** Whether this node needs everything that other owners hold of the partition. */
   isFilling(partition: PartitionId): boolean {
-    return this.#dependencies.completeness.isFilling(partition);
+    return !this.#dependencies.completeness.isComplete(partition) || this.#isLeftWithFew(partition);
   }
 
-  /** Whether a snapshot from `peer` could help to complete any partition now. */
+  /** Whether a snapshot from `peer` could help to complete a partition. */
   wants(peer: NodeId): boolean {
-    return this.#dependencies.completeness.wants(peer);
+    const { completeness, movesArePaused, ring } = this.#dependencies;
+    const few = ring.moving().filter((each) => this.#isLeftWithFew(each));
+    const wanted = [
+      ...completeness.missing(),
+      ...few,
+      ...(movesArePaused() ? [] : ring.arriving()),
+    ];
+    return wanted.some((partition) => this.lacks(partition, peer));
   }
 
   /** Whether a snapshot of what `peer` holds of a partition is still to be taken. */
   lacks(partition: PartitionId, peer: NodeId): boolean {
-    return this.#dependencies.completeness.lacks(partition, peer);
+    return (
+      this.isFilling(partition) &&
+      this.#sourcesOf(partition).includes(peer) &&
+      !this.#heldOf(partition).has(peer)
+    );
   }
 
-  /** Begins a snapshot from `peer`, if one is wanted. */
-  beginSnapshot(peer: NodeId): Snapshot | undefined {
-    if (!this.wants(peer)) return undefined;
+  /** The nodes that are down and without which a partition that this node refills stays incomplete. */
+  neededFor(partition: PartitionId): readonly NodeId[] {
+    const held = this.#heldOf(partition);
+    const sources = this.#sourcesOf(partition);
+    const down = sources.filter(
+      (node) => !held.has(node) && this.#dependencies.ring.healthOf(node) === 'down',
+    );
+    const isEnough = sources.length - down.length >= this.enoughOf(partition);
+    return isEnough && !this.#mayHaveForgottenMove(partition) ? [] : down;
+  }
+
+  /** Begins a snapshot from `peer`. Call it before the peer is asked. */
+  beginSnapshot(peer: NodeId): Snapshot {
     return new Snapshot(this.#dependencies, (partitions, peerIsComplete) =>
-      this.#dependencies.completeness.recordSnapshots(partitions, peer, peerIsComplete),
+      this.#recordSnapshots(partitions, peer, peerIsComplete),
     );
   }
 
@@ -60,8 +94,143 @@ export class Rebuild {
     return isMove && movesArePaused() && !isLost;
   }
 
+  /**
+   * C5: whether the owners that stay can answer for the partition alone. While one of them is being
+   * refilled the leavers are needed, unless they are dead.
+   */
+  canSpareLeavers(partition: PartitionId): boolean {
+    const { completeness, ring, self } = this.#dependencies;
+    if (!completeness.isComplete(partition)) return false;
+    const [owners, wanted] = [ring.ownersIn(partition), ring.targetOf(partition)];
+    if (!owners.some((node) => !wanted.includes(node) && !ring.isRemoved(node))) return true;
+    if (this.#isLeftWithFew(partition) && !this.#isFilled(partition)) return false;
+    // A node that is down answers no reads.
+    const mayLack = (node: NodeId): boolean =>
+      node !== self &&
+      (ring.healthOf(node) === 'down' || completeness.mayBeLackedBy(node, partition));
+    return !owners.some((node) => wanted.includes(node) && mayLack(node));
+  }
+
   /** Whether a peer is filling the partition and will fetch what it lacks from this complete node. */
   isLeftToPeer({ partition, complete }: SourcePartition): boolean {
     return !complete && this.#dependencies.completeness.isComplete(partition);
+  }
+
+  /** Updates the marks, and drops the snapshots of partitions that this node no longer holds. */
+  ringChanged(): void {
+    const { completeness, ring } = this.#dependencies;
+    const filled = [...this.#awaitingOwnership];
+    this.#awaitingOwnership.clear();
+    const held = new Set([...ring.owned(), ...ring.arriving()]);
+    for (const partition of this.#snapshots.keys()) {
+      if (!held.has(partition)) this.#snapshots.delete(partition);
+    }
+    completeness.ringChanged(filled);
+    this.reviewAll();
+  }
+
+  /** Records of these partitions were lost, so their snapshots have to be taken again. */
+  restart(partitions: readonly PartitionId[]): void {
+    for (const partition of partitions) {
+      this.#snapshots.delete(partition);
+      this.#awaitingOwnership.delete(partition);
+    }
+    this.#review(partitions.filter((partition) => this.#dependencies.ring.isHolder(partition)));
+  }
+
+  /** Completes every partition whose snapshots are enough by now. */
+  reviewAll(): void {
+    const { completeness, ring } = this.#dependencies;
+    this.#review([...completeness.missing(), ...ring.arriving()]);
+  }
+
+  /**
+   * N - W + 1: so many nodes include one of any W that acknowledged a write. N is the cluster's,
+   * even where fewer owners are left, since those that went may have been among the W; or the
+   * number of owners, where N was lowered.
+   */
+  enoughOf(partition: PartitionId): number {
+    const { ring, defaultW } = this.#dependencies;
+    const n = Math.max(ring.inForce.n, ring.ownersIn(partition).length);
+    return n - Math.min(defaultW, n) + 1;
+  }
+
+  /**
+   * C5: whether so few owners stay that each of them may have missed a write that W others
+   * acknowledged. Then they take a snapshot of the leavers before these go.
+   */
+  #isLeftWithFew(partition: PartitionId): boolean {
+    const { ring, self } = this.#dependencies;
+    const [owners, wanted] = [ring.ownersIn(partition), ring.targetOf(partition)];
+    if (!wanted.includes(self) || !owners.some((node) => !wanted.includes(node))) return false;
+    const staying = owners.filter((node) => wanted.includes(node));
+    return staying.length === wanted.length && staying.length < this.enoughOf(partition);
+  }
+
+  /** Everything that `peer` held of these partitions when the snapshot began is durable here now. */
+  #recordSnapshots(
+    partitions: readonly PartitionId[],
+    peer: NodeId,
+    peerIsComplete: (partition: PartitionId) => boolean,
+  ): void {
+    const filling = partitions.filter((partition) => this.isFilling(partition));
+    for (const partition of filling) {
+      const seenAs = this.#dependencies.ring.seenAs(partition);
+      const from = new Map(this.#heldOf(partition)).set(peer, peerIsComplete(partition));
+      this.#snapshots.set(partition, { seenAs, from });
+    }
+    if (filling.length > 0) this.#review(filling);
+  }
+
+  #review(partitions: readonly PartitionId[]): void {
+    const { completeness, ring, filled: tellFilled } = this.#dependencies;
+    const filled = partitions.filter(
+      (each) => !completeness.isComplete(each) && this.#isFilled(each),
+    );
+    const owned = filled.filter((each) => ring.isOwner(each));
+    for (const partition of owned) this.#snapshots.delete(partition);
+    if (owned.length > 0) completeness.markComplete(owned);
+    const arrived = filled.filter(
+      (each) => ring.isNext(each) && !this.#awaitingOwnership.has(each),
+    );
+    for (const partition of arrived) this.#awaitingOwnership.add(partition);
+    if (arrived.length > 0) tellFilled(arrived);
+  }
+
+  /** C4: a snapshot of N - W + 1 complete owners is enough, or one of all sources, complete or not. */
+  #isFilled(partition: PartitionId): boolean {
+    const held = this.#heldOf(partition);
+    const sources = this.#sourcesOf(partition);
+    if (sources.every((source) => held.has(source))) return true;
+    if (this.#mayHaveForgottenMove(partition)) return false;
+    const complete = sources.filter((source) => held.get(source) === true);
+    return complete.length >= this.enoughOf(partition);
+  }
+
+  /** Nodes that may have what this one lacks. */
+  #sourcesOf(partition: PartitionId): readonly NodeId[] {
+    const { ring, self } = this.#dependencies;
+    const asked = this.#mayHaveForgottenMove(partition)
+      ? ring.holdersOf(partition)
+      : ring.ownersIn(partition);
+    return asked.filter((node) => node !== self && !ring.isRemoved(node));
+  }
+
+  /**
+   * C7: a node that lost records while the partition moves may have lost a register, too. A
+   * newcomer may then have become an owner, and hold acknowledged writes, without this node
+   * knowing.
+   */
+  #mayHaveForgottenMove(partition: PartitionId): boolean {
+    const { completeness, ring } = this.#dependencies;
+    return completeness.mayHaveLostRegister(partition) && ring.isMoving(partition);
+  }
+
+  /** The snapshots that were taken under the present register and history (C3). */
+  #heldOf(partition: PartitionId): ReadonlyMap<NodeId, boolean> {
+    const held = this.#snapshots.get(partition);
+    // Without one the digest of the view is not needed, which takes an MD5.
+    if (held === undefined) return NO_SNAPSHOTS;
+    return held.seenAs === this.#dependencies.ring.seenAs(partition) ? held.from : NO_SNAPSHOTS;
   }
 }

@@ -10,6 +10,7 @@
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Completeness } from '../replica/completeness.ts';
+import type { Rebuild } from '../streaming/rebuild.ts';
 import type { Awaited } from '../telemetry/status.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { TransferService } from './transfer-service.ts';
@@ -18,7 +19,8 @@ export type StalledMovesParts = {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly ring: RingView;
-  readonly completeness: Pick<Completeness, 'enoughOf' | 'missing' | 'neededFor'>;
+  readonly completeness: Pick<Completeness, 'missing'>;
+  readonly rebuild: Pick<Rebuild, 'enoughOf' | 'neededFor'>;
   readonly transfers: Pick<TransferService, 'departing'>;
 };
 
@@ -43,7 +45,7 @@ export class StalledMoves {
   }
 
   awaited(): readonly Awaited[] {
-    const { clock, completeness, ring, self, transfers } = this.#parts;
+    const { clock, completeness, rebuild, ring, self, transfers } = this.#parts;
     const nowMs = clock.monotonicMs();
     const waiting = new Map<NodeId, Set<PartitionId>>();
     const wait = (partition: PartitionId, nodes: readonly NodeId[]): void => {
@@ -54,7 +56,7 @@ export class StalledMoves {
       if (!ring.isMoving(partition)) wait(partition, this.#downAmong(ring.ownersIn(partition)));
     }
     for (const partition of completeness.missing()) {
-      wait(partition, completeness.neededFor(partition));
+      wait(partition, rebuild.neededFor(partition));
     }
     return [...waiting].map(([node, { size: partitions }]) => {
       const sinceMs = this.#downSinceMs.get(node) ?? nowMs;
@@ -63,12 +65,12 @@ export class StalledMoves {
   }
 
   #awaitedToMove(partition: PartitionId): readonly NodeId[] {
-    const { completeness, ring } = this.#parts;
+    const { rebuild, ring } = this.#parts;
     const owners = ring.ownersIn(partition).filter((node) => !ring.isRemoved(node));
     const wanted = ring.targetOf(partition);
     const down = this.#downAmong(owners);
     const up = owners.length - down.length;
-    const enough = completeness.enoughOf(partition);
+    const enough = rebuild.enoughOf(partition);
     const [next] = ring.newcomersOf(partition);
     if (next !== undefined) {
       if (ring.healthOf(next) === 'down') return [next];

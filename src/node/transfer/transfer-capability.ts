@@ -5,6 +5,7 @@ import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { MovePause } from '../ring/move-pause.ts';
+import type { Rebuild } from '../streaming/rebuild.ts';
 import { StalledMoves } from './stalled-moves.ts';
 import { TransferService } from './transfer-service.ts';
 import {
@@ -18,6 +19,7 @@ type Dependencies = DeskParts &
   Pick<NodeBasics, 'send' | 'tell' | 'isSilent'> & {
     readonly peers: Peers;
     readonly movePause: MovePause;
+    readonly rebuild: Rebuild;
   };
 
 export const transfer = (dependencies: Dependencies): Capability => {

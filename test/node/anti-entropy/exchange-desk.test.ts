@@ -10,6 +10,7 @@ import type { Tally } from '../../../src/node/anti-entropy/exchange-log.ts';
 import { stableDifferences } from '../../../src/node/anti-entropy/exchange-looks.ts';
 import type { Exchange, WalkParts } from '../../../src/node/anti-entropy/exchange-walk.ts';
 import { encodeRoots } from '../../../src/node/anti-entropy/tree-answers.ts';
+import { Snapshot } from '../../../src/node/streaming/snapshot.ts';
 import type { TreeQuestion } from '../../../src/wire/peer-messages.ts';
 import { suite } from '../../suite.ts';
 import { numbers } from '../storage/store-bench.ts';
@@ -22,24 +23,30 @@ const [self, peer] = [nodeId('n1'), nodeId('n2')];
 const asking = (isComplete: boolean, only?: PartitionId) => {
   const found: unknown[] = [];
   const sent: TreeQuestion[] = [];
-  const completeness = {
-    ...{ losses: 0, wants: () => true, isComplete: () => isComplete },
-    recordSnapshots: (partitions: readonly unknown[]) => found.push(...partitions),
-  };
+  const completeness = { losses: 0, isComplete: () => isComplete };
   const store = {
     forest: { tree: () => ({ root: 5n }) },
     whenAllDurable: (task: () => void) => task(),
   };
+  const ring = { seenAs: () => 7n };
+  const rebuild = {
+    wants: () => true,
+    lacks: () => !isComplete,
+    isPaused: () => false,
+    isLeftToPeer: ({ complete }) => isComplete && !complete,
+    beginSnapshot: () =>
+      new Snapshot({ ring, store, completeness }, (partitions) => found.push(...partitions)),
+  };
   const desk = new ExchangeDesk({
-    ...{ self, completeness, config: DEFAULT_CONFIG, clock: { monotonicMs: () => 0 } },
+    ...{ self, rebuild, completeness, config: DEFAULT_CONFIG, clock: { monotonicMs: () => 0 } },
     ...{ random: { integer: () => 0, fraction: () => 0 }, nextNumber: numbers() },
     ring: {
       ...{ inForce: { table: [[self, peer]] }, holdersOf: () => [self, peer], seenAs: () => 7n },
       ...{ coOwners: () => [peer], isHolder: () => true },
-      ...{ healthOf: () => 'healthy', newcomersOf: () => [], isOwner: () => true },
+      ...{ healthOf: () => 'healthy' },
     },
     store,
-    ...{ movesArePaused: () => false, tell: () => undefined, tellExchange: () => undefined },
+    ...{ tell: () => undefined, tellExchange: () => undefined },
     send: (_: unknown, message: TreeQuestion) => sent.push(message),
   } as unknown as ExchangeDeskParts);
   if (only !== undefined) desk.repair(only, undefined);

@@ -11,6 +11,7 @@ import { ExchangeDesk } from '../../../src/node/anti-entropy/exchange-desk.ts';
 import { encodeRoots } from '../../../src/node/anti-entropy/tree-answers.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { NO_RING, RingView } from '../../../src/node/ring/ring-view.ts';
+import { Rebuild } from '../../../src/node/streaming/rebuild.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { randomStream } from '../../../src/sim/runtime/random.ts';
 import { suite } from '../../suite.ts';
@@ -51,6 +52,12 @@ const filling = (refusal) => {
   const owners = [[self, peer]];
   const ring = new RingView(self, nodeDigest, { ...NO_RING, table: owners, target: owners, n: 2 });
   ring.healthOf = () => 'healthy';
+  const completeness = {
+    isComplete: () => seen.isFilled,
+    missing: () => (seen.isFilled ? [] : [P]),
+    mayHaveLostRegister: () => false,
+    markComplete: () => (seen.isFilled = true),
+  };
   const desk = new ExchangeDesk({
     self,
     clock,
@@ -60,14 +67,15 @@ const filling = (refusal) => {
     config: DEFAULT_CONFIG,
     random: randomStream(1, 'turns'),
     nextNumber: numbers(),
-    completeness: {
-      isComplete: () => seen.isFilled,
-      isFilling: () => !seen.isFilled,
-      wants: () => !seen.isFilled,
-      lacks: () => !seen.isFilled,
-      recordSnapshots: (partitions) => (seen.isFilled ||= partitions.includes(P)),
-    },
-    movesArePaused: () => false,
+    completeness,
+    rebuild: new Rebuild({
+      self,
+      ring,
+      store,
+      completeness,
+      defaultW: 2,
+      movesArePaused: () => false,
+    }),
     replica: { takeAll: () => store.refusal === undefined, read: () => recordOf(1) },
     admission: { begin: () => undefined, grant: () => 0 },
     suspect: () => undefined,
