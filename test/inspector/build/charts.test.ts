@@ -26,6 +26,14 @@ drawn('every transition that all states share is an arrow from “any state”',
   assert.ok(checked >= 8);
 });
 
+drawn('every actor that the node supervises has a chart', () => {
+  const actors = Object.keys(MACHINES.node.root.states).filter((name) => name !== 'life');
+  assert.deepEqual(
+    actors.filter((name) => charts[name] === undefined),
+    [],
+  );
+});
+
 drawn('no chart shows a word that only the code knows', () => {
   const texts = Object.values(charts).flatMap(({ states, edges }) => [
     ...states.flatMap(({ name, handles }) => [name, ...handles]),
