@@ -185,14 +185,15 @@ inspector('one put is stepped through: arrows, states lit in its chart, quorum',
 
 inspector('the waterfall shows on its time axis that a put waited for a slow disk', async () => {
   await view('faults');
-  await page.getByLabel('disk of n1').selectOption('100');
+  const disks = ['n1', 'n2', 'n3'].map((id) => page.getByLabel(`disk of ${id}`));
+  for (const disk of disks) await disk.selectOption('100');
   const form = panel('write');
   await form.getByRole('button', { name: 'put', exact: true }).click();
   await says(form.locator('output'), 'applied');
-  await page.getByLabel('disk of n1').selectOption('0');
+  for (const disk of disks) await disk.selectOption('0');
   await form.getByRole('button', { name: 'show its steps' }).click();
   await page.getByRole('button', { name: 'waterfall' }).click();
-  await says(page.locator('[data-bar=disk]'), /n1 waiting for disk\s*(?:\d{3} ms|[\d.]+ s)/);
+  await says(page.locator('[data-bar=disk]'), /waiting for disk\s*(?:\d{3} ms|[\d.]+ s)/);
   await says(page.locator('.waterfall p'), /Waiting for the disk of n\d took/);
   const axis = await page.locator('.axis-label').allInnerTexts();
   assert.ok(axis[0] === '0 ms' && axis.length >= 2, axis.join());

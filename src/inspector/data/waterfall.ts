@@ -10,6 +10,8 @@ export type Bar = {
   /** Milliseconds since the request began. */
   readonly fromMs: number;
   readonly toMs: number;
+  /** True if the request ended before the span did. */
+  readonly isOpen?: boolean;
   /** The index of the step that begins it. */
   readonly step: number;
 };
@@ -70,8 +72,13 @@ const ownDiskBars = (steps: readonly Step[]): readonly Bar[] =>
     const durable = steps.find(
       (each) => each.kind === 'event' && each.actor === actor && isDurable(each),
     );
-    if (durable === undefined) return [];
-    return [{ node: from, label: DISK_LABEL, kind: 'disk', fromMs: atMs, toMs: durable.atMs, step }];
+    const bar = { node: from, kind: 'disk', fromMs: atMs, step } as const;
+    if (durable !== undefined) return [{ ...bar, label: DISK_LABEL, toMs: durable.atMs }];
+    // A slow disk explains the time of a put even if the put ended before the disk answered.
+    const isAwaited = steps.some((each) => each.actor === actor && Number(each.facts?.['dw']) > 0);
+    return isAwaited
+      ? [{ ...bar, label: 'disk, not confirmed', toMs: endOf(steps), isOpen: true }]
+      : [];
   });
 
 /**

@@ -73,7 +73,7 @@ export const Waterfall = ({ steps, cursor, onSelect }: Props) => {
 const replyText = (bars: readonly Bar[], replyMs: number): string => {
   const reply = `Replied after ${duration(replyMs)} (dashed line).`;
   const disk = bars
-    .filter(({ kind, toMs }) => kind === 'disk' && toMs <= replyMs)
+    .filter(({ kind, toMs, isOpen }) => kind === 'disk' && isOpen !== true && toMs <= replyMs)
     .sort((a, b) => b.toMs - a.toMs)[0];
   if (disk === undefined) return reply;
   return `${reply} Waiting for the disk of ${disk.node} took ${duration(disk.toMs - disk.fromMs)}.`;

@@ -55,9 +55,11 @@ waterfall('without the records of a replica its span is the round trip, and says
   ]);
 });
 
-waterfall('a disk that never confirmed the write has no span', () => {
+waterfall('a disk that is awaited and never confirms has a span to the end', () => {
   const unconfirmed = PUT.filter(({ atMs }) => atMs < 9);
   assert.deepEqual(spans(unconfirmed, 'disk'), []);
+  const awaited = [record(0, 'n1', 'born', 'put', { facts: { dw: 1 } }), ...unconfirmed.slice(1)];
+  assert.deepEqual(spans(awaited, 'disk'), ['n1 disk, not confirmed 1-5']);
 });
 
 waterfall('the axis has round numbers', () => {
