@@ -15,7 +15,7 @@ import { hostsOf, isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
 import { tokenHash } from '../node/client-api/client-access.ts';
 import { healthRoutes } from '../node/admin/health.ts';
-import { certificateMetrics } from '../node/metrics.ts';
+import { certificateMetrics } from '../node/telemetry/certificate-metrics.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminRoute } from '../ports/admin.ts';
 import type { Credentials } from '../ports/credentials.ts';

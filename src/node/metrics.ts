@@ -1,1 +1,0 @@
-export { certificateMetrics } from './telemetry/certificate-metrics.ts';
