@@ -34,13 +34,11 @@ const missingIn = (page, names) => {
 manual(`no paragraph, list item or table row has over ${WORDS_MAX} words`, () => {
   const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
   assert.ok(pages.length > 12);
-  const walls = pages
-    .filter((page) => page !== 'src/inspector/README.md')
-    .flatMap((page) =>
-      passagesOf(read(page))
-        .filter((passage) => passage.trim().split(/\s+/).length > WORDS_MAX)
-        .map((passage) => `${page}: ${passage.slice(0, 60)}…`),
-    );
+  const walls = pages.flatMap((page) =>
+    passagesOf(read(page))
+      .filter((passage) => passage.trim().split(/\s+/).length > WORDS_MAX)
+      .map((passage) => `${page}: ${passage.slice(0, 60)}…`),
+  );
   assert.deepEqual(walls, []);
 });
 

@@ -39,7 +39,9 @@ const DEFAULT_URL = 'ws://127.0.0.1:7400';
 
 export const addDataCommands = (program: Command): void => {
   withConnection(program.command('get').argument('<key>'), 'get cart:alice --json')
-    .description('print the value of a key, or all its concurrent values (siblings); exit 1 if there is none')
+    .description(
+      'print the value of a key, or all its concurrent values (siblings); exit 1 if there is none',
+    )
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
     .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
@@ -54,9 +56,15 @@ export const addDataCommands = (program: Command): void => {
 
   const put = writeOptions(program.command('put').argument('<key>').argument('[value]'));
   withConnection(put, 'put cart:alice milk --w 2 --dw 1', 'put logo --file - < logo.png')
-    .description('write a value; without --context or --lww it is kept beside existing values, as a sibling')
+    .description(
+      'write a value; without --context or --lww it is kept beside existing values, as a sibling',
+    )
     .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option('--ttl <duration>', 'expire the value after this time: 30m, 2h, or ms', durationIn('ms'))
+    .option(
+      '--ttl <duration>',
+      'expire the value after this time: 30m, 2h, or ms',
+      durationIn('ms'),
+    )
     .option('--if-absent', 'write only if the key has no value')
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
       const key = keyFrom(text, flags);
@@ -67,7 +75,9 @@ export const addDataCommands = (program: Command): void => {
     });
 
   withConnection(writeOptions(program.command('delete').argument('<key>')), 'delete cart:alice')
-    .description('delete the current values of a key, or with --context those that an earlier get returned')
+    .description(
+      'delete the current values of a key, or with --context those that an earlier get returned',
+    )
     .action(async (text: string, flags: DataFlags) => {
       const key = keyFrom(text, flags);
       await withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags))));
@@ -168,9 +178,15 @@ const writeOptions = (command: Command): Command =>
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
-    .option('--lww', 'last write wins: replace values with an older timestamp instead of keeping siblings')
+    .option(
+      '--lww',
+      'last write wins: replace values with an older timestamp instead of keeping siblings',
+    )
     .option('--if-context', 'write only if the key has no value newer than --context')
-    .option('--context <base64>', 'replace the values that an earlier get --json returned with this context');
+    .option(
+      '--context <base64>',
+      'replace the values that an earlier get --json returned with this context',
+    );
 
 const putOptions = ({ w, dw, strict, lww, ttl, ifAbsent, ifContext, context }: DataFlags) => ({
   ...{ w, dw, strict, ifAbsent, ifContext, lastWriteWins: lww, ttlMs: ttl },

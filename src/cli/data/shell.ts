@@ -24,7 +24,10 @@ export const addShellCommand = (program: Command): void => {
 
 const converse = async (client: Client, { history }: ShellFlags): Promise<void> => {
   const isTerminal = process.stdin.isTTY === true;
-  if (isTerminal) process.stdout.write('db is the client; the built-in merge functions and codecs are in scope too.\n');
+  if (isTerminal)
+    process.stdout.write(
+      'db is the client; the built-in merge functions and codecs are in scope too.\n',
+    );
   const piped = { input: new PassThrough(), output: process.stdout, terminal: false };
   const server = start({
     prompt: isTerminal ? 'coterie> ' : '',

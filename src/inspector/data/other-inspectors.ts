@@ -28,7 +28,9 @@ export const otherInspectors = (
       // A loopback address of another machine would lead to the wrong place.
       const isReachable =
         inspector.access === 'token' || inspector.machine === serving.gauges.inspector?.machine;
-      return isReachable ? [{ id, url: inspector.url, needsToken: inspector.access === 'token' }] : [];
+      return isReachable
+        ? [{ id, url: inspector.url, needsToken: inspector.access === 'token' }]
+        : [];
     })
     .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
     .slice(0, LINKS_MAX);

@@ -132,11 +132,18 @@ export const stepsOf = (
       const label = refused.has(actor) ? 'refused without a coordinator' : `coordinator ${what}`;
       steps.push({ ...base, kind: 'ended', label });
     } else if (type === 'state') {
-      steps.push({ ...base, ...shown, kind: 'state', label: inPlainWords(what), state: record.state ?? what });
+      steps.push({
+        ...base,
+        ...shown,
+        kind: 'state',
+        label: inPlainWords(what),
+        state: record.state ?? what,
+      });
     } else if (type === 'did' && what === 'reply' && node === entry) {
       const label = String(facts?.['outcome'] ?? 'reply');
       steps.push({ ...base, ...shown, kind: 'reply-arrow', to: CLIENT, label });
-    } else if (type === 'did') steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
+    } else if (type === 'did')
+      steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
     else if (type === 'sent' && peer !== undefined) {
       const heard = heardAs.get(record);
       // The pages of a scan are asked for without a cause, so no replica records that.

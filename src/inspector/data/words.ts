@@ -37,4 +37,5 @@ const plainName = (name: string): string =>
     .join('.');
 
 /** Translates each name in `text`, which must come from a machine and never hold a user's key. */
-export const inPlainWords = (text: string): string => text.replace(/(?:xstate\.)?done\.actor\.\S+/, 'child finished').replace(/[\w.]+/g, plainName);
+export const inPlainWords = (text: string): string =>
+  text.replace(/(?:xstate\.)?done\.actor\.\S+/, 'child finished').replace(/[\w.]+/g, plainName);

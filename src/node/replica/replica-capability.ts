@@ -68,7 +68,7 @@ export const replication = (dependencies: Dependencies): Capability => {
     metrics: () => [
       one(
         'coterie_partitions_incomplete',
-        'Owned partitions that are being refilled; until then other owners answer their reads.',
+        'Owned partitions that are being rebuilt; until then other owners answer their reads.',
         completeness.missing().length,
       ),
     ],
@@ -83,6 +83,6 @@ const notesOf = ({ self, witness, completeness }: Dependencies): readonly (strin
       `the disk of ${self} was wiped or put back: peers remember more than is on it`,
     completeness.isCopy &&
       `the data directory of ${self} is a copy: it may lack what was written since`,
-    `${self} refills ${incomplete} partitions: until then only the other owners answer reads, and \`coterie repair status\` tells how far it is`,
+    `${self} is rebuilding ${incomplete} partitions: until then only the other owners answer reads, and \`coterie repair status\` tells how far it is`,
   ];
 };

@@ -8,7 +8,9 @@ const links = suite('links to other inspectors');
 const node = (id, more = {}, heardAtMs = 10_000) => ({
   id,
   heardAtMs,
-  gauges: { inspector: { url: `http://${id}/inspector`, access: 'loopback', machine: 'a', ...more } },
+  gauges: {
+    inspector: { url: `http://${id}/inspector`, access: 'loopback', machine: 'a', ...more },
+  },
 });
 
 const linked = (...others) =>
