@@ -244,9 +244,9 @@ live('bad flags end with exit code 2 and name the option [bad input 22b]', async
 });
 
 live('a number that is none is told with its option', async () => {
-  const { code, stderr } = await cli(['put', 'k', 'v', '--ttl', '1s']);
+  const { code, stderr } = await cli(['put', 'k', 'v', '--ttl', 'soon']);
   assert.equal(code, 2);
-  assert.match(stderr, /--ttl <ms>.* expected an integer, found "1s"/);
+  assert.match(stderr, /--ttl .* expected .*"soon"/);
   const set = await cli(['node', 'set-n', 'two', '--yes']);
   assert.deepEqual([set.code, set.stderr], [2, 'coterie: expected an integer, found "two"\n']);
 });

@@ -510,10 +510,10 @@ operator(
     saveIdentity(storage, identity, assert.fail);
     await new Promise<void>((resolve) => storage.close(resolve));
     const before = readFileSync(join(dataDir, 'coterie.mdb'));
-    await assert.rejects(startNode(common), /newer.*format is 3/s);
+    await assert.rejects(startNode(common), /newer.*format is 4/s);
     assert.ok(before.equals(readFileSync(join(dataDir, 'coterie.mdb'))));
     const verified = await cli(['verify', dataDir]);
-    assert.deepEqual([verified.code, /the format is 3/.test(verified.stdout)], [1, true]);
+    assert.deepEqual([verified.code, /its format is 4/.test(verified.stdout)], [1, true]);
   },
 );
 
