@@ -125,6 +125,13 @@ export const whenInterrupted = (cleanUp: () => Promise<void>): (() => void) => {
   };
 };
 
+/** Prints why a benchmark failed and sets its exit code, unless an interruption was the cause. */
+export const reportFailure = (error: unknown): void => {
+  if (isEnding) return;
+  console.error(`error: ${error instanceof Error ? error.message : error}`);
+  process.exitCode = 1;
+};
+
 /** Asks a child to end; forces it after some seconds. */
 export const ended = (child: ChildProcess): Promise<void> =>
   new Promise((resolve) => {
