@@ -67,12 +67,13 @@ packaging('licences.md lists the licences of what is installed with it', () => {
 });
 
 packaging(
-  'four packages have install scripts, which need not run; none names where it came from',
+  'five packages have install scripts, which need not run; none names where it came from',
   () => {
     // Their binaries come as optional packages; the scripts only build where there is none.
+    // protobufjs, which a benchmark needs, only checks how its version is written.
     const scripts = installed.filter(({ hasInstallScript }) => hasInstallScript === true);
     assert.deepEqual(scripts.map(({ name }) => name).sort(), [
-      ...['cbor-extract', 'esbuild', 'lmdb', 'msgpackr-extract'],
+      ...['cbor-extract', 'esbuild', 'lmdb', 'msgpackr-extract', 'protobufjs'],
     ]);
     assert.deepEqual(
       installed.filter(({ resolved }) => resolved !== undefined),
