@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { nodeDigest } from '../../../src/adapters/node-digest.ts';
 import { partitionId } from '../../../src/core/base/ids.ts';
-import { LEAVES, NO_HASH } from '../../../src/core/merkle/merkle.ts';
+import { LEAVES, MerkleTree, NO_HASH } from '../../../src/core/merkle/merkle.ts';
 import { Forest } from '../../../src/node/storage/forest.ts';
 import { withWriteLog } from '../../../src/node/storage/write-log.ts';
 import type { Storage } from '../../../src/ports/storage.ts';
@@ -76,6 +76,28 @@ forests('have every change when somebody looks, however many came unseen', () =>
     assert.equal(new Forest(storage).tree(partition).leafAt(5), BigInt(changes));
     const sizes = storage.range('merkle', { limit: 10 }).map(({ value }) => value.length);
     assert.deepEqual(sizes, [12], 'one note, of one leaf');
+  }
+});
+
+forests('fewer than 256 changes wait in memory, though nobody looks and nothing commits', () => {
+  const forest = new Forest(opened().storage);
+  // Every method of the forest makes the waiting changes, so they are counted at the trees.
+  const { replace } = MerkleTree.prototype;
+  let made = 0;
+  MerkleTree.prototype.replace = function (...change) {
+    made += 1;
+    return replace.apply(this, change);
+  };
+  try {
+    let waitingMax = 0;
+    for (let given = 1; given <= 1000; given++) {
+      forest.replace(partitionId(given % PARTITIONS), given % LEAVES, NO_HASH, BigInt(given));
+      waitingMax = Math.max(waitingMax, given - made);
+    }
+    assert.equal(waitingMax, 255);
+    assert.equal(made, 3 * 256);
+  } finally {
+    MerkleTree.prototype.replace = replace;
   }
 });
 
