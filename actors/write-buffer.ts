@@ -2,15 +2,22 @@
  * Decides when the memory buffer is committed (paper § 6.1). It never sees the buffered records,
  * only that there are some.
  *
- *   empty ──buffered──▶ gathering ──interval / buffer full──▶ committing ──▶ empty, or gathering
- *                           └──sync wanted──▶ grouping ──window──▶ │  ▲        if writes came in meanwhile
- *                            somebody waits for what came meanwhile ▼  │ as long as that took
- *                                                                 resting
- *                                           committing ──failed──▶ failed: the process ends
+ *   empty ──filled──▶ gathering ──interval / full──▶ committing ──failed──▶ failed: the process ends
+ *                         │ sync wanted               ▲      ▲
+ *                         ▼                           │      │ window
+ *                     endingTurn ──turn ended─────────┘      │
+ *                         └──turn ended, worth grouping──▶ grouping
  *
- * During a commit it needs no events, since it looks at the buffer afterwards. If somebody already
- * waits for the next commit, it first rests as long as the last one took, within limits: commits
- * take long when processors are busy, and then saving one is worth more than the pause costs.
+ *   committing ──done──▶ empty        if nothing came in meanwhile
+ *                        gathering    if nobody waits for what came in
+ *                        endingTurn   if somebody does
+ *                        resting      if it is worth grouping; committing follows after the rest
+ *
+ * A durable write shares its commit with those of the same turn of the event loop, or with those
+ * that arrive during the previous commit. It waits for a timer only if the operator has set a
+ * window, and another write already waits with it.
+ *
+ * During a commit the actor needs no events, since it looks at the buffer afterwards.
  */
 import { setup } from 'xstate';
 
@@ -21,18 +28,24 @@ export type WriteBufferEvent =
   | { readonly type: 'buffer.full' }
   /** Somebody waits for what is buffered to be durable. */
   | { readonly type: 'sync.wanted' }
+  /** All that arrived in this turn of the event loop is buffered. */
+  | { readonly type: 'turn.ended' }
   | { readonly type: 'commit.done' }
   /** The node stops, whether or not this actor is running. */
   | { readonly type: 'commit.failed' };
 
 /** The events that the record store sends. */
-export type BufferEvent = Exclude<WriteBufferEvent['type'], `commit.${string}`>;
+export type BufferEvent = Exclude<WriteBufferEvent['type'], 'turn.ended' | `commit.${string}`>;
 
 /** What the next commit would write: `hurry` if somebody waits for it, `full` if it is too much. */
 export type Waiting = 'nothing' | 'writes' | 'hurry' | 'full';
 
 export type WriteBufferPorts = {
   waiting(): Waiting;
+  /** Whether there is a window for group commits, and several writes wait for the next commit. */
+  isWorthGrouping(): boolean;
+  /** Answers with `turn.ended`. */
+  awaitEndOfTurn(): void;
   /** Begins one commit of all that is buffered; answers with `commit.done` or `commit.failed`. */
   commit(): void;
   /** Tells those whose writes are now durable. */
@@ -42,13 +55,13 @@ export type WriteBufferPorts = {
    * same writes: if they flushed in step, a quorum would wait for all of their disks at once.
    */
   flushAfterMs(): number;
-  /** How long to rest after the last commit if somebody waits for the next one, ms. */
+  /** How long to rest after the last commit if the next one is worth grouping, ms. */
   restMs(): number;
 };
 
 export type WriteBufferInput = {
   readonly ports: WriteBufferPorts;
-  /** How long the first durable write waits for others to share its commit, ms. */
+  /** The window: how long a group of durable writes waits for more to share its commit, ms. */
   readonly groupCommitMs: number;
 };
 
@@ -66,9 +79,11 @@ export const writeBufferMachine = setup({
   guards: {
     somethingWaits: ({ context }) => context.ports.waiting() !== 'nothing',
     someoneHurries: ({ context }) => context.ports.waiting() === 'hurry',
+    worthGrouping: ({ context }) => context.ports.isWorthGrouping(),
     tooMuchWaits: ({ context }) => context.ports.waiting() === 'full',
   },
   actions: {
+    awaitEndOfTurn: ({ context }) => context.ports.awaitEndOfTurn(),
     commit: ({ context }) => context.ports.commit(),
     tellCommitted: ({ context }) => context.ports.committed(),
   },
@@ -81,7 +96,8 @@ export const writeBufferMachine = setup({
     // Writes that arrive during `tellCommitted` go with the next commit, or send an event.
     'commit.done': [
       { guard: 'tooMuchWaits', target: '.committing', actions: 'tellCommitted' },
-      { guard: 'someoneHurries', target: '.resting', actions: 'tellCommitted' },
+      { guard: 'worthGrouping', target: '.resting', actions: 'tellCommitted' },
+      { guard: 'someoneHurries', target: '.endingTurn', actions: 'tellCommitted' },
       { guard: 'somethingWaits', target: '.gathering', actions: 'tellCommitted' },
       { target: '.empty', actions: 'tellCommitted' },
     ],
@@ -95,11 +111,22 @@ export const writeBufferMachine = setup({
       always: [{ guard: 'somethingWaits', target: 'committing' }, { target: 'empty' }],
     },
     empty: {
-      on: { 'buffer.filled': 'gathering', 'sync.wanted': 'grouping', 'buffer.full': 'committing' },
+      on: {
+        'buffer.filled': 'gathering',
+        'sync.wanted': 'endingTurn',
+        'buffer.full': 'committing',
+      },
     },
     gathering: {
-      on: { 'sync.wanted': 'grouping', 'buffer.full': 'committing' },
+      on: { 'sync.wanted': 'endingTurn', 'buffer.full': 'committing' },
       after: { flushInterval: 'committing' },
+    },
+    endingTurn: {
+      entry: 'awaitEndOfTurn',
+      on: {
+        'turn.ended': [{ guard: 'worthGrouping', target: 'grouping' }, { target: 'committing' }],
+        'buffer.full': 'committing',
+      },
     },
     grouping: {
       on: { 'buffer.full': 'committing' },

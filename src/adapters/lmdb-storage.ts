@@ -48,7 +48,10 @@ export const openLmdbStorage = (
   let isOpen = true;
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
-    await root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
+    const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
+    // LMDB would begin in the next turn of the event loop, after this turn's socket writes. A second
+    // batch, though empty, makes it check `txnStartThreshold` and begin now.
+    await Promise.all([committed, root.batch(() => undefined)]);
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
     // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
@@ -246,6 +249,7 @@ const openEnvironment = (path: string): Environment => {
     overlappingSync: false,
     // Batches by turn have promises that nobody can catch: one that fails would end the process.
     eventTurnBatching: false,
+    txnStartThreshold: 1,
     ...binary,
   });
   if (hasOtherReaders(root)) {

@@ -19,7 +19,7 @@ import { suite } from '../suite.ts';
 const machines = suite('long-lived actors');
 
 const buffer = (waiting: Waiting = 'nothing') => {
-  const store = { waiting, flushAfterMs: 100, restMs: 3 };
+  const store = { waiting, flushAfterMs: 100, restMs: 3, isWorthGrouping: false };
   const world = new WorldClock();
   const log: string[] = [];
   const actor = createActor(writeBufferMachine, {
@@ -27,6 +27,8 @@ const buffer = (waiting: Waiting = 'nothing') => {
     input: {
       ports: {
         waiting: () => store.waiting,
+        isWorthGrouping: () => store.isWorthGrouping,
+        awaitEndOfTurn: () => log.push('awaitEndOfTurn'),
         commit: () => {
           log.push('commit');
           store.waiting = 'nothing';
@@ -76,11 +78,43 @@ machines('each batch waits as long as is drawn for it', () => {
   }
 });
 
-machines('a durable write hurries it; those that come meanwhile share the next commit', () => {
+machines(
+  'a durable write is committed at the end of the turn, while the clock stands still',
+  () => {
+    const { log, actor, store } = begun();
+    actor.send({ type: 'buffer.filled' });
+    actor.send({ type: 'sync.wanted' });
+    assert.deepEqual(log.splice(0), ['awaitEndOfTurn']);
+    actor.send({ type: 'turn.ended' });
+    assert.deepEqual(log.splice(0), ['commit']);
+    store.waiting = 'hurry';
+    actor.send({ type: 'commit.done' });
+    actor.send({ type: 'turn.ended' });
+    assert.deepEqual(
+      log,
+      ['committed', 'awaitEndOfTurn', 'commit'],
+      'also one that came meanwhile',
+    );
+  },
+);
+
+machines('the end of a turn begins no second commit beside that of a full buffer', () => {
+  const { log, actor } = begun();
+  actor.send({ type: 'sync.wanted' });
+  actor.send({ type: 'buffer.full' });
+  actor.send({ type: 'turn.ended' });
+  assert.deepEqual(log, ['awaitEndOfTurn', 'commit']);
+});
+
+machines('a commit that is worth grouping waits for the window, or for the rest', () => {
   const { world, log, actor, store } = begun();
+  store.isWorthGrouping = true;
   actor.send({ type: 'buffer.filled' });
   actor.send({ type: 'sync.wanted' });
-  world.advance(1.5);
+  actor.send({ type: 'turn.ended' });
+  world.advance(0.5);
+  assert.deepEqual(log.splice(0), ['awaitEndOfTurn']);
+  world.advance(1);
   assert.deepEqual(log, ['commit']);
   store.waiting = 'hurry';
   actor.send({ type: 'commit.done' });
@@ -93,6 +127,7 @@ machines('a durable write hurries it; those that come meanwhile share the next c
 
 machines('a full buffer does not let it rest', () => {
   const { log, actor, store } = begun();
+  store.isWorthGrouping = true;
   actor.send({ type: 'buffer.full' });
   store.waiting = 'full';
   actor.send({ type: 'commit.done' });
@@ -131,11 +166,11 @@ machines(
 );
 
 machines('what came in under a commit of its former life is committed after that', () => {
-  const { world, log, actor, store } = begun();
+  const { log, actor, store } = begun();
   store.waiting = 'hurry';
   actor.send({ type: 'commit.done' });
-  world.advance(4);
-  assert.deepEqual(log, ['committed', 'commit']);
+  actor.send({ type: 'turn.ended' });
+  assert.deepEqual(log, ['committed', 'awaitEndOfTurn', 'commit']);
 });
 
 machines('after a failed commit nobody is told anything any more', () => {

@@ -179,6 +179,8 @@ const writeBufferSubject = (waiting: readonly Waiting[]): Subject => ({
       groupCommitMs: 3,
       ports: {
         waiting: () => waiting[asked++ % waiting.length],
+        isWorthGrouping: () => asked++ % 3 === 0,
+        awaitEndOfTurn: () => effects('awaitEndOfTurn'),
         commit: () => effects('commit'),
         committed: () => effects('committed'),
         flushAfterMs: () => 90,
@@ -231,7 +233,14 @@ const EVENTS = {
     fc.record({ type: fc.constant('replica.lost'), node }),
   ),
   writeBuffer: fc
-    .constantFrom('buffer.filled', 'buffer.full', 'sync.wanted', 'commit.done', 'commit.failed')
+    .constantFrom(
+      'buffer.filled',
+      'buffer.full',
+      'sync.wanted',
+      'turn.ended',
+      'commit.done',
+      'commit.failed',
+    )
     .map((type) => ({ type })),
 };
 

@@ -1,6 +1,7 @@
 /** When replicas write what they hold in memory only (paper § 6.1). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
+import type { Config } from '../../src/node/config/config.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
 
@@ -40,3 +41,43 @@ flushes('in time, and not by all replicas at once', () => {
 });
 
 flushes.run();
+
+const durable = suite('durable writes');
+
+const COMMIT_MS = 2;
+/** From the simulated client to its node and back. */
+const ROUND_TRIP_MS = 1;
+
+/** One node, so that a put waits for nothing but its disk. Returns when each put was answered. */
+const putsAt = (startsMs: readonly number[], config: Partial<Config>) => {
+  const { world, putOf } = cluster(1, 1, config);
+  const host = world.hosts[0]!;
+  host.disk.faults.commitMs = [COMMIT_MS, COMMIT_MS];
+  const zeroMs = world.clock.nowMs;
+  const endsMs: number[] = [];
+  for (const [at, startMs] of startsMs.entries()) {
+    const put = () =>
+      world.ask(host, putOf(0, 'v', { key: keyOfText(`k${at}`) }), (reply) => {
+        assert.deepEqual(reply.type === 'applied' && reply.durable, [host.id]);
+        endsMs[at] = Math.round(world.clock.nowMs - zeroMs - ROUND_TRIP_MS);
+      });
+    world.clock.schedule(put, startMs);
+  }
+  world.clock.advance(1000);
+  return endsMs;
+};
+
+durable('that come alone take as long as a commit, whatever the window', () => {
+  assert.deepEqual(putsAt([0, 3, 6], {}), [2, 5, 8]);
+  assert.deepEqual(putsAt([0, 3, 6], { groupCommitMs: 50 }), [2, 5, 8]);
+});
+
+durable('share a commit with those of their turn, or with those that came during the last', () => {
+  assert.deepEqual(putsAt([0, 0, 0, 1, 1.5], {}), [2, 2, 2, 4, 4]);
+});
+
+durable('wait for the window once there are two, and a lone one after them does not', () => {
+  assert.deepEqual(putsAt([0, 0, 40, 53], { groupCommitMs: 50 }), [52, 52, 52, 55]);
+});
+
+durable.run();

@@ -189,9 +189,9 @@ export const LIMITS = {
     'Longest time that a write stays only in memory when no request needs it on disk. Each wait is random, between half of this and all of it. Lower values mean more commits.',
   ),
   groupCommitMs: ms(
-    1,
+    0,
     [0, 1000],
-    'How long a durable write waits for others to share its commit. Writes that arrive during a commit wait as long as that commit took, but at most five times this.',
+    'How long two or more durable writes wait for further ones to share their commit; after a commit, as long as that took, but at most five times this. A lone write never waits. With 0 none does, and writes that arrive during a commit still share the next. Higher values mean fewer commits and slower puts.',
   ),
   hintScanIntervalMs: ms(
     1000,

@@ -7,7 +7,7 @@ import type { Config } from '../config/config.ts';
 import type { RecordStore } from './record-store.ts';
 
 export type CommitterParts = {
-  readonly store: Pick<RecordStore, 'waiting' | 'commit' | 'releaseDurable'>;
+  readonly store: Pick<RecordStore, 'waiting' | 'hurried' | 'commit' | 'releaseDurable'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly config: Pick<Config, 'flushIntervalMs' | 'groupCommitMs'>;
@@ -37,6 +37,16 @@ export class Committer implements WriteBufferPorts {
 
   waiting(): Waiting {
     return this.#parts.store.waiting;
+  }
+
+  isWorthGrouping(): boolean {
+    const { store, config } = this.#parts;
+    return config.groupCommitMs > 0 && store.hurried > 1;
+  }
+
+  awaitEndOfTurn(): void {
+    const { clock, tell } = this.#parts;
+    clock.endOfTurn(() => tell('writeBuffer', { type: 'turn.ended' }));
   }
 
   commit(): void {

@@ -93,8 +93,7 @@ export class RecordStore {
   readonly #space: FreeSpace;
   readonly #looking: RowParts;
   readonly #waiting: { readonly sequence: number; readonly task: () => void }[] = [];
-  /** The write buffer has been told to hurry with the open layer. */
-  #hurried = false;
+  #hurried = 0;
   /** Something other than a change waits for the next commit. */
   #wanted = false;
   #corruptFound = 0;
@@ -119,8 +118,13 @@ export class RecordStore {
   get waiting(): Waiting {
     const { openSize } = this.#memtable;
     if (openSize >= this.#parts.limits.bufferedObjectsMax) return 'full';
-    if (this.#hurried) return 'hurry';
+    if (this.#hurried > 0) return 'hurry';
     return openSize > 0 || this.#wanted ? 'writes' : 'nothing';
+  }
+
+  /** How many tasks want the next commit at once. */
+  get hurried(): number {
+    return this.#hurried;
   }
 
   /** Asks for a commit by the next flush, even without a change. */
@@ -266,7 +270,8 @@ export class RecordStore {
    * exception there must be no further commit: it would be taken for this one.
    */
   commit(done: (failure: string | undefined) => void): void {
-    this.#hurried = this.#wanted = false;
+    this.#hurried = 0;
+    this.#wanted = false;
     const { storage, witness } = this.#parts;
     const layer = this.#memtable.seal();
     const carries = layer.records.size + layer.hints.size > 0 ? 'records' : 'none';
@@ -359,9 +364,8 @@ export class RecordStore {
     }
     const at = this.#waiting.findLastIndex((other) => other.sequence <= sequence);
     this.#waiting.splice(at + 1, 0, { sequence, task });
-    if (when === 'in-time' || this.#hurried || sequence <= this.#memtable.sealedSequence) return;
-    this.#hurried = true;
-    this.#tellBuffer('sync.wanted');
+    if (when === 'in-time' || sequence <= this.#memtable.sealedSequence) return;
+    if (++this.#hurried === 1) this.#tellBuffer('sync.wanted');
   }
 
   #passedMs(): number {

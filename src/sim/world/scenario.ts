@@ -275,7 +275,7 @@ const configOf = (
     },
     coordinatorsMax: rarely(4096, 3, 12),
     flushIntervalMs: rarely(100, 20, 400),
-    groupCommitMs: rarely(1, 0, 10),
+    groupCommitMs: rarely(0, 1, 10),
     patienceMs: rarely(200, 20, 600),
     lingerMs: rarely(1000, 0, 200),
     hintBatchMax: rarely(256, 1),

@@ -7,7 +7,7 @@ import { suite } from '../../suite.ts';
 
 const committers = suite('the committer');
 
-const committer = () => {
+const committer = ({ groupCommitMs = 1, hurried = 0 } = {}) => {
   const world = new WorldClock();
   const log: string[] = [];
   const disk = {
@@ -17,6 +17,7 @@ const committer = () => {
   const ports = new Committer({
     store: {
       waiting: 'writes',
+      hurried,
       commit: (done) => {
         disk.begin();
         disk.end = done;
@@ -25,12 +26,18 @@ const committer = () => {
     },
     clock: new LifeClock(world),
     random: randomStream(1, 'committer'),
-    config: { flushIntervalMs: 100, groupCommitMs: 1 },
+    config: { flushIntervalMs: 100, groupCommitMs },
     tell: (actor, { type }) => log.push(`${actor} ${type}`),
     failed: (reason) => log.push(reason),
   });
   return { world, log, disk, ports };
 };
+
+committers('grouping needs a window, and somebody to group with', () => {
+  assert.equal(committer({ groupCommitMs: 1, hurried: 2 }).ports.isWorthGrouping(), true);
+  assert.equal(committer({ groupCommitMs: 1, hurried: 1 }).ports.isWorthGrouping(), false);
+  assert.equal(committer({ groupCommitMs: 0, hurried: 500 }).ports.isWorthGrouping(), false);
+});
 
 committers('it rests as long as the last commit took, five windows at most', () => {
   const { world, disk, ports, log } = committer();
