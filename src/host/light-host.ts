@@ -153,7 +153,10 @@ export class LightLife {
           else this.#deferred.push(deferred(step, view));
           break;
         case 'assign': {
-          const context = assigned(view.context, step.call(view, step.params));
+          const change = step.call(view, step.params);
+          if (isEmpty(change)) break;
+          // A copy: an effect may have kept the old context, and it may be the input.
+          const context = Object.assign({ ...view.context }, change);
           this.#view = { context, event: view.event, self: view.self };
           break;
         }
@@ -206,6 +209,8 @@ const deferred =
   (): unknown =>
     call(view, params);
 
-/** A copy of `context` with `change`: an effect may have kept the old one, and it may be the input. */
-const assigned = (context: object, change: unknown): object =>
-  Object.assign({ ...context }, change);
+/** Most assignments of a get change nothing, and copying the context is their main cost. */
+const isEmpty = (change: unknown): boolean => {
+  for (const _ in change as object) return false;
+  return true;
+};
