@@ -242,6 +242,8 @@ const refuseFullDisk = (path: string): void => {
 
 const openEnvironment = (path: string): Environment => {
   const binary = { keyEncoding: 'binary', encoding: 'binary' } as const;
+  // LMDB documents this option, but its types lack it.
+  const prompt = { txnStartThreshold: 1 };
   const root = open({
     path,
     noSubdir: true,
@@ -249,7 +251,7 @@ const openEnvironment = (path: string): Environment => {
     overlappingSync: false,
     // Batches by turn have promises that nobody can catch: one that fails would end the process.
     eventTurnBatching: false,
-    txnStartThreshold: 1,
+    ...prompt,
     ...binary,
   });
   if (hasOtherReaders(root)) {
