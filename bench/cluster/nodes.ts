@@ -47,6 +47,8 @@ export class Nodes {
   readonly #options: NodeOptions;
   readonly #founders: readonly string[];
   readonly #running: Running[] = [];
+  /** They start as the manual says for a lost disk: with seeds, and without the founders. */
+  readonly #wiped = new Set<string>();
   #inspector: string | undefined;
   /** Of those that were killed. */
   #spent: Cpu = { seconds: 0, loopSeconds: 0 };
@@ -128,6 +130,13 @@ export class Nodes {
     node.child = this.#forked(node, this.#doors);
   }
 
+  /** Deletes the data of a node that has ended. */
+  wipe(index: number): void {
+    const { id } = this.#running[index]!;
+    rmSync(join(this.#dir, id), { recursive: true });
+    this.#wiped.add(id);
+  }
+
   /** Starts one more process, not yet a member, on a wire without delay. Returns its id. */
   async spare(): Promise<string> {
     const [port] = await freePorts(1);
@@ -178,7 +187,8 @@ export class Nodes {
     const args = ['start', '--id', id, '--data', join(this.#dir, id)];
     args.push('--listen', `${HOST}:${port}`, '--log-level', 'error');
     args.push('--admin', this.#options.inspector ?? `${HOST}:0`);
-    if (this.#founders.includes(id)) args.push('--bootstrap', this.#founding);
+    if (this.#founders.includes(id) && !this.#wiped.has(id))
+      args.push('--bootstrap', this.#founding);
     if (door !== port) args.push('--advertise', `ws://${HOST}:${door}`);
     for (const seed of doors) if (seed !== door) args.push('--seed', `ws://${HOST}:${seed}`);
     const { profileDir, settings } = this.#options;

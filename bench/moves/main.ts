@@ -4,6 +4,8 @@
  * phase, what was carried against what had to move, and whether every key and every checked write
  * is still there. After `--minutes` it gives up and says what was still moving. Exit 1 if a request
  * failed while no node was killed, anything is missing, or time was up.
+ *
+ * With `--figures` it measures single moves instead (figures.ts).
  */
 import { Option } from 'commander';
 import { connect } from '../../src/client/index.ts';
@@ -17,32 +19,67 @@ import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { openLoop, p99MsOf, sized } from '../cluster/sizing.ts';
 import { wakefulCommand } from '../support/awake.ts';
+import { positiveNumber } from '../support/flags.ts';
 import { median, rounded, sum } from '../support/numbers.ts';
+import { reportFailure } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
+import { FIGURES, printFigures } from './figures.ts';
+import type { Figure } from './figures.ts';
 import { Moves } from './moves.ts';
 import type { Killed, Moved } from './moves.ts';
 import type { Load } from './tally.ts';
 
-const options = wakefulCommand('bench:moves')
-  .option('--keys <count>', 'keys before the first change', integer, 100_000)
+const flags = wakefulCommand('bench:moves')
+  .option(
+    '--keys <count>',
+    'keys before the first change (default: 100000, for figures 150000)',
+    integer,
+  )
   .option('--value-bytes <count>', 'of each value', integer, 1024)
-  .option('--rate <per second>', 'half of them puts; else 20 % of a closed loop', integer)
+  .option(
+    '--rate <per second>',
+    'half of them puts; else 20 % of a closed loop, for figures 25 %',
+    integer,
+  )
   .addOption(
     new Option('--part <which>', 'only this').choices(['all', 'changes', 'kills']).default('all'),
   )
   .option('--calm <seconds>', 'without a change, first and last', integer, 60)
   .option('--minutes <count>', 'after which what is not done is given up', integer, 90)
+  .addOption(
+    new Option('--figures [which...]', 'measure single moves instead: all, or these')
+      .choices(FIGURES)
+      .conflicts(['part', 'calm']),
+  )
+  .option('--against <checkout>', 'figure load: compare with this one, built with its tests')
+  .option('--against-seconds <seconds>', 'for so long its join is followed', positiveNumber, 20)
+  .option('--poll-ms <ms>', 'figure polling: pause between two questions', positiveNumber, 20)
   .option('--json <file>', 'the result, to be kept')
   .parse()
   .opts<{
-    readonly keys: number;
+    readonly keys?: number;
     readonly valueBytes: number;
     readonly rate?: number;
     readonly part: 'all' | 'changes' | 'kills';
     readonly calm: number;
     readonly minutes: number;
+    readonly figures?: true | readonly Figure[];
+    readonly against?: string;
+    readonly againstSeconds: number;
+    readonly pollMs: number;
     readonly json?: string;
   }>();
+const options = { ...flags, keys: flags.keys ?? (flags.figures === undefined ? 100_000 : 150_000) };
+
+if (options.figures !== undefined) {
+  const chosen = options.figures === true ? FIGURES : options.figures;
+  await printFigures(chosen, options).catch(reportFailure);
+  process.exit();
+}
+if (options.against !== undefined) {
+  console.error('error: --against needs --figures');
+  process.exit(1);
+}
 
 type Phase = Partial<Moved & Killed> & {
   readonly phase: string;

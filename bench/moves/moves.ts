@@ -1,15 +1,14 @@
 /** Changes the members of a cluster under load, and follows each change until nothing moves. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
-import { partitionOf } from '../../src/core/ring/ring.ts';
 import type { ChangeResult } from '../../src/node/membership/membership-commands.ts';
 import type { TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
 import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
 import type { Status } from '../../src/node/telemetry/status.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import type { Nodes } from '../cluster/nodes.ts';
+import { arrivalsOf, keysByPartition, ownersIn } from './ownership.ts';
 import { NOTHING, Tally, minus, plus } from './tally.ts';
 import type { Load } from './tally.ts';
 
@@ -180,14 +179,18 @@ export class Moves {
 
   /** Makes a change; returns what has to move for it. */
   async #change(change: Parameters<Nodes['change']>[0]): Promise<Omit<Moved, 'carried'>> {
+    const before = ownersIn(await this.#ask(0, (client) => client.ring()));
     const { plan } = (await this.#nodes.change(change)) as ChangeResult;
     if (plan === undefined) throw new Error(`nothing to change: ${JSON.stringify(change)}`);
     const keysIn = this.#keysPer(plan.partitions);
-    // The change takes effect a moment later, long before the first partition has moved.
+    // The change takes effect a moment later. The first partitions may have moved by then.
     const nowMs = performance.now();
     for (;;) {
       const { moving } = await this.#ask(0, transfersOf);
-      const places = moving.flatMap(({ partition, arriving }) => arriving.map(() => partition));
+      const targets = ownersIn(await this.#ask(0, (client) => client.ring()));
+      for (const { partition, owners, arriving } of moving)
+        targets[partition] = [...owners, ...arriving];
+      const places = arrivalsOf(before, targets).map(({ partition }) => partition);
       if (places.length === plan.replicas) {
         const minimum = places.reduce((sum, partition) => sum + keysIn[partition]!, 0);
         return { minimum, planned: plan.bytes };
@@ -200,12 +203,7 @@ export class Moves {
 
   #keysPer(partitions: number): readonly number[] {
     if (this.#keysIn.length === partitions) return this.#keysIn;
-    const keysIn = Array.from({ length: partitions }, () => 0);
-    for (let i = 0; i < this.#keys; i++) {
-      const position = nodeDigest.md5(new TextEncoder().encode(keyOf(i)));
-      keysIn[partitionOf(position, partitions)]! += 1;
-    }
-    return (this.#keysIn = keysIn);
+    return (this.#keysIn = keysByPartition(this.#keys, partitions).map(({ length }) => length));
   }
 
   /** The node from which that at `index` has taken most. */

@@ -29,23 +29,26 @@ const COMMIT_DEADLINE_MS = 600_000;
 type Open = { readonly storage: Storage; readonly forest: Forest; readonly unlock: () => void };
 
 /**
- * Fills the directories of stopped nodes of one cluster, each of which owns every partition. Throws
- * Error if one of them holds anything already.
+ * Fills the directories of stopped nodes of one cluster. `owners` has the owners of each partition,
+ * as indexes in `dirs`; without it, each node must own every partition. Throws Error if a directory
+ * holds anything already.
  */
 export const fill = async (
   dirs: readonly string[],
   keys: number,
   valueBytes: number,
+  owners?: readonly (readonly number[])[],
 ): Promise<void> => {
   const opened = dirs.map(open);
   try {
-    const partitions = partitionsOf(opened);
+    const partitions = partitionsOf(opened, owners !== undefined);
     const value = new Uint8Array(valueBytes).map((_, i) => (i * 31) & 0xff);
     const nowMs = Date.now();
     for (const [index, indexes] of indexesByPartition(keys, partitions).entries()) {
       const partition = partitionId(index);
       const rows = rowsOf(partition, indexes, (i) => recordOf(i, value, nowMs));
-      await Promise.all(opened.map((each) => commit(each, partition, partitions, rows)));
+      const holders = owners?.[index]!.map((at) => opened[at]!) ?? opened;
+      await Promise.all(holders.map((each) => commit(each, partition, partitions, rows)));
     }
   } finally {
     for (const { storage, unlock } of opened) {
@@ -61,14 +64,14 @@ const open = (dir: string): Open => {
   return { storage, forest: new Forest(storage), unlock };
 };
 
-const partitionsOf = (opened: readonly Open[]): number => {
+const partitionsOf = (opened: readonly Open[], hasOwners: boolean): number => {
   const counts = opened.map(({ storage }) => {
     const used = [LOG_TABLE, 'records'] as const;
     if (used.some((table) => storage.range(table, { limit: 1 }).length > 0)) {
       throw new Error('only a directory without records can be filled');
     }
     const membership = foldHistory(loadBook(storage).history);
-    if (membership === undefined || membership.members.length > membership.n) {
+    if (membership === undefined || (!hasOwners && membership.members.length > membership.n)) {
       throw new Error('only directories of nodes that own all keys can be filled');
     }
     return membership.partitions;

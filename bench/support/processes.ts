@@ -68,6 +68,16 @@ export const mappedMb = (pid: number, file: string): number => {
   return sum(own.map((each) => Number(/^Rss:\s+(\d+)/m.exec(each)?.[1] ?? 0))) / 1024;
 };
 
+/**
+ * What a process has received and sent on its sockets, roughly: all that it read, and all that it
+ * wrote but not to a disk. LMDB reads through a mapping, which is not counted.
+ */
+export const socketBytes = (pid: number): { readonly received: number; readonly sent: number } => {
+  const io = readFileSync(`/proc/${pid}/io`, 'utf8');
+  const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(io)![1]);
+  return { received: field('rchar'), sent: field('wchar') - field('write_bytes') };
+};
+
 /** The processors that this process may run on; undefined where taskset(1) is missing. */
 export const processors = (): readonly number[] | undefined => {
   const { status, stdout } = spawnSync('taskset', ['-cp', String(process.pid)]);
@@ -125,9 +135,12 @@ export const whenInterrupted = (cleanUp: () => Promise<void>): (() => void) => {
   };
 };
 
-/** Prints why a benchmark failed and sets its exit code, unless an interruption was the cause. */
-export const reportFailure = (error: unknown): void => {
-  if (isEnding) return;
+/**
+ * Prints why a benchmark failed, and sets its exit code. If an interruption was the cause, it never
+ * returns: the process ends once everything has been cleaned up.
+ */
+export const reportFailure = async (error: unknown): Promise<void> => {
+  if (isEnding) await new Promise(() => undefined);
   console.error(`error: ${error instanceof Error ? error.message : error}`);
   process.exitCode = 1;
 };
