@@ -7,6 +7,7 @@ import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Watch } from '../../ports/watch.ts';
 import { badArgument, checkedKey } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
@@ -24,6 +25,7 @@ export type OperatorParts = {
   readonly self: NodeId;
   readonly map: ClusterMap;
   readonly ring: RingView;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly clocks: PeerClocks;
   readonly store: RecordStore;
   readonly replica: Replica;
@@ -115,9 +117,9 @@ const hintsOf = ({ self, ring, store, clocks }: OperatorParts) => ({
   })),
 });
 
-const topKeysOf = ({ self, meters }: OperatorParts, args: AdminArguments) => {
+const topKeysOf = ({ self, clock, meters }: OperatorParts, args: AdminArguments) => {
   const many = uintArgument(args, 'many', KEYS_MAX + 1) ?? 10;
-  const { asked, sampledOf, keys } = meters.topKeys(many);
+  const { asked, sampledOf, keys } = meters.topKeys(many, clock.monotonicMs());
   const shown = keys.map(({ key, count }) => ({ key: showKey(key), count }));
   return { node: self, asked, sampledOf, keys: shown };
 };

@@ -93,12 +93,16 @@ export class Meters {
   }
 
   /** Requests of the last one or two minutes, and in a sample of them how often for which key. */
-  topKeys(many: number): {
+  topKeys(
+    many: number,
+    nowMs: number,
+  ): {
     readonly asked: number;
     /** How many requests there were for each one in the sample. */
     readonly sampledOf: number;
     readonly keys: readonly { readonly key: Key; readonly count: number }[];
   } {
+    if (nowMs >= this.#periodEndsMs) this.#turn(nowMs);
     const keys = this.#keys.top(many).map(({ item, count }) => ({ key: item, count }));
     const asked = this.#asked + this.#askedBefore;
     return { asked, sampledOf: asked / Math.max(1, this.#sampled + this.#sampledBefore), keys };

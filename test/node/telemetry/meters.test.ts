@@ -154,11 +154,18 @@ meters('keys asked for most have shares of what was asked, however little that w
   for (const many of [1, 2, 5, 20, 1000]) {
     const meters = new Meters();
     for (let i = 0; i < many; i++) meters.asked(keyOfText(`k${i % 3}`), 0);
-    const { asked, sampledOf, keys } = meters.topKeys(10);
+    const { asked, sampledOf, keys } = meters.topKeys(10, 0);
     const estimated = keys.reduce((sum, { count }) => sum + count * sampledOf, 0);
     assert.equal(asked, many);
     assert.ok(Math.abs(estimated - many) < 1e-6, `${estimated} of ${many}`);
   }
+});
+
+meters('a key that nobody has asked for in two minutes is no top key', () => {
+  const meters = new Meters();
+  for (let i = 0; i < 100; i++) meters.asked(keyOfText('k'), 0);
+  const counts = [1000, 70_000, 140_000].map((nowMs) => meters.topKeys(10, nowMs).keys.length);
+  assert.deepEqual(counts, [1, 1, 0]);
 });
 
 meters('buckets hold what is at most their bound, and add up', () => {
