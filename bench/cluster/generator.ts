@@ -197,8 +197,13 @@ class Generator {
   /** Puts with the newest context that this generator saw of the key, as an application would. */
   async #put(
     key: string,
-    { valueBytes, timeoutMs, w, dw }: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw'>,
+    job: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw' | 'lastWriteWins'>,
   ): Promise<void> {
+    const { valueBytes, timeoutMs, w, dw, lastWriteWins } = job;
+    if (lastWriteWins === true) {
+      await this.#client().put(key, valueOf(valueBytes), { timeoutMs, w, dw, lastWriteWins });
+      return;
+    }
     const known = this.#contexts.get(key);
     const context = known === undefined ? undefined : Buffer.from(known, 'latin1');
     const value = valueOf(valueBytes);
