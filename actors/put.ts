@@ -8,6 +8,8 @@
  *      └─refused─▶ done  └──┘ patience: fallbacks for silent replicas, syncs for buffered writes;
  *                             at once if the link to a replica is lost
  *
+ * One coordinator may replicate a whole batch of puts (`batched.ts`).
+ *
  * A delete is a put of a tombstone. Nothing is sent before the dot is minted, so a put that fails
  * in `minting` is *refused*. One that fails later is *unknown*, and so is one whose time runs out in
  * `minting`: the dot may still be minted.
@@ -20,6 +22,7 @@ import {
   isScribe,
   isSettled,
   ownersWithout,
+  recipientIn,
   recordAck,
   recordRefusal,
   replaceSilent,
@@ -81,7 +84,10 @@ export type PutPorts = {
 export type PutInput = {
   readonly request: RequestId;
   readonly self: NodeId;
+  /** Of a batch, its last put. */
   readonly put: PutCommand;
+  /** How many puts the record carries, if it is that of a batch (A16). */
+  readonly batchOf?: number | undefined;
   /** Made by `startWrite` from the preference list. */
   readonly tally: WriteTally;
   readonly ports: PutPorts;
@@ -165,24 +171,21 @@ export const putMachine = setup({
       tally: replaceSilent(context.tally, which).tally,
     })),
     syncMore: ({ context, event }) => {
-      const { input, tally } = context;
+      const { tally } = context;
       // A refusal costs a durable copy only if that node was asked for one.
       if (event.type === 'replica.refused' && !isScribe(tally, event.node)) return;
-      const { ports, request, put } = input;
       const lacking = durableLacking(tally);
       // One more than needed: a node asked before may be stuck on a slow disk.
       if (lacking > 0) {
-        for (const node of toSync(tally).slice(0, lacking + 1)) ports.sync(request, put, node);
+        for (const node of toSync(tally).slice(0, lacking + 1)) askToSync(context, node);
       }
     },
     /** Replaces a node that was asked for a durable copy and refused. */
     syncLate: ({ context, event }) => {
-      const { input, tally } = context;
+      const { tally } = context;
       if (event.type !== 'replica.acked' || event.durable || tally.refused.length === 0) return;
       const isOwed = tally.refused.some((node) => isScribe(tally, node));
-      if (isOwed && durableLacking(tally) > 0) {
-        input.ports.sync(input.request, input.put, event.node);
-      }
+      if (isOwed && durableLacking(tally) > 0) askToSync(context, event.node);
     },
     replyApplied: ({ context }) => {
       const { input, tally, minted } = context;
@@ -275,6 +278,16 @@ const sendTo = (context: PutContext, to: Recipient, durable: boolean): void => {
       ? undefined
       : { register, owners: slots.map(({ owner }) => owner), next };
   ports.write(request, put, minted, to, durable, under);
+};
+
+/**
+ * A `sync` names one put, which a replica that has restarted may know from elsewhere without the
+ * others of its batch. So a batch is sent again instead (A16).
+ */
+const askToSync = (context: PutContext, node: NodeId): void => {
+  const { ports, request, put, self, batchOf = 1 } = context.input;
+  if (batchOf === 1 || node === self) ports.sync(request, put, node);
+  else sendTo(context, recipientIn(context.tally, node), true);
 };
 
 const unknownReply = ({ tally, minted, input }: PutContext): PutReply => ({

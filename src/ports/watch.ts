@@ -7,9 +7,12 @@ import type { RequestSeen } from './request-seen.ts';
 /** The name of a request and its story on all nodes. */
 export const causeOf = (node: NodeId, request: RequestId): string => `${node}.${request}`;
 
+/** Marks a coordinator that requests share. It is recorded if one of them is. */
+export type WatchedBatch = { readonly isRecorded: boolean };
+
 export type Watch = {
   /** A coordinator is about to be born with `input`, on machine `machine`. */
-  born(request: RequestId, machine: string, input: unknown): CoordinatorWatch;
+  born(request: RequestId, machine: string, input: unknown, batch?: WatchedBatch): CoordinatorWatch;
   /** A request on `key` was answered `reply` before a coordinator was born for it. */
   refused(machine: string, key: Key, reply: object): void;
   /** The supervisor of the long-lived actors; called before it starts. */

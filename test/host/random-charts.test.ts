@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import * as xstate from 'xstate';
+import { batchedPutMachine } from '../../actors/batched.ts';
 import { forwardMachine } from '../../actors/forward.ts';
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
@@ -197,7 +198,7 @@ charts('declines what it does not support', () => {
 });
 
 charts('supports every coordinator', () => {
-  for (const machine of [putMachine, getMachine, forwardMachine, scanMachine]) {
+  for (const machine of [putMachine, getMachine, forwardMachine, scanMachine, batchedPutMachine]) {
     assert.notEqual(chartOf(machine), undefined, machine.id);
   }
 });

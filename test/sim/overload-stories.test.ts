@@ -11,36 +11,42 @@ const getOf = (key: string): HandledRequest => ({
   ...{ type: 'get', key: keyOfText(key), r: 2, strict: false, timeoutMs: 3000 },
 });
 
-stories('a node that was late within a second takes eight requests for a key at once', () => {
-  const { world, putOf } = cluster();
-  const { clock, hosts } = world;
-  /** Of so many requests at once. */
-  const refusedOf = (requests: readonly HandledRequest[]): number => {
-    const answers: string[] = [];
-    for (const request of requests) {
-      world.ask(hosts[0]!, request, (reply) => answers.push(codeOf(reply)));
-    }
+stories(
+  'a node that was late within a second takes eight for a key, and batches up to half its room',
+  () => {
+    const { world, putOf } = cluster();
+    const { clock, hosts } = world;
+    /** Of so many requests at once. */
+    const refusedOf = (requests: readonly HandledRequest[]): number => {
+      const answers: string[] = [];
+      for (const request of requests) {
+        world.ask(hosts[0]!, request, (reply) => answers.push(codeOf(reply)));
+      }
+      clock.advance(100);
+      assert.equal(answers.length, requests.length);
+      return answers.filter((code) => code === 'OVERLOADED').length;
+    };
+    const gets = Array.from({ length: 80 }, () => getOf('hot'));
+    const retry = { key: keyOfText('hot'), attempt: 2 };
+    const retries = Array.from({ length: 20 }, (_, i) => putOf(0, `${i}`, retry));
+    assert.equal(refusedOf(gets), 0, 'in time: whoever asks is let in');
+
+    // While somebody waits it looks at itself, and stands still meanwhile.
+    world.ask(hosts[0]!, getOf('hot'), () => undefined);
+    clock.advance(2);
+    hosts[0]!.clock.pause(60);
     clock.advance(100);
-    assert.equal(answers.length, requests.length);
-    return answers.filter((code) => code === 'OVERLOADED').length;
-  };
-  const gets = Array.from({ length: 20 }, () => getOf('hot'));
-  const puts = gets.map((_, i) => putOf(0, `${i}`, { key: keyOfText('hot') }));
-  assert.equal(refusedOf(gets), 0, 'in time: whoever asks is let in');
 
-  // While somebody waits it looks at itself, and stands still meanwhile.
-  world.ask(hosts[0]!, getOf('hot'), () => undefined);
-  clock.advance(2);
-  hosts[0]!.clock.pause(60);
-  clock.advance(100);
+    assert.equal(refusedOf(retries), 12);
+    assert.equal(refusedOf(retries), 12, 'who has an answer waits no more');
+    assert.equal(refusedOf([...gets.slice(0, 4), ...retries]), 16, 'whatever they ask for');
+    const admitted = gets.length - refusedOf(gets);
+    assert.ok(admitted >= 45 && admitted <= 64, 'half of a room that grows back from 90 to 128');
+    assert.equal(refusedOf(Array.from({ length: 100 }, (_, i) => getOf(`other ${i}`))), 0);
 
-  assert.equal(refusedOf(gets), 12);
-  assert.equal(refusedOf(puts), 12, 'who has an answer waits no more');
-  assert.equal(refusedOf([...puts.slice(0, 4), ...gets]), 16, 'whatever they ask for');
-  assert.equal(refusedOf(Array.from({ length: 100 }, (_, i) => getOf(`other ${i}`))), 0);
-
-  clock.advance(1000);
-  assert.equal(refusedOf(gets), 0, 'that was long ago');
-});
+    clock.advance(1000);
+    assert.equal(refusedOf(gets), 0, 'that was long ago');
+  },
+);
 
 stories.run();

@@ -8,6 +8,8 @@ const PHRASES: Readonly<Record<string, string>> = {
   'state reading': 'waiting for replicas',
   'state listing': 'waiting for replicas',
   'state awaiting': 'waiting for the node that it was forwarded to',
+  'state queued': 'waiting to join other requests for this key',
+  'state sharing': 'waiting for the shared coordinator',
   'state lingering': 'replied, waiting for the remaining replicas',
   'state done': 'done',
   'did mint': 'writing a new version locally',
@@ -21,6 +23,8 @@ const PHRASES: Readonly<Record<string, string>> = {
   'event replica.refused': 'replica refused',
   'event replica.lost': 'replica is unreachable',
   'event replica.acked': 'replica acknowledged',
+  'event batch.started': 'a shared coordinator started',
+  'event batch.answered': 'the batch has an outcome for it',
   'event after patience': 'still waiting after patienceMs',
   'ended done': 'finished',
 };

@@ -103,6 +103,12 @@ export const firstRecipients = (tally: WriteTally): readonly Recipient[] => {
   return first;
 };
 
+/** `node` as it was asked: with a hint if it stands in for an owner. */
+export const recipientIn = ({ slots }: WriteTally, node: NodeId): Recipient => {
+  const slot = slots.find(({ asked }) => asked.includes(node));
+  return slot === undefined ? { node } : recipientOf(slot, node);
+};
+
 /** Built field by field: every ack makes a tally, and a spread is slower. */
 export const recordAck = (tally: WriteTally, node: NodeId, durable: boolean): WriteTally => ({
   slots: tally.slots,

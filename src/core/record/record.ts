@@ -14,6 +14,7 @@ import {
   joinSeen,
   latestSeen,
   newestSeen,
+  oldestSeen,
   sameSeen,
   withOverwritten,
   withoutPuts,
@@ -270,6 +271,16 @@ const newestOf = (siblings: readonly Sibling[]): readonly Sibling[] =>
 /** Whether the record holds this put or has seen it overwritten. */
 export const knowsPut = ({ siblings, seen }: RecordOfKey, put: PutId): boolean =>
   siblings.some(({ putId }) => putId === put) || hasSeen(seen, put);
+
+/**
+ * A16: whether `seen` is full of puts that were overwritten at `time` or later, so that truncation
+ * may have dropped one more of those.
+ */
+export const mayForgetSince = (
+  { seen }: RecordOfKey,
+  time: number,
+  limits: RecordLimits,
+): boolean => seen.count >= limits.seenPutsMax && oldestSeen(seen) >= time;
 
 const isEmpty = (record: RecordOfKey): boolean =>
   record.vector.length === 0 && record.siblings.length === 0 && record.seen.count === 0;

@@ -125,9 +125,27 @@ export const withOverwritten = (seen: SeenPuts, puts: readonly PutId[], time: nu
 
 /** The newest `most` by (time, put id) (A6). Usually one must go, if any. */
 export const newestSeen = (seen: SeenPuts, most: number): SeenPuts => {
-  let left = seen;
-  while (left.count > most) left = withoutOldest(left);
-  return left;
+  if (seen.count <= most) return seen;
+  return seen.count === most + 1 ? withoutOldest(seen) : withoutOlder(seen, most);
+};
+
+/** Cuts many at once, as the merge of a batch needs (A16). */
+const withoutOlder = ({ count, bytes }: SeenPuts, most: number): SeenPuts => {
+  const times: number[] = [];
+  for (let at = 0; at < bytes.length; at = endOfEntry(bytes, at)) times.push(timeAt(bytes, at));
+  const sorted = Float64Array.from(times).sort();
+  const excess = count - most;
+  const limit = sorted[excess - 1]!;
+  /** Of the entries that are just as old as `limit`, so many go: those with the smallest put ids. */
+  let ties = excess - sorted.indexOf(limit);
+  const writer = new ByteWriter();
+  let at = 0;
+  for (const time of times) {
+    const end = endOfEntry(bytes, at);
+    if (time > limit || (time === limit && ties-- <= 0)) writer.raw(bytes, at, end);
+    at = end;
+  }
+  return { count: most, bytes: writer.take() };
 };
 
 /** Of equally old ones the first goes, which has the smallest put id. */

@@ -1,5 +1,6 @@
 /** Every machine of coterie, by the name that its actors have in records. */
 import type { AnyStateMachine } from 'xstate';
+import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
 import { exchangeMachine } from '../../../actors/exchange.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
 import { getMachine } from '../../../actors/get.ts';
@@ -13,6 +14,8 @@ export const MACHINES = {
   get: getMachine,
   forward: forwardMachine,
   scan: scanMachine,
+  'batched-put': batchedPutMachine,
+  'batched-get': batchedGetMachine,
   node: nodeMachine,
   ...LONG_LIVED,
   exchange: exchangeMachine,

@@ -1,5 +1,4 @@
 /** Listens to one coordinator, and keeps its story if the request was worth a look. */
-import type { Key } from '../../core/base/ids.ts';
 import type { InspectionEvent } from 'xstate';
 import { liveSiblings } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
@@ -41,11 +40,6 @@ export class Ear implements CoordinatorWatch {
     this.#given = input;
     this.#bornAtMs = recorder.monotonicMs();
     this.input = input;
-    // A forwarded put is counted where it is coordinated.
-    if (recorder.isWatched && machine !== 'forward') {
-      const key = keyOf(input);
-      if (key !== undefined) recorder.touched(key);
-    }
     if (!sampled) return;
     this.#cause = cause ?? recorder.causeOf(request);
     const tell = (happening: Happening): void =>
@@ -126,10 +120,4 @@ type Heard = {
   readonly event: KeptEvent['event'];
   readonly atMs: number;
   readonly before: Heard | undefined;
-};
-
-/** A scan has none. */
-const keyOf = (input: object): Key | undefined => {
-  const { key, put } = input as { readonly key?: Key; readonly put?: { readonly key: Key } };
-  return put?.key ?? key;
 };

@@ -18,7 +18,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { RequestSeen } from '../../ports/request-seen.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { causeOf } from '../../ports/watch.ts';
-import type { CoordinatorWatch, Watch } from '../../ports/watch.ts';
+import type { CoordinatorWatch, Watch, WatchedBatch } from '../../ports/watch.ts';
 import type { PeerMessage, RequestId } from '../../wire/peer-messages.ts';
 import { ActorObserver } from './actor-observer.ts';
 import { Ear } from './ear.ts';
@@ -198,10 +198,23 @@ export class Recorder implements Watch {
     };
   }
 
-  born(request: RequestId, machine: string, input: unknown): CoordinatorWatch {
+  born(
+    request: RequestId,
+    machine: string,
+    input: unknown,
+    batch?: WatchedBatch,
+  ): CoordinatorWatch {
     const every = this.#sampleEvery;
-    const sampled = this.#cause !== undefined || (every > 0 && scattered(request) % every === 0);
-    const ear = new Ear(this, machine, request, input as object, this.#cause, sampled);
+    const isWanted = this.#cause !== undefined || batch?.isRecorded === true;
+    const sampled = isWanted || (every > 0 && scattered(request) % every === 0);
+    // A shared coordinator has a story of its own, which those of its requests name.
+    const cause = batch === undefined ? this.#cause : undefined;
+    const ear = new Ear(this, machine, request, input as object, cause, sampled);
+    // A forwarded put is counted where it is coordinated, and a batch by its requests.
+    if (this.isWatched && machine !== 'forward' && batch === undefined) {
+      const key = keyOf(input as object);
+      if (key !== undefined) this.#hotKeys.touch(key);
+    }
     this.#alive[machine] = (this.#alive[machine] ?? 0) + 1;
     return ear;
   }
@@ -339,10 +352,6 @@ export class Recorder implements Watch {
     return this.#limits.slowMs;
   }
 
-  touched(key: Key): void {
-    this.#hotKeys.touch(key);
-  }
-
   gauges(): {
     readonly latencies: Readonly<Record<string, Percentiles>>;
     readonly actors: readonly ActorGauge[];
@@ -385,6 +394,12 @@ export class Recorder implements Watch {
     for (const sink of this.#sinks) sink.record(record);
   }
 }
+
+/** A scan has none. */
+const keyOf = (input: object): Key | undefined => {
+  const { key, put } = input as { readonly key?: Key; readonly put?: { readonly key: Key } };
+  return put?.key ?? key;
+};
 
 /** The last five to ten seconds, in units of 4 µs. */
 const recentLatencies = (): LatencyWindow => new LatencyWindow(5000, 2, 256);

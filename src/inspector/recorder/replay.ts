@@ -15,6 +15,8 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   put: ['mint', 'write', 'sync', 'keepHint', 'reply'],
   get: ['read', 'repair', 'reply'],
   forward: ['forward', 'reply'],
+  'batched-put': ['reply'],
+  'batched-get': ['reply'],
   scan: ['list', 'reply'],
 };
 

@@ -176,7 +176,7 @@ const callParts = (
 
 /** The key of a coordinator's input (of a scan: its partition), and what it was asked for. */
 export const inputFacts = (input: unknown): { readonly key: string; readonly facts: Facts } => {
-  const { key, partition, put, tally, coordinators } = input as {
+  const { key, partition, put, batchOf, tally, coordinators } = input as {
     readonly key?: Key;
     /** Of a scan, which has no key. */
     readonly partition?: number;
@@ -185,6 +185,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       readonly value: Uint8Array | string;
       readonly mode: string;
     };
+    readonly batchOf?: number;
     readonly tally?: Record<string, unknown>;
     readonly coordinators?: readonly string[];
   };
@@ -197,6 +198,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     facts: {
       key: shown,
       ...(put === undefined ? {} : { value: valueText(put.value) }),
+      ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),
       ...(coordinators === undefined ? {} : { coordinators }),

@@ -6,13 +6,14 @@
  */
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import type { GetPorts, GetReply } from '../../../actors/get.ts';
-import type { PutPorts } from '../../../actors/put.ts';
+import type { Minted, PutPorts } from '../../../actors/put.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { decodeForm, encodeRecord, isHeaderOf } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type {
   Forwarding,
+  PutCommand,
   PutReply,
   ReplicaReply,
   ReplicaRequest,
@@ -40,6 +41,7 @@ export type CoordinatorPortsParts = {
 
 type Decoded = ReturnType<typeof decodeForm>;
 type WriteRequest = Extract<ReplicaRequest, { type: 'write' }>;
+type Urgency = Parameters<PutPorts['mint']>[2];
 type Draft<T> = { -readonly [Name in keyof T]: T[Name] };
 
 export class CoordinatorPorts {
@@ -64,7 +66,7 @@ export class CoordinatorPorts {
 
   readonly put: PutPorts = {
     mint: (request, put, durable) => {
-      const { replica, store, nursery } = this.#parts;
+      const { replica, nursery } = this.#parts;
       const known = this.#known.get(request);
       this.#known.delete(request);
       const minted = replica.mint(put, known);
@@ -73,11 +75,7 @@ export class CoordinatorPorts {
         nursery.deliver(request, { type: 'mint.refused', failure });
         return;
       }
-      const { record, over, hash, context } = minted;
-      nursery.deliver(request, { type: 'replica.minted', record, over, hash, context });
-      if (durable === 'unawaited') return;
-      const strict = put.strict ? put.key : undefined;
-      store.whenDurable(put.key, this.#ackOf(request, strict), durable);
+      this.#minted(request, put, minted, durable);
     },
     write: (request, { key }, { record, over, hash }, { node, hintFor }, durable, under) => {
       const round = this.#parts.rounds.ofRequest(request);
@@ -104,6 +102,23 @@ export class CoordinatorPorts {
     keepHint: ({ key }, owner) => this.#parts.replica.keepHint(key, owner),
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
+
+  /** The ports of a batch's coordinator, whose dots are minted already. */
+  putOfBatch(minted: Minted): PutPorts {
+    const { write, sync, keepHint, reply } = this.put;
+    const mint: PutPorts['mint'] = (request, put, durable) =>
+      this.#minted(request, put, minted, durable);
+    return { mint, write, sync, keepHint, reply };
+  }
+
+  #minted(request: RequestId, put: PutCommand, minted: Minted, durable: Urgency): void {
+    const { store, nursery } = this.#parts;
+    const { record, over, hash, context } = minted;
+    nursery.deliver(request, { type: 'replica.minted', record, over, hash, context });
+    if (durable === 'unawaited') return;
+    const strict = put.strict ? put.key : undefined;
+    store.whenDurable(put.key, this.#ackOf(request, strict), durable);
+  }
 
   readonly forward: ForwardPorts = {
     forward: (request, put, to) => this.#parts.send(to, { type: 'forward', request, put }),

@@ -8,12 +8,13 @@ import { createActor } from 'xstate';
 import type { AnyActorLogic, AnyActorRef } from 'xstate';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
+import type { BatchedEvent } from '../../../actors/batched.ts';
 import type { ForwardEvent } from '../../../actors/forward.ts';
 import type { GetEvent } from '../../../actors/get.ts';
 import type { PutEvent } from '../../../actors/put.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
-import type { CoordinatorWatch, Watch } from '../../ports/watch.ts';
+import type { CoordinatorWatch, Watch, WatchedBatch } from '../../ports/watch.ts';
 import type { ScanEvent } from '../../../actors/scan.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { chartOf } from '../../host/chart.ts';
@@ -21,11 +22,13 @@ import { xstateClock } from '../../host/xstate-clock.ts';
 import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
 
-export type CoordinatorEvent = PutEvent | GetEvent | ForwardEvent | ScanEvent;
+export type CoordinatorEvent = PutEvent | GetEvent | ForwardEvent | ScanEvent | BatchedEvent;
 
 export type Birth = {
   readonly logic: AnyActorLogic;
   readonly input: unknown;
+  /** The requests that share this coordinator, if it is that of a batch. */
+  readonly members?: readonly RequestId[] | undefined;
   /** Answers the client when the machine itself broke: code INTERNAL. */
   readonly onCrash: (error: unknown) => void;
 };
@@ -92,7 +95,8 @@ export class Nursery {
 
   /** Starts the coordinator of `request`; ask `isFull` first. */
   bear(request: RequestId, birth: Birth): void {
-    const watch = this.#watch?.born(request, machineOf(birth.logic), birth.input);
+    const batch = this.#watch && birth.members && this.#batchOf(birth.members);
+    const watch = this.#watch?.born(request, machineOf(birth.logic), birth.input, batch);
     const input = watch === undefined ? birth.input : watch.input;
     const ends = {
       done: () => this.#bury(request, 'done'),
@@ -119,6 +123,11 @@ export class Nursery {
     this.#alive.set(request, { request, life: actor as AnyActorRef, watch });
     actor.subscribe({ complete: ends.done, error: ends.crashed });
     actor.start();
+  }
+
+  #batchOf(members: readonly RequestId[]): WatchedBatch {
+    const isRecorded = members.some((each) => this.#alive.get(each)?.watch?.inspect !== undefined);
+    return { isRecorded };
   }
 
   /** A request on `key` was answered `reply` without a coordinator. */

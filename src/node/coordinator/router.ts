@@ -6,12 +6,15 @@
  *   put ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ owner here ─────────▶ put coordinator
  *                                               └▶ owner elsewhere ─────▶ forward
  *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
+ *
+ * Requests for a hot key share their coordinators (`batches.ts`).
  */
 import type { GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
+import type { PutPorts } from '../../../actors/put.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { LastSeen } from '../../core/collections/last-seen.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
@@ -21,13 +24,16 @@ import type { Degradable } from '../../core/quorum/read-tally.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { GetRequest } from '../../wire/client-messages.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { causeOf } from '../../ports/watch.ts';
 import type { FailedReply, PutCommand, PutReply, RequestId } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../config/config.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { Replica } from '../replica/replica.ts';
+import { Batches, mayShare } from './batches.ts';
+import type { BatchCounts, GetCommand, Members } from './batches.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { Crowds } from './crowds.ts';
 import type { Nursery } from './nursery.ts';
@@ -44,11 +50,10 @@ import {
 } from './refusals.ts';
 import { Throttle } from './throttle.ts';
 
-export type GetCommand = Omit<GetRequest, 'type'>;
-
 export type RouterParts = {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly trace: Trace;
   readonly config: Config;
   readonly ring: RingView;
   readonly replica: Replica;
@@ -64,7 +69,10 @@ export class Router {
   readonly #parts: RouterParts;
   readonly #throttle: Throttle;
   readonly #getPorts: GetPorts;
+  readonly #batches: Batches;
   readonly #crowds = new Crowds();
+  /** Those of them that are in batches. */
+  readonly #batched = new Crowds();
   /** Puts that other nodes forwarded. */
   readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
   /** The most puts that waited here at once, in this turn and in the one before. */
@@ -82,6 +90,17 @@ export class Router {
         nursery.deliver(request, { type: 'replica.lost', node });
       },
     };
+    this.#batches = new Batches(parts, {
+      read: (get, members, reply) => this.#read(get, reply, members),
+      readAhead: (put, members, then) => {
+        if (!this.#looksFirst(put)) return then(EMPTY_RECORD);
+        this.#read(this.#lookOf(put), (answer) => then(knownFrom(answer)), members);
+      },
+      replicate: (put, minted, members, reply) => {
+        const request = parts.ports.putReplies.expect(reply);
+        this.#replicate(request, put, put.timeoutMs, parts.ports.putOfBatch(minted), members);
+      },
+    });
   }
 
   put(put: ClientPut, reply: (reply: PutReply) => void): void {
@@ -116,6 +135,10 @@ export class Router {
     return nursery.alive === 0 ? 0 : ports.putReplies.size + ports.getReplies.size;
   }
 
+  get batchCounts(): BatchCounts {
+    return this.#batches.counts;
+  }
+
   /** How many requests may wait now. */
   get room(): number {
     return this.#throttle.room;
@@ -124,7 +147,20 @@ export class Router {
   #overload(key: Key): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
-    return this.#throttle.refusal(this.#crowds.of(this.#parts.ring.placeOf(key).position));
+    const { position } = this.#parts.ring.placeOf(key);
+    return this.#throttle.refusal(this.#crowds.of(position), this.#batched.of(position));
+  }
+
+  #isHot(key: Key): boolean {
+    return this.#crowds.of(this.#parts.ring.placeOf(key).position) >= HOT_FROM;
+  }
+
+  /** Tells the requests of a batch which coordinator works for them. */
+  #announce(request: RequestId, members: Members): void {
+    const { self, nursery } = this.#parts;
+    const story = causeOf(self, request);
+    const event = { type: 'batch.started', story, requests: members.length } as const;
+    for (const member of members) nursery.deliver(member, event);
   }
 
   /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
@@ -142,6 +178,18 @@ export class Router {
   #counted<T>(kind: 'read' | 'write', key: Key, reply: (result: T) => void): (result: T) => void {
     const { admission, ring } = this.#parts;
     return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).position, reply));
+  }
+
+  #countedInBatch<T>(
+    kind: 'read' | 'write',
+    key: Key,
+    reply: (result: T) => void,
+  ): (result: T) => void {
+    return this.#counted(
+      kind,
+      key,
+      this.#batched.joined(this.#parts.ring.placeOf(key).position, reply),
+    );
   }
 
   /** How a get that names no mode shows concurrent writes of `key`. */
@@ -193,17 +241,17 @@ export class Router {
 
   /** Coordinates a put here, after a read if it depends on the present value. */
   #begin(put: ResolvedPut, reply: (reply: PutReply) => void): void {
-    const { self, ring, nursery } = this.#parts;
-    const owners = ring.ownersOf(put.key);
-    const isAllThereIs = owners.length === 1 && owners[0] === self;
-    if (!looksFirst(put) || isAllThereIs) {
-      return this.#coordinate(put, EMPTY_RECORD, put.timeoutMs, reply);
+    const { nursery } = this.#parts;
+    if (mayShare(put) && this.#isHot(put.key)) {
+      return this.#batches.put(put, this.#countedInBatch('write', put.key, reply));
     }
-    this.#look(put, this.#usualR(put.key, owners.length), (looked) => {
-      if (looked.type === 'failed') reply(looked);
+    if (!this.#looksFirst(put)) return this.#coordinate(put, EMPTY_RECORD, put.timeoutMs, reply);
+    const look = this.#lookOf(put);
+    this.#getAlone(look, (answer) => {
+      if (answer.type === 'failed' && put.onlyIf !== undefined) reply(answer);
       // The nursery may have filled up meanwhile; nothing is written yet.
       else if (nursery.isFull) this.#refuse('put', put.key, overloaded(nursery.alive), reply);
-      else this.#coordinate(put, looked.known, looked.leftMs, reply);
+      else this.#coordinate(put, knownFrom(answer), put.timeoutMs - look.timeoutMs, reply);
     });
   }
 
@@ -235,6 +283,20 @@ export class Router {
     timeoutMs: number,
     reply: (reply: PutReply) => void,
   ): void {
+    const { ports } = this.#parts;
+    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
+    if (known !== EMPTY_RECORD) ports.know(request, known);
+    this.#replicate(request, put, timeoutMs, ports.put);
+  }
+
+  /** Starts the coordinator of one put, or of the batch of `members`. */
+  #replicate(
+    request: RequestId,
+    put: ResolvedPut,
+    timeoutMs: number,
+    putPorts: PutPorts,
+    members?: Members,
+  ): void {
     const { self, config, ring, nursery, ports } = this.#parts;
     const { partition } = ring.placeOf(put.key);
     // C2: acks count under this register only, and must include W of the owners after its next step.
@@ -246,20 +308,20 @@ export class Router {
         }
       : undefined;
     const plan = ring.writePlanIn(partition, this.#turnOfPut());
-    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
-    if (known !== EMPTY_RECORD) ports.know(request, known);
     const input = {
       request,
       self,
       put,
+      batchOf: members?.length,
       tally: startWrite(plan, put, strictly),
-      ports: ports.put,
+      ports: putPorts,
       timeoutMs,
       patienceMs: config.patienceMs,
       lingerMs: config.lingerMs,
     };
     const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
-    nursery.bear(request, { logic: putMachine, input, onCrash });
+    if (members !== undefined) this.#announce(request, members);
+    nursery.bear(request, { logic: putMachine, input, members, onCrash });
   }
 
   /** C2: whether R is 1 because W is N, and W is less here only because owners are still too few. */
@@ -277,7 +339,7 @@ export class Router {
       this.#together = { turn, most: 0, mostBefore: this.#together.most };
     }
     const together = this.#together;
-    together.most = Math.max(together.most, ports.putReplies.size + 1);
+    together.most = Math.max(together.most, ports.putReplies.size);
     return Math.max(together.most, together.mostBefore) > 1 ? turn : undefined;
   }
 
@@ -285,19 +347,32 @@ export class Router {
    * A11, A12: a put that depends on the present value reads R replicas first. Last-write-wins goes
    * on if that fails; a conditional put is refused.
    */
-  #look(put: PutCommand, r: number, done: (looked: Looked) => void): void {
-    const timeoutMs = Math.max(1, Math.floor(Math.min(put.timeoutMs / 2, LOOK_MS)));
-    const { key, strict } = put;
-    this.get({ key, r, strict, timeoutMs }, (answer) => {
-      if (answer.type === 'failed' && put.onlyIf !== undefined) return done(answer);
-      const known = answer.type === 'failed' ? EMPTY_RECORD : answer.record;
-      done({ type: 'looked', known, leftMs: put.timeoutMs - timeoutMs });
-    });
+  #looksFirst({ key, mode, onlyIf }: PutCommand): boolean {
+    if (mode !== 'last-write-wins' && onlyIf === undefined) return false;
+    const owners = this.#parts.ring.ownersOf(key);
+    return owners.length !== 1 || owners[0] !== this.#parts.self;
+  }
+
+  #lookOf({ key, strict, timeoutMs: allMs }: PutCommand): GetCommand {
+    const timeoutMs = Math.max(1, Math.floor(Math.min(allMs / 2, LOOK_MS)));
+    return { key, r: this.#usualR(key, this.#parts.ring.ownersOf(key).length), strict, timeoutMs };
   }
 
   get(get: GetCommand, reply: (reply: GetReply) => void): void {
     const overload = this.#overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    if (this.#isHot(get.key)) this.#batches.get(get, this.#countedInBatch('read', get.key, reply));
+    else this.#read(get, reply);
+  }
+
+  #getAlone(get: GetCommand, reply: (reply: GetReply) => void): void {
+    const overload = this.#overload(get.key);
+    if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
+    this.#read(get, reply);
+  }
+
+  /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
+  #read(get: GetCommand, reply: (reply: GetReply) => void, members?: Members): void {
     const { clock, config, ring, nursery, ports } = this.#parts;
     const { partition } = ring.placeOf(get.key);
     const owners = ring.ownersIn(partition);
@@ -315,7 +390,10 @@ export class Router {
     if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
     const hear =
       tooFew === undefined ? reply : (result: GetReply) => reply(explained(result, tooFew));
-    const request = ports.getReplies.expect(this.#counted('read', get.key, hear));
+    const request = ports.getReplies.expect(
+      members === undefined ? this.#counted('read', get.key, hear) : hear,
+    );
+    if (members !== undefined) this.#announce(request, members);
     const input = {
       request,
       key: get.key,
@@ -329,6 +407,7 @@ export class Router {
     nursery.bear(request, {
       logic: getMachine,
       input,
+      members,
       onCrash: () => ports.get.reply(request, crashed('refused')),
     });
   }
@@ -353,7 +432,7 @@ export class Router {
     const owners = this.#parts.ring
       .preferenceOf(key)
       .filter(({ role, health }) => role === 'owner' && health !== 'down');
-    this.get({ key, r: Math.max(1, owners.length), strict: true, timeoutMs }, reply);
+    this.#getAlone({ key, r: Math.max(1, owners.length), strict: true, timeoutMs }, reply);
   }
 
   /** Other nodes within reach: healthy ones first, led by the one that answered the get fastest. */
@@ -368,16 +447,15 @@ export class Router {
   }
 }
 
-type Looked =
-  { readonly type: 'looked'; readonly known: RecordOfKey; readonly leftMs: number } | FailedReply;
-
+/** A key is hot at a node where so many requests for it are unanswered (A16). */
+const HOT_FROM = 4;
 /** Enough, since a duplicate arrives soon after its original. */
 const TAKEN_MAX = 4096;
 /** The longest read ahead of a put, ms. */
 const LOOK_MS = 1000;
 
-const looksFirst = ({ mode, onlyIf }: PutCommand): boolean =>
-  mode === 'last-write-wins' || onlyIf !== undefined;
+const knownFrom = (answer: GetReply): RecordOfKey =>
+  answer.type === 'failed' ? EMPTY_RECORD : answer.record;
 
 /** A read that could not even degrade fails as one that may not: it names the owners out of reach. */
 const explained = (reply: GetReply, tooFew: FailedReply): GetReply =>

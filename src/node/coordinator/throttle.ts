@@ -65,14 +65,16 @@ export class Throttle {
 
   /**
    * The answer to a request that is one too many, at this node or for its key, for which `alike`
-   * wait already: a single hot key would fill all the room of a node that is late.
+   * wait already: a single hot key would fill all the room of a node that is late. The `batched`
+   * among them are cheap, so they only must leave half of the room to other keys.
    */
-  refusal(alike: number): FailedReply | undefined {
+  refusal(alike: number, batched = 0): FailedReply | undefined {
     const waiting = this.#parts.waiting();
     if (waiting >= this.#peak) this.#peak = waiting + 1;
     if (!this.#isLooking) this.#wake();
     const isFull = waiting >= this.#room;
-    const isCrowded = alike >= this.#roomForOneKey;
+    const most = this.#roomForOneKey;
+    const isCrowded = alike - batched >= most || alike >= Math.max(most, this.#room / 2);
     if (isCrowded) this.#crowdedAtMs = this.#lookedMs;
     if (!isFull && !isCrowded) return undefined;
     const retryAfterMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 4 * this.#lateMs));

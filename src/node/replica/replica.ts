@@ -25,6 +25,7 @@ import {
   contextOf,
   joinContexts,
   knowsPut,
+  mayForgetSince,
   merge,
   sameRecord,
   withoutExpired,
@@ -81,6 +82,20 @@ export type ReplicaParts = {
 
 export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
 
+export type MintedBatch = {
+  /** For each put that was taken, in order: the context for its client, or why it is refused. */
+  readonly outcomes: readonly (Uint8Array | MintRefusal)[];
+  /** The record with all of them, and the last context; undefined if every one is refused. */
+  readonly minted: Extract<MintReply, { readonly type: 'minted' }> | undefined;
+};
+
+/** `context`: what the writer had seen. `time`: the latest in the record's vector (A5). */
+type Written = StoredRecord & {
+  readonly type: 'written';
+  readonly context: CausalContext;
+  readonly time: number;
+};
+
 /** `record`: as `encodeRecord` makes it; undefined if this replica has none. */
 export type ReadAnswer = {
   readonly role: 'owner' | 'fallback';
@@ -102,8 +117,69 @@ export class Replica {
    * `known` is what the coordinator has read of the key (A11).
    */
   mint(put: PutCommand, known = EMPTY_RECORD): MintReply {
+    const { outcomes, minted } = this.mintBatch([put], known);
+    return minted ?? (outcomes[0] as MintRefusal);
+  }
+
+  /**
+   * A16: mints the dots of puts of one key in their order, each as if it came alone, and buffers
+   * the record that results. It takes the first put, and as many more as that record can remember.
+   */
+  mintBatch(puts: readonly PutCommand[], known: RecordOfKey): MintedBatch {
     const { clock, clocks, digest, limits, self, ring, store } = this.#parts;
+    const { key } = puts[0]!;
     const nowMs = clock.wallMs();
+    const slot = this.#open(key, 'lent');
+    const held = slot.held === 'nothing' ? NOTHING : slot.held;
+    const before = withoutExpired(merge(held.record, known, limits.record), clocks.passedMs());
+    let now: StoredRecord = { record: before, me: held.me };
+    let context: Uint8Array | undefined;
+    /** The time of the batch's first dot. */
+    let sinceMs = Infinity;
+    const outcomes: MintedBatch['outcomes'][number][] = [];
+    for (const put of puts) {
+      const next = this.#written(put, now, nowMs);
+      if (next.type === 'refused') {
+        outcomes.push(next);
+        continue;
+      }
+      if (sinceMs === Infinity && next.record !== before) sinceMs = next.time;
+      const isFull = mayForgetSince(next.record, sinceMs, limits.record);
+      if (isFull && context !== undefined) break;
+      now = next;
+      const after = contextAfter(next.context, put.putId, next.time, limits.record);
+      context = sealContext(after, self, this.#sealOf(key));
+      if (outcomes.push(context) >= limits.record.seenPutsMax || isFull) break;
+    }
+    if (context === undefined) return { outcomes, minted: undefined };
+
+    const form = encodeForm(now.record, 'with-values');
+    const hasNewDot = now.record !== before;
+    const isMadeOfHeld = hasNewDot && known === EMPTY_RECORD;
+    const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
+    const hash = isMadeOfHeld ? hashOfForm(digest, key, form) : undefined;
+    // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
+    if (hasNewDot || !sameRecord(now.record, held.record)) {
+      const owners = ring.ownersIn(slot.place.partition);
+      const others = owners.includes(self) ? [] : owners;
+      if (!store.hints.hasRoomFor(others, key)) {
+        const why = 'this node does not own the key and its hint store is full';
+        const all = outcomes.map((it) =>
+          it instanceof Uint8Array ? refuse('OVERLOADED', why) : it,
+        );
+        return { outcomes: all, minted: undefined };
+      }
+      store.change(() => {
+        store.put(slot, { form, me: now.me, hash });
+        for (const owner of others) store.hints.keep(owner, key, clocks.nowMs());
+      });
+    }
+    return { outcomes, minted: { type: 'minted', record: form.bytes, over, hash, context } };
+  }
+
+  /** The record after `put`, which is the same one if it knows the put already. Stores nothing. */
+  #written(put: PutCommand, { record, me }: StoredRecord, nowMs: number): Written | MintRefusal {
+    const { clocks, limits, store } = this.#parts;
     const diskRefusal = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (diskRefusal !== undefined) return refuse(diskRefusal.code, diskRefusal.message);
     const untimely = timeRefusal(put, clocks, nowMs, limits);
@@ -111,10 +187,7 @@ export class Replica {
     const context = this.#contextOf(put);
     if (context instanceof CoterieError) return { type: 'refused', error: context };
 
-    const slot = this.#open(put.key, 'lent');
-    const held = slot.held === 'nothing' ? NOTHING : slot.held;
-    const record = withoutExpired(merge(held.record, known, limits.record), clocks.passedMs());
-    const living = this.#livingMe(held.me, record);
+    const living = this.#livingMe(me, record);
     if (living !== undefined && (entryOf(context.vector, living.actor)?.n ?? 0) > living.n) {
       return refuse(
         'BAD_CONTEXT',
@@ -131,40 +204,18 @@ export class Replica {
     if (result.type === 'reused') {
       return refuse('PUT_ID_REUSED', `put id ${putId} was already used for a different value`);
     }
-    if (result.type === 'minted') {
-      const refusal =
-        conditionRefusal(put, record, context, clocks) ??
-        siblingRefusal(put.key, result.record, limits);
-      if (refusal !== undefined) return refusal;
-    }
-    const form = encodeForm(result.record, 'with-values');
-    const isMadeOfHeld = result.type === 'minted' && known === EMPTY_RECORD;
-    const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
-    const hash = isMadeOfHeld ? hashOfForm(digest, put.key, form) : undefined;
-    // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
-    if (result.type === 'minted' || !sameRecord(result.record, held.record)) {
-      const owners = ring.ownersIn(slot.place.partition);
-      const others = owners.includes(self) ? [] : owners;
-      if (!store.hints.hasRoomFor(others, put.key)) {
-        return refuse('OVERLOADED', 'this node does not own the key and its hint store is full');
-      }
-      const me = result.type === 'minted' ? { actor, n: result.dot.n } : held.me;
-      store.change(() => {
-        store.put(slot, { form, me, hash });
-        for (const owner of others) store.hints.keep(owner, put.key, clocks.nowMs());
-      });
-    }
     const time = result.record.vector.reduce((latest, dot) => Math.max(latest, dot.time), nowMs);
+    if (result.type === 'known') return { type: 'written', record, me, context, time };
+    const refusal =
+      conditionRefusal(put, record, context, clocks) ??
+      siblingRefusal(put.key, result.record, limits);
+    if (refusal !== undefined) return refusal;
     return {
-      type: 'minted',
-      record: form.bytes,
-      over,
-      hash,
-      context: sealContext(
-        contextAfter(context, putId, time, limits.record),
-        self,
-        this.#sealOf(put.key),
-      ),
+      type: 'written',
+      record: result.record,
+      me: { actor, n: result.dot.n },
+      context,
+      time,
     };
   }
 

@@ -164,7 +164,7 @@ replicas('mints nothing that it has no room for: for other owners, or on its dis
   assert.deepEqual(answers.slice(99), ['minted', 'OVERLOADED']);
   assert.equal(store.open(keyOfText('k100')).held, 'nothing');
 
-  const full = { refusalOf: () => DISK_REFUSALS.low } as never;
+  const full = { refusalOf: () => DISK_REFUSALS.low, open: store.open.bind(store) } as never;
   assert.equal(mintAt(101, replicaOf({ store: full, ring } as StoreBench)), 'INSUFFICIENT_STORAGE');
 });
 
