@@ -103,12 +103,12 @@ export class FilledCluster {
     return (await this.#operator(index).status()) as unknown as Status;
   }
 
-  /** Starts a node that is no member yet, and returns its index once the first node knows of it. */
+  /** Starts a node that is no member yet, and returns its index once it has heard of the cluster. */
   async addSpare(): Promise<number> {
     const node = await this.nodes.spare();
     const index = this.nodes.pids.length - 1;
     await this.nodes.listening(index);
-    await this.#until(`${node} to be known`, async () => {
+    await this.#until(`${node} to find the cluster`, async () => {
       const { cluster } = await this.status(index);
       return cluster === (await this.status(0)).cluster;
     });

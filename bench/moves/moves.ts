@@ -8,6 +8,7 @@ import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.t
 import type { Status } from '../../src/node/telemetry/status.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import type { Nodes } from '../cluster/nodes.ts';
+import { socketBytes } from '../support/processes.ts';
 import { arrivalsOf, keysByPartition, ownersIn } from './ownership.ts';
 import { NOTHING, Tally, minus, plus } from './tally.ts';
 import type { Load } from './tally.ts';
@@ -98,6 +99,7 @@ export class Moves {
   /** A join during which first the main source, then the newcomer is killed and started again. */
   async crashingJoin(): Promise<Killed> {
     let base = await this.#carried();
+    const sentBefore = this.#sentBytes();
     const { index, minimum, planned } = await this.#joining();
     const kills: Killed['kills'][number][] = [];
     let carried = NOTHING;
@@ -110,7 +112,7 @@ export class Moves {
         const now = plus(carried, minus(await this.#carried(), base)).records;
         return now >= share * minimum || (now > 0 && transfers.arriving === 0);
       });
-      const killed = victim === 'newcomer' ? index : await this.#sourceOf(index);
+      const killed = victim === 'newcomer' ? index : this.#mainSource(sentBefore);
       const { arriving: filling } = (await this.#ask(index, statusOf)).transfers;
       const [total, own] = [await this.#carried(), await this.#carriedBy(killed)];
       this.#nodes.kill(killed);
@@ -206,11 +208,18 @@ export class Moves {
     return (this.#keysIn = keysByPartition(this.#keys, partitions).map(({ length }) => length));
   }
 
-  /** The node from which that at `index` has taken most. */
-  async #sourceOf(index: number): Promise<number> {
-    const { peers } = await this.#ask(index, repairOf);
-    const [most] = [...peers].sort((a, b) => b.pulled - a.pulled);
-    return most === undefined ? 0 : indexOf(most.peer);
+  /** What each member has sent on its sockets, by its index. */
+  #sentBytes(): ReadonlyMap<number, number> {
+    return new Map(
+      [...this.#up].map((index) => [index, socketBytes(this.#nodes.pids[index]!).sent]),
+    );
+  }
+
+  /** The member that has sent most since `before`. Clients ask all members alike. */
+  #mainSource(before: ReadonlyMap<number, number>): number {
+    const now = this.#sentBytes();
+    const since = (index: number): number => now.get(index)! - before.get(index)!;
+    return [...before.keys()].sort((a, b) => since(b) - since(a))[0]!;
   }
 
   /** What all nodes together have pulled and pushed since they started. */
@@ -223,6 +232,12 @@ export class Moves {
     const tally = await this.#hearExchanges(index);
     const { node, sent } = await this.#ask(index, transfersOf);
     if (node === idOf(index)) tally.sent = sent;
+    // A node without streams does not report them.
+    const status: Pick<Status, 'node'> & { readonly streams?: Load } = await this.#ask(
+      index,
+      statusOf,
+    );
+    if (status.node === idOf(index)) tally.streamed = status.streams ?? NOTHING;
     return tally.total;
   }
 

@@ -20,10 +20,12 @@ type Report = Pick<ExchangeReport, 'peer' | 'pulled' | 'pushed' | 'pulledBytes' 
 export class Tally {
   /** Given away since its start (`transfers.status`). */
   sent = NOTHING;
+  /** Received in streams since its start (`status`). */
+  streamed = NOTHING;
   readonly #exchanged = new Map<string, Load>();
 
   get total(): Load {
-    return [...this.#exchanged.values()].reduce(plus, this.sent);
+    return [...this.#exchanged.values()].reduce(plus, plus(this.sent, this.streamed));
   }
 
   /** Exchanged since its start (`repair.status`). */
