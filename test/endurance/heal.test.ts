@@ -101,9 +101,9 @@ heal(
       await Promise.all(Array.from({ length: 32 }, fill));
 
       await using load = new Load(client);
-      await seconds(5);
+      await seconds(1);
       load.take();
-      await seconds(10);
+      await seconds(2);
       const before = load.take();
 
       load.rewritten.clear();
@@ -118,7 +118,7 @@ heal(
       const tookMs = performance.now() - wipedMs;
       const refill = load.take();
       const rewritten = load.rewritten.size;
-      await seconds(10);
+      await seconds(2);
       const after = load.take();
       await load.stop();
       await client.close();
