@@ -26,7 +26,6 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../src/cli/run/free-ports.ts';
-import { environmentOfNodes } from './live/harness.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const DEADLINE_MS = 120_000;
@@ -78,7 +77,7 @@ const refuseOtherAddresses = (code) => {
 };
 
 const start = (file, cwd, name) => {
-  const env = { ...environmentOfNodes(), FORCE_COLOR: '0', NAME: name };
+  const env = { ...process.env, FORCE_COLOR: '0', NAME: name };
   const options = { cwd, env, timeout: DEADLINE_MS, killSignal: 'SIGKILL' };
   const child = spawn(process.execPath, [file], options);
   const run = { child, stdout: '', stderr: '', closed: once(child, 'close') };

@@ -13,12 +13,6 @@ import { nextMinorIn } from './next-minor.ts';
 export const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const PATIENCE_MS = 60_000;
 
-/** The environment without the variables of tests: a node refuses a COTERIE_… that is no setting. */
-export const environmentOfNodes = (): NodeJS.ProcessEnv =>
-  Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !name.startsWith('COTERIE_TEST_')),
-  );
-
 export class LiveCluster {
   readonly dir = mkdtempSync(join(tmpdir(), 'coterie-live-'));
   readonly ids: string[];
@@ -72,7 +66,6 @@ export class LiveCluster {
     const main = speaks === 'next-minor' ? nextMinorIn(this.dir) : MAIN;
     const child = fork(main, args, {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      env: environmentOfNodes(),
     });
     this.#running.set(id, child);
     await new Promise<void>((resolve, reject) => {
@@ -159,7 +152,7 @@ const exitOf = (child: ChildProcess): Promise<number | null> =>
 
 /** Begins one command of the CLI; whoever calls it ends it. */
 export const startCli = (args: readonly string[], url?: string): ChildProcess => {
-  const env = { ...environmentOfNodes(), ...(url === undefined ? {} : { COTERIE_URL: url }) };
+  const env = { ...process.env, ...(url === undefined ? {} : { COTERIE_URL: url }) };
   return fork(MAIN, [...args], { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });
 };
 

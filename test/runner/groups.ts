@@ -55,6 +55,8 @@ export const GROUPS: Readonly<Record<string, Group>> = {
 
 /** The slowest kinds start first, so that no core idles while a last slow file runs. */
 const SLOWEST_FIRST: readonly string[] = [
+  'upgrade/',
+  'interop/',
   'sim/swarm',
   'endurance/',
   'live/',
