@@ -13,6 +13,7 @@ import type { IdleMove } from './idle-moves.ts';
 import { killedJoin } from './killed-join.ts';
 import type { Side } from './killed-join.ts';
 import { joinUnderLoad } from './under-load.ts';
+import type { LoadedJoin } from './under-load.ts';
 
 type Options = {
   readonly keys: number;
@@ -20,7 +21,7 @@ type Options = {
   readonly minutes: number;
   readonly rate?: number;
   readonly against?: string;
-  readonly againstSeconds: number;
+  readonly loadSeconds: number;
   readonly pollMs: number;
   readonly json?: string;
 };
@@ -65,23 +66,25 @@ const copyAlone = async ({ copy }: Context): Promise<Result> => {
 };
 
 const load = async ({ setup, options }: Context): Promise<Result> => {
-  const ours = await joinUnderLoad(setup, { perSecond: options.rate });
+  const { against: checkout, loadSeconds: secondsMax } = options;
+  const rateOf = ({ megabytesPerSecond, isCutOff }: LoadedJoin): string =>
+    rate(megabytesPerSecond) + (isCutOff ? ` in its first ${secondsMax} s` : '');
+  const ours = await joinUnderLoad(setup, { perSecond: options.rate, secondsMax });
   const { perSecond, megabytesPerSecond, failed, operations, p99Ms, p99MsBefore } = ours;
-  const { against: checkout, againstSeconds: secondsMax } = options;
+  console.error(`  ${rate(megabytesPerSecond)} for ${figure(ours.seconds)} s, ${failed} failed`);
   const theirs =
     checkout === undefined
       ? undefined
       : await joinUnderLoad({ ...setup, checkout }, { perSecond, secondsMax });
   const what = `join under ${figure(perSecond)} operations a second`;
-  const measured = `${rate(megabytesPerSecond)}; ${failed} of ${figure(operations)} failed`;
-  const span = theirs?.isCutOff === true ? ` in its first ${secondsMax} s` : '';
+  const measured = `${rateOf(ours)}; ${failed} of ${figure(operations)} failed`;
   const first: Line =
     theirs === undefined
       ? [what, measured]
       : [
           what,
           measured,
-          `other build: ${rate(theirs.megabytesPerSecond)}${span}; ${theirs.failed} failed`,
+          `other build: ${rateOf(theirs)}; ${theirs.failed} failed`,
           megabytesPerSecond / theirs.megabytesPerSecond,
         ];
   const latency: Line = [

@@ -260,7 +260,7 @@ export class FilledCluster {
   /** A line for each node, for the report of a move that does not end. */
   async #states(): Promise<string> {
     const lineOf = ({ node, transfers, incomplete, admission, notes }: Status): string =>
-      `${node}: ${JSON.stringify({ ...transfers, incomplete, slices: admission.slices, notes })}`;
+      `${node}: ${JSON.stringify({ ...transfers, incomplete, slices: admission.slices, pressure: admission.pressure, notes })}`;
     const lines = this.nodes.pids.map((_, index) =>
       this.status(index).then(lineOf, (error: unknown) => `${idOf(index)}: ${error}`),
     );

@@ -52,7 +52,7 @@ const flags = wakefulCommand('bench:moves')
       .conflicts(['part', 'calm']),
   )
   .option('--against <checkout>', 'figure load: compare with this one, built with its tests')
-  .option('--against-seconds <seconds>', 'for so long its join is followed', positiveNumber, 20)
+  .option('--load-seconds <seconds>', 'figure load: a join is cut off then', positiveNumber, 20)
   .option('--poll-ms <ms>', 'figure polling: pause between two questions', positiveNumber, 20)
   .option('--json <file>', 'the result, to be kept')
   .parse()
@@ -65,7 +65,7 @@ const flags = wakefulCommand('bench:moves')
     readonly minutes: number;
     readonly figures?: true | readonly Figure[];
     readonly against?: string;
-    readonly againstSeconds: number;
+    readonly loadSeconds: number;
     readonly pollMs: number;
     readonly json?: string;
   }>();

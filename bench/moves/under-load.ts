@@ -1,5 +1,6 @@
 /** A join while clients ask for a quarter of what the cluster can do. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Status } from '../../src/node/telemetry/status.ts';
 import { YCSB, failuresIn } from '../cluster/jobs.ts';
 import type { Job, JobResult } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
@@ -23,7 +24,9 @@ export type LoadedJoin = {
   readonly problems: readonly string[];
 };
 
-type Load = { readonly perSecond?: number | undefined; readonly secondsMax?: number };
+type Load = { readonly perSecond?: number | undefined; readonly secondsMax: number };
+/** A node without streams does not report them. */
+type Received = Pick<Status, 'repair'> & { readonly streams?: { readonly records: number } };
 type Progress = Pick<LoadedJoin, 'seconds' | 'megabytesPerSecond' | 'isCutOff'>;
 
 const SHARE = 0.25;
@@ -52,16 +55,17 @@ const p99MsOf = (runs: readonly JobResult[]): number =>
 const follow = async (
   cluster: FilledCluster,
   spare: number,
-  secondsMax?: number,
+  secondsMax: number,
 ): Promise<Progress> => {
   const beganMs = performance.now();
-  const signal = secondsMax === undefined ? undefined : AbortSignal.timeout(secondsMax * 1000);
+  const signal = AbortSignal.timeout(Math.ceil(secondsMax * 1000));
   try {
     const { seconds, megabytesPerSecond } = await cluster.join(spare, signal);
     return { seconds, megabytesPerSecond, isCutOff: false };
   } catch (error) {
-    if (signal?.aborted !== true) throw error;
-    const rows = sum((await cluster.status(spare)).repair.map(({ pulled }) => pulled));
+    if (!signal.aborted) throw error;
+    const { repair, streams }: Received = await cluster.status(spare);
+    const rows = sum(repair.map(({ pulled }) => pulled)) + (streams?.records ?? 0);
     const seconds = (performance.now() - beganMs) / 1000;
     return { seconds, megabytesPerSecond: cluster.megabytesOf(rows) / seconds, isCutOff: true };
   }
