@@ -143,6 +143,11 @@ export class NodeConnection {
     return this.#mismatch;
   }
 
+  /** Whether no answer is awaited. */
+  get isIdle(): boolean {
+    return this.#waiting.size === 0;
+  }
+
   /** Whether the node can take one more request now. */
   get hasRoom(): boolean {
     return this.#state === 'ready' && this.#waiting.size + 1 <= this.#room;

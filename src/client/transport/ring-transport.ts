@@ -1,9 +1,11 @@
 /**
- * A transport that knows the owners of a key (paper § 6.4). It keeps the ring and a connection to
- * each node, and sends puts to the owner that answered the last read of the key, or to any other.
+ * A transport that knows the owners of a key (paper § 6.4). It keeps the ring and connections to
+ * the nodes, and sends puts to the owner that answered the last read of the key, or to any other.
  * Gets go to an owner, which coordinates them; or this transport coordinates them itself and reads
  * from R owners, with a budgeted hedge. Everything else goes through one node, over the socket
  * transport.
+ *
+ * In a large cluster it connects to an owner when a key needs one, and closes what it does not use.
  *
  *   get ─▶ ring known, owners connected? ─▶ an owner, or R replicas ─▶ value
  *   put ─▶ an owner connected? ───────────▶ that owner
@@ -52,7 +54,16 @@ const HEDGE_EARNED = 0.05;
 /** Keys whose fastest owner is remembered. */
 const FASTEST_MAX = 10_000;
 
-type Peer = { readonly connection: NodeConnection; readonly address: string; meanMs: number };
+/** Of more nodes, only those are connected to whose keys are used. */
+const CONNECTED_AHEAD_MAX = 16;
+
+type Peer = {
+  readonly connection: NodeConnection;
+  readonly address: string;
+  meanMs: number;
+  /** Whether it was asked since the connections were last pruned. */
+  isUsed: boolean;
+};
 
 /** A request that did not go through the socket transport. */
 type Open = {
@@ -76,6 +87,7 @@ export class RingTransport implements Transport {
   /** When to ask for the ring next, unless a change is announced first, on the monotonic clock. */
   #askAtMs = -Infinity;
   #asking: 'ring' | 'nothing' = 'nothing';
+  #prunedAtMs = -Infinity;
   #hedges = HEDGES_MAX;
   #state: 'open' | 'closed' = 'open';
 
@@ -101,10 +113,9 @@ export class RingTransport implements Transport {
     if (this.#state === 'open' && this.#options.clock.monotonicMs() > this.#askAtMs) {
       this.#askForRing();
     }
-    const owners =
-      key === undefined
-        ? []
-        : this.#ownersOf(key).filter((node) => this.#canAsk(node) && !silent?.includes(node));
+    const all = key === undefined ? [] : this.#ownersOf(key);
+    const owners = all.filter((node) => this.#canAsk(node) && !silent?.includes(node));
+    if (owners.length < all.length) this.#connectFor(all, owners.length);
     // The request may have to wait there, so it is not built yet: it counts as sent once it is.
     if (owners.length === 0) return this.#servers.request(build, ended, part, key, silent);
     const request = build() as GetRequest | PutRequest;
@@ -217,6 +228,7 @@ export class RingTransport implements Transport {
     if (peer === undefined || !peer.connection.hasRoom) return undefined;
     const { clock } = this.#options;
     const fromMs = clock.monotonicMs();
+    peer.isUsed = true;
     return peer.connection.ask(request, (answer) => {
       if (answer.type === 'replied') {
         const tookMs = clock.monotonicMs() - fromMs;
@@ -247,9 +259,9 @@ export class RingTransport implements Transport {
     return Math.max(PATIENCE_MS_MIN, Math.ceil(3 * Math.max(...means)));
   }
 
-  /** Empty while no ring is known or no owner is connected: then there is no choice. */
+  /** Empty while no ring is known, or if the node that this client talks to is always an owner. */
   #ownersOf(key: Key): readonly NodeId[] {
-    if (this.#ring === undefined || this.#peers.size === 0) return [];
+    if (this.#ring === undefined || (this.#peers.size === 0 && !this.#isLarge())) return [];
     const { partitions, owners, nodes } = this.#ring;
     const partition = partitionOf(this.#options.md5(bytesOfKey(key)), partitions);
     return (owners[partition] ?? []).map((place) => nodes[place]!.id);
@@ -290,9 +302,42 @@ export class RingTransport implements Transport {
     for (const [node, { connection, address }] of this.#peers) {
       if (known.get(node) !== address) connection.close();
     }
+    if (this.#isLarge()) return this.#prune();
     if (!this.#sparesHops(ring)) return;
     for (const [node, address] of known) {
       if (address !== '' && !this.#peers.has(node)) this.#connect(node, address);
+    }
+  }
+
+  #isLarge(): boolean {
+    return (this.#ring?.nodes.length ?? 0) > CONNECTED_AHEAD_MAX;
+  }
+
+  /** Dials one more of a key's `owners` if fewer than a request needs are `ready`, or on their way. */
+  #connectFor(owners: readonly NodeId[], ready: number): void {
+    if (!this.#isLarge() || this.#state === 'closed') return;
+    const needed = this.#options.gets === 'client' ? owners.length : 1;
+    const opening = owners.filter((node) => this.#peers.get(node)?.connection.wasReady === false);
+    if (ready + opening.length >= needed) return;
+    for (const node of this.#rotated(owners)) {
+      if (this.#peers.has(node) || this.#breakers.isOpen(node)) continue;
+      const { address, health } = this.#ring!.nodes.find(({ id }) => id === node)!;
+      if (address !== '' && health !== 'down') return this.#connect(node, address);
+    }
+  }
+
+  /** Closes the connections that were not used for as long as a ring is kept. */
+  #prune(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#prunedAtMs < RING_MAX_AGE_MS) return;
+    this.#prunedAtMs = nowMs;
+    for (const [node, peer] of this.#peers) {
+      if (!peer.isUsed && peer.connection.isIdle) {
+        this.#peers.delete(node);
+        this.#connections.delete(peer.connection);
+        peer.connection.close();
+      }
+      peer.isUsed = false;
     }
   }
 
@@ -318,12 +363,13 @@ export class RingTransport implements Transport {
       ready: () => undefined,
       leaving: gone,
       closed: () => {
-        this.#connections.delete(connection);
+        // One that was pruned has not failed.
+        if (!this.#connections.delete(connection)) return;
         this.#breakers.failed(node, address);
         gone();
       },
     });
     this.#connections.add(connection);
-    this.#peers.set(node, { connection, address, meanMs: PATIENCE_MS_FIRST / 3 });
+    this.#peers.set(node, { connection, address, meanMs: PATIENCE_MS_FIRST / 3, isUsed: true });
   }
 }

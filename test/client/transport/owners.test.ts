@@ -296,4 +296,56 @@ owners('what owners have not answered ends with the client, and not later', asyn
   }
 });
 
+owners(
+  'of 300 nodes it connects to an owner of each key in use, and closes the others',
+  async () => {
+    let partition = 0;
+    const md5 = () => Uint8Array.of(partition << 7, ...new Uint8Array(15));
+    const { client, clock, dialled } = world(
+      ['ws://n0:1'],
+      { retriesMax: 0 },
+      (seeds, options) => new RingTransport(seeds, { ...options, md5, gets: 'owner' }),
+    );
+    const nodes = Array.from({ length: 300 }, (_, i) => ({
+      ...{ id: nodeId(`n${i}`), address: `ws://n${i}:1`, health: i === 10 ? 'down' : 'healthy' },
+    }));
+    const owned = [
+      [10, 11],
+      [20, 21],
+    ];
+    const ring = { ringVersion: 1, partitions: 2, n: 2, prefixes: [], nodes, owners: owned };
+    const answered = new Set<object>();
+    /** Reads a key of `partition`, and returns who was asked. */
+    const read = async (): Promise<string> => {
+      const reading = client.get('cart');
+      await clock.advance(0);
+      let asked = '';
+      for (const side of [...dialled]) {
+        for (const each of side.heard.filter((heard) => !answered.has(heard))) {
+          answered.add(each);
+          if (each.request.type === 'ring') side.say(each.id, { type: 'ring-is', ...ring });
+          if (each.request.type !== 'get') continue;
+          asked = side.address;
+          side.say(each.id, value('x'));
+        }
+      }
+      await reading;
+      return asked;
+    };
+    const open = () =>
+      dialled.filter(({ state }) => state === 'open').map(({ address }) => address);
+    assert.deepEqual(
+      [await read(), await read(), await read()],
+      ['ws://n0:1', 'ws://n0:1', 'ws://n11:1'],
+    );
+    assert.deepEqual(open(), ['ws://n0:1', 'ws://n11:1']);
+    partition = 1;
+    for (let minute = 0; minute < 3; minute++) {
+      await read();
+      await clock.advance(61_000);
+    }
+    assert.deepEqual(open(), ['ws://n0:1', 'ws://n20:1']);
+  },
+);
+
 owners.run();
