@@ -16,6 +16,9 @@ export const seenByAll = (status: Status, views: readonly Status[]): readonly No
     return { ...node, health: isDisputed ? 'suspect' : node.health, notHealthyFor };
   });
 
+/** A split of a large cluster cuts thousands of links. */
+const LINK_NOTES_MAX = 20;
+
 /** A note for each pair of nodes that both answered, and of which one finds the other down. */
 export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
   const running = new Set(views.map(({ node }) => node));
@@ -26,9 +29,12 @@ export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
       )
       .map(({ id }) => [node, id].sort().join(' and ')),
   );
-  return [...new Set(pairs)]
-    .sort()
+  const cut = [...new Set(pairs)].sort();
+  const notes = cut
+    .slice(0, LINK_NOTES_MAX)
     .map(
       (pair) => `the link between ${pair} is down, though both run: check the network between them`,
     );
+  const more = cut.length - notes.length;
+  return more === 0 ? notes : [...notes, `${more} more links are down`];
 };

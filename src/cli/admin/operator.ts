@@ -76,6 +76,9 @@ export type OfNode<T> =
 /** For a node that the others see down: who looks at a cluster in trouble should not wait for it. */
 const DOWN_TIMEOUT_MS = 1000;
 
+/** Nodes that are asked at once: hundreds of handshakes together would run into their timeouts. */
+const ASKED_AT_ONCE = 32;
+
 /** Asks every node of the cluster. A node that does not answer is listed with the reason. */
 export const askEveryNode = async <T>(
   client: Client,
@@ -83,23 +86,28 @@ export const askEveryNode = async <T>(
   look: (client: Client) => Promise<T>,
 ): Promise<readonly OfNode<T>[]> => {
   const status = await statusOf(client);
-  return Promise.all(
-    nodesIn(status).map(async (node): Promise<OfNode<T>> => {
-      const { id, health } = node;
-      const patience = health === 'down' ? { timeout: DOWN_TIMEOUT_MS } : {};
-      const reached = await reachNode(client, { ...patience, ...flags }, status.cluster, node);
-      if ('unreachable' in reached) return { node: id, ...reached };
-      const own = reached.client;
-      try {
-        return { node: id, answer: await look(own) };
-      } catch (error) {
-        if (!(error instanceof CoterieError)) throw error;
-        return { node: id, unreachable: `${error.code}: ${error.message}` };
-      } finally {
-        await own.close('now');
-      }
-    }),
-  );
+  const askOne = async (node: Status['nodes'][number]): Promise<OfNode<T>> => {
+    const { id, health } = node;
+    const patience = health === 'down' ? { timeout: DOWN_TIMEOUT_MS } : {};
+    const reached = await reachNode(client, { ...patience, ...flags }, status.cluster, node);
+    if ('unreachable' in reached) return { node: id, ...reached };
+    const own = reached.client;
+    try {
+      return { node: id, answer: await look(own) };
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+      return { node: id, unreachable: `${error.code}: ${error.message}` };
+    } finally {
+      await own.close('now');
+    }
+  };
+  const waiting = nodesIn(status).entries();
+  const answers: OfNode<T>[] = [];
+  const askInTurn = async (): Promise<void> => {
+    for (const [index, node] of waiting) answers[index] = await askOne(node);
+  };
+  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askInTurn));
+  return answers;
 };
 
 /** The answers of the nodes that gave one. */

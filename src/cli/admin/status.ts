@@ -36,7 +36,11 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
   return { ...status, nodes: seenByAll(status, ours), notes };
 };
 
-const tableOf = (status: Status): string => {
+/** Below a longer table, the nodes that are not healthy are named once more. */
+const ROWS_AT_A_GLANCE = 16;
+const NAMES_MAX = 10;
+
+export const tableOf = (status: Status): string => {
   const head = ['NODE', 'STATE', 'HEALTH', 'ZONE', 'WEIGHT', 'PARTITIONS', 'HINTS', 'ADDRESS'];
   const rows = status.nodes.map((node) => [
     node.id + (node.id === status.node ? ' *' : ''),
@@ -53,6 +57,7 @@ const tableOf = (status: Status): string => {
   return [
     facts,
     tableText(head, byName(rows)).trimEnd(),
+    ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
     ...hintsOf(status),
     ...backgroundOf(status),
     reapingOf(status),
@@ -61,9 +66,23 @@ const tableOf = (status: Status): string => {
   ].join('\n');
 };
 
+const summaryOf = ({ nodes }: Status): string => {
+  const groups = (['healthy', 'suspect', 'down'] as const).flatMap((health) => {
+    const ids = nodes.filter((node) => node.health === health).map(({ id }) => id);
+    const names = health === 'healthy' ? '' : ` (${someOf(ids)})`;
+    return ids.length === 0 ? [] : [`${ids.length} ${health}${names}`];
+  });
+  return `nodes: ${groups.join(', ')}`;
+};
+
+const someOf = (ids: readonly string[]): string => {
+  const more = ids.length > NAMES_MAX ? ` and ${ids.length - NAMES_MAX} more` : '';
+  return ids.slice(0, NAMES_MAX).join(', ') + more;
+};
+
 const healthText = ({ health, notHealthyFor = [] }: Partial<NodeSeenByAll>): string =>
   health === 'suspect' && notHealthyFor.length > 0
-    ? `suspect (for ${notHealthyFor.join(', ')})`
+    ? `suspect (for ${someOf(notHealthyFor)})`
     : String(health);
 
 /** Explains the HINTS column while there are hints. */
