@@ -14,6 +14,7 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { Faults } from './faults.ts';
 import { picturedKey, picturedRing, ringVersionOf } from './data/pictures.ts';
+import { PAIRED_NODES_MAX } from './data/records.ts';
 import type {
   Ask,
   Fault,
@@ -53,6 +54,8 @@ type Viewer = {
 const LEASE_MS = 4000;
 const FLUSH_MS = 100;
 const GAUGES_MS = 500;
+/** In a large cluster only every third report is sent, since all pass through one node. */
+const LARGE_GAUGES_EVERY = 3;
 const LATENCY_TURN_MS = 5000;
 const LOOP_PROBE_MS = 20;
 const LOOP_PROBES = 64;
@@ -188,7 +191,7 @@ export class Desk {
         stories: recorder.stories().slice(-STORIES_MAX),
         dropped: 0,
       });
-      tell({ type: 'gauges', gauges: this.#gauges() });
+      tell({ type: 'gauges', gauges: this.#shownTo(name, this.#gauges()) });
     }
     this.#sample();
     if (this.#unsubscribe === undefined) this.#wake();
@@ -226,9 +229,13 @@ export class Desk {
       },
     });
     this.#every(FLUSH_MS, () => this.#flush());
+    let reports = 0;
     this.#every(GAUGES_MS, () => {
+      if (this.#isLarge() && ++reports % LARGE_GAUGES_EVERY !== 0) return;
       const gauges = this.#gauges();
-      for (const { tell } of this.#viewers.values()) tell({ type: 'gauges', gauges });
+      for (const [name, { tell }] of this.#viewers) {
+        tell({ type: 'gauges', gauges: this.#shownTo(name, gauges) });
+      }
     });
     this.#every(LATENCY_TURN_MS, () => recorder.turn());
     this.#probeLoop();
@@ -256,6 +263,20 @@ export class Desk {
     }
     this.#sample();
     if (this.#viewers.size === 0) this.#rest();
+  }
+
+  #isLarge(): boolean {
+    return this.#parts.node.ringView.nodes().length > PAIRED_NODES_MAX;
+  }
+
+  /** A viewer's name begins with the node that serves it. */
+  #shownTo(viewer: string, gauges: Gauges): Gauges {
+    const { self } = this.#parts;
+    if (!this.#isLarge() || viewer.startsWith(`${self} `)) return gauges;
+    const nodes = gauges.status.nodes.filter(
+      ({ id, health }) => id === self || health !== 'healthy',
+    );
+    return { ...gauges, status: { ...gauges.status, nodes } };
   }
 
   #gauges(): Gauges {

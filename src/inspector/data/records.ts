@@ -93,8 +93,12 @@ export type InspectorAddress = {
   readonly machine: string;
 };
 
+/** Of more nodes, not every pair is reported or shown. */
+export const PAIRED_NODES_MAX = 16;
+
 export type Gauges = {
   readonly atMs: number;
+  /** In a large cluster, only the node that serves the page lists its healthy peers. */
   readonly status: Status;
   readonly ringVersion: string;
   readonly latencies: { readonly [operation: string]: Percentiles };

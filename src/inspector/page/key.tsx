@@ -1,9 +1,10 @@
 /** One key: its preference list, and what every replica holds of it. */
 import { computed, effect, signal, untracked } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { PAIRED_NODES_MAX } from '../data/records.ts';
 import type { KeyPicture } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel, clockTime } from './bits.tsx';
-import { ask, colourOf, memberIds } from './store.ts';
+import { ask, colourOf, memberIds, welcome } from './store.ts';
 
 type Replica = {
   readonly node: string;
@@ -29,17 +30,29 @@ export const lookUp = async (key: string, hex?: string): Promise<void> => {
   await refreshKey();
 };
 
-/** Asks every node about the key, and shows each answer at once, since a dead node gives none. */
+/** Of a large cluster, the first nodes of the key's preference list. */
+const likelyHolders = async (
+  sought: NonNullable<typeof looked.value>,
+): Promise<readonly string[]> => {
+  const serving = welcome.value?.node ?? '';
+  const picture = await ask<KeyPicture>(serving, { type: 'key', ...sought }).catch(() => undefined);
+  return picture?.preference.slice(0, PAIRED_NODES_MAX).map(({ node }) => node) ?? [serving];
+};
+
+/** Asks the nodes about the key, and shows each answer at once, since a dead node gives none. */
 export const refreshKey = async (): Promise<void> => {
   const sought = looked.value;
   if (sought === undefined) return;
   const turn = ++turns;
+  const all = memberIds.value;
+  const ids = all.length > PAIRED_NODES_MAX ? await likelyHolders(sought) : all;
+  if (looked.value !== sought) return;
   const before = replicas.value;
-  replicas.value = memberIds.value.map(
+  replicas.value = ids.map(
     (id) => before.find(({ node }) => node === id) ?? { node: id, turn: 0, trouble: 'asking…' },
   );
   await Promise.all(
-    memberIds.value.map(async (node) => {
+    ids.map(async (node) => {
       const told = await ask<KeyPicture>(node, { type: 'key', ...sought }).then(
         (picture) => ({ node, turn, picture }),
         (error: Error) => ({ node, turn, trouble: error.message }),
@@ -99,7 +112,7 @@ export const KeyDetail = () => {
       aside={<span class={`tag ${sign}`}>{verdict}</span>}
     >
       <ol class="preference" aria-label="preference list">
-        {first.preference.map(({ node, role, health }, rank) => (
+        {first.preference.slice(0, PAIRED_NODES_MAX).map(({ node, role, health }, rank) => (
           <li class={role}>
             <span class="muted">{rank + 1}</span> <NodeName id={node} /> {role}{' '}
             <Health health={health} />
@@ -113,12 +126,17 @@ export const KeyDetail = () => {
       </div>
       {others.length === 0 ? null : (
         <p class="muted pad">
-          {silent.length === 0 ? 'No other node holds it.' : `No answer from ${silent.join(', ')}.`}
+          {silent.length === 0 ? noOtherText(found.length) : `No answer from ${silent.join(', ')}.`}
         </p>
       )}
     </Panel>
   );
 };
+
+const noOtherText = (asked: number): string =>
+  asked < memberIds.value.length
+    ? `No other of these ${asked} nodes holds it.`
+    : 'No other node holds it.';
 
 /** Whether it is a fallback, or a former owner that has yet to hand over. */
 const keepsIt = ({ picture }: Replica): boolean =>

@@ -1,4 +1,5 @@
 /** Partitions and their owners, what nodes believe of each other, and where one key lives. */
+import { PAIRED_NODES_MAX } from '../data/records.ts';
 import type { HotKey } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel } from './bits.tsx';
 import { KeyDetail, lookUp, looked, typed } from './key.tsx';
@@ -52,7 +53,7 @@ export const Ring = () => {
       </Panel>
       <div class="column">
         {looked.value === undefined ? <HotKeys /> : <KeyDetail />}
-        <Members />
+        {memberIds.value.length > PAIRED_NODES_MAX ? <Troubled /> : <Members />}
       </div>
     </div>
   );
@@ -90,6 +91,60 @@ const HotKeys = () => {
           ))}
         </ul>
       )}
+    </Panel>
+  );
+};
+
+/** Of a large cluster: the nodes that are silent, doubted by others, keep hints or see another ring. */
+const Troubled = () => {
+  const doubts = new Map<string, { down: string[]; suspect: string[] }>();
+  for (const { id: from, gauges } of nodes.value.values()) {
+    for (const { id, health } of isSilent(from) ? [] : gauges.status.nodes) {
+      if (health === 'healthy') continue;
+      if (!doubts.has(id)) doubts.set(id, { down: [], suspect: [] });
+      doubts.get(id)![health].push(from);
+    }
+  }
+  const rows = memberIds.value.flatMap((id) => {
+    const gauges = isSilent(id) ? undefined : nodes.value.get(id)?.gauges;
+    const hints = gauges?.status.nodes.find((each) => each.id === id)?.hints ?? 0;
+    const isOfRing = gauges?.ringVersion === ring.value?.version;
+    return isOfRing && hints === 0 && !doubts.has(id) ? [] : [{ id, gauges, hints, isOfRing }];
+  });
+  rows.sort((a, b) => Number(doubts.has(b.id)) - Number(doubts.has(a.id)));
+  const some = (ids: readonly string[] = []): string =>
+    ids.length > 3 ? `${ids.length} nodes` : ids.join(', ');
+  const total = memberIds.value.length;
+  return (
+    <Panel name="members" title={`${total - rows.length} of ${total} nodes have nothing to report`}>
+      <div class="scroll">
+        <table class="matrix" hidden={rows.length === 0}>
+          <thead>
+            <tr>
+              <th>node</th>
+              <th>down for</th>
+              <th>suspect for</th>
+              <th class="number">keeps hints</th>
+              <th>ring version</th>
+            </tr>
+          </thead>
+          <tbody>
+            {rows.map(({ id, gauges, hints, isOfRing }) => (
+              <tr data-member={id}>
+                <th>
+                  <NodeName id={id} />
+                </th>
+                <td>{some(doubts.get(id)?.down)}</td>
+                <td>{some(doubts.get(id)?.suspect)}</td>
+                <td class="number">{gauges === undefined ? '' : hints}</td>
+                <td class={`mono ${isOfRing ? '' : 'disputed'}`}>
+                  {gauges?.ringVersion ?? <Health health="silent" />}
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
     </Panel>
   );
 };

@@ -27,6 +27,7 @@ export type Link = 'connecting' | 'connected' | 'lost';
 
 /** Gauges come twice a second, and plots show two minutes. */
 const HISTORY_MAX = 250;
+const HISTORY_MS = 125_000;
 const RECORDS_MAX = 20_000;
 /** A message not heard after this long never will be. */
 const ARRIVED_MS = 1000;
@@ -61,6 +62,8 @@ export const selectedCause = signal<string | undefined>(undefined);
 /** The latest record of each node. */
 const lastTold = new Map<string, InspectionRecord>();
 
+let knownIds: readonly string[] = [];
+
 /** All nodes of the cluster, those never heard included, by id. */
 export const memberIds = computed((): readonly string[] => {
   const replayed = recording.value;
@@ -69,7 +72,11 @@ export const memberIds = computed((): readonly string[] => {
   for (const { gauges } of nodes.value.values()) {
     for (const { id } of gauges.status.nodes) ids.add(id);
   }
-  return [...ids].sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  // The same list is kept, or all that is coloured by node would be drawn again.
+  if (ids.size !== knownIds.length || !knownIds.every((id) => ids.has(id))) {
+    knownIds = [...ids].sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  }
+  return knownIds;
 });
 
 /** Whether a node was not heard lately: it may be dead. */
@@ -241,7 +248,8 @@ const hearGauges = (id: string, gauges: Gauges): void => {
   }
   const seen = told.get(id);
   const point = { atMs: Date.now(), gauges };
-  const history = [...(seen?.history ?? []).slice(1 - HISTORY_MAX), point];
+  const recent = (seen?.history ?? []).filter(({ atMs }) => point.atMs - atMs < HISTORY_MS);
+  const history = [...recent.slice(1 - HISTORY_MAX), point];
   told.set(id, { id, gauges, heardAtMs: Date.now(), history });
   gaugesChanged = true;
   if (id === welcome.value?.node) {
