@@ -19,6 +19,7 @@ import { clientOver } from './client/direct-transport.ts';
 import { Stamps } from './client/api/stamps.ts';
 import { FEATURES } from './core/ring/features.ts';
 import type { NodeId } from './core/base/ids.ts';
+import { tooFewPartitions } from './core/ring/partition-advice.ts';
 import { isPartitionCount } from './core/ring/ring.ts';
 import { claimDataDirectory, claimOf } from './server/data-directory.ts';
 import { storyCommands } from './inspector/story-commands.ts';
@@ -172,6 +173,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     // It loads what the last life stored: trees, registers, what it knew of its peers.
     const node = readStored(options.dataDir, () => new Node(parts));
     warnOfSettled(node.ringView.inForce, id, options, trace);
+    if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
     const warnOf = (doubts: readonly string[]): void => {
       for (const why of doubts) trace.log('warn', 'node.ambiguous-setting', { why });
@@ -226,6 +228,11 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     unlock();
     throw error;
   }
+};
+
+const warnOfPartitions = ({ partitions, members, n }: Ring, trace: Trace): void => {
+  const why = tooFewPartitions(partitions, members.length, n);
+  if (why !== undefined) trace.log('warn', 'cluster.few-partitions', { why });
 };
 
 /** Warns of settings that are ignored because the cluster decides on them. */

@@ -5,6 +5,7 @@
  */
 import type { MembershipChange } from '../../core/ring/members.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { tooFewPartitions } from '../../core/ring/partition-advice.ts';
 import type { OwnerTable, Placement } from '../../core/ring/placement.ts';
 import type { Ring } from '../ring/ring-view.ts';
 
@@ -127,6 +128,10 @@ const warningsOf = (
       : '',
     absenceIn(change, isUp) ?? '',
   ];
+  const tooFew = tooFewPartitions(table.length, members.length, n);
+  if (tooFew !== undefined && (change.type === 'join' || change.type === 'set-n')) {
+    warnings.push(`${tooFew}, and restore a backup into it: the number cannot be changed`);
+  }
   const isKnown = (node: NodeId) => before.members.some(({ id }) => id === node);
   for (const { node, takes } of shares) {
     if (takes === 0 || isUp(node) || !isKnown(node)) continue;
