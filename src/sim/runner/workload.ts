@@ -15,6 +15,8 @@ import { demand } from '../runtime/invariants.ts';
 import type { OnlineJudge } from '../checkers/judge.ts';
 import { TRIES_MAX, mayGo, modeOn } from '../world/scenario.ts';
 import type { OperationPlan, Scenario } from '../world/scenario.ts';
+import { stepsOf } from './bursts.ts';
+import type { Step } from './bursts.ts';
 import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
 import type { Request } from './tries.ts';
 import type { World } from '../world/world.ts';
@@ -48,6 +50,8 @@ export class Workload {
   /** The keys that operations choose from, and the fresh ones not yet put. */
   readonly #keys: readonly string[];
   readonly #fresh: string[];
+  /** The puts of a batch are answered in a row, with the very same list. */
+  #lastAcks: object | undefined;
   #running = 0;
   #done = 0;
   /** How many operations each client may still begin. */
@@ -117,24 +121,26 @@ export class Workload {
   start(): void {
     this.#left = Array.from({ length: this.#scenario.clients }, () => Infinity);
     for (let client = 0; client < this.#scenario.clients; client++) {
-      const plans = this.#scenario.operations.filter((plan) => plan.client === client);
       this.#running += 1;
-      this.#next(plans, 0);
+      this.#next(client, stepsOf(this.#scenario, client, this.#baskets !== undefined), 0);
     }
   }
 
-  #next(plans: readonly OperationPlan[], at: number): void {
-    const plan = plans[at];
-    if (plan === undefined || this.#left[plan.client]!-- <= 0) {
+  #next(client: number, steps: readonly Step[], at: number): void {
+    const step = steps[at];
+    if (step === undefined || this.#left[client]! <= 0) {
       this.#running -= 1;
       return;
     }
+    this.#left[client]! -= step.length;
+    let open = step.length;
+    const ended = (): void => {
+      this.#done += 1;
+      if (--open === 0) this.#next(client, steps, at + 1);
+    };
     this.#world.clock.schedule(() => {
-      this.#perform(plan, () => {
-        this.#done += 1;
-        this.#next(plans, at + 1);
-      });
-    }, plan.pauseMs);
+      for (const plan of step) this.#perform(plan, ended);
+    }, step[0].pauseMs);
   }
 
   #perform(plan: OperationPlan, ended: () => void): void {
@@ -268,6 +274,9 @@ export class Workload {
       answered: (host, reply) => {
         if (reply.type === 'applied') this.#judge.applied(fate, reply, host);
         else if (isUnmet(reply)) this.#judge.unmet(fate, host);
+        if (reply.type !== 'applied') return;
+        if (reply.acks === this.#lastAcks) this.#count('put in a batch');
+        this.#lastAcks = reply.acks;
       },
       done: (reply, host, mayBeWritten) => {
         fate.endedMs = clock.nowMs;
