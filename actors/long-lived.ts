@@ -9,6 +9,7 @@ import { housekeepingMachine } from './housekeeping.ts';
 import { membershipMachine } from './membership.ts';
 import { reapMachine } from './reap.ts';
 import { scrubMachine } from './scrub.ts';
+import { streamsMachine } from './streams.ts';
 import { transferMachine } from './transfer.ts';
 import { writeBufferMachine } from './write-buffer.ts';
 
@@ -21,6 +22,7 @@ export const LONG_LIVED = {
   antiEntropy: antiEntropyMachine,
   admission: admissionMachine,
   housekeeping: housekeepingMachine,
+  streams: streamsMachine,
   transfer: transferMachine,
   scrub: scrubMachine,
   reap: reapMachine,

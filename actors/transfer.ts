@@ -3,8 +3,12 @@
  * including copies it kept in place of an owner, to all current owners, batch by batch. It deletes
  * exactly those that every owner, under the same register, has confirmed as durable. The open batch
  * exists only in the context, so a restarted actor keeps its records and offers them again under a
- * new number.
+ * new number. Where streams are enabled, it first compares the leaves of a partition's Merkle tree
+ * with all owners, deletes the equal ones page by page, and offers only the rest.
  *
+ *                       comparing ──answered by all──▶ choosing ──equal leaves deleted──▶ pausing
+ *                         ▲
+ *                         │ a new partition
  *   resting ──round──▶ choosing ──a batch──▶ offering ──confirmed by all: delete──▶ pausing
  *      ▲                  │  ▲                   │                                     │
  *      │                  │  └───────────────────┼───────────────pace──────────────────┘
@@ -29,6 +33,10 @@ export type TransferEvent =
   /** A register changed, or a node was told to leave: do not wait for the next round. */
   | { readonly type: 'transfer.wanted' }
   | ({ readonly type: 'batch.offered'; readonly owners: readonly NodeId[] } & TransferBatch)
+  /** The owners were asked for the leaves of their trees; the batch has no entries. */
+  | ({ readonly type: 'leaves.offered'; readonly owners: readonly NodeId[] } & TransferBatch)
+  /** Rows of leaves that all owners have confirmed were deleted. */
+  | { readonly type: 'leaves.deleted'; readonly carried: Carried }
   /** Nothing is offered now. With `isScanComplete`, every partition has had its turn. */
   | { readonly type: 'batch.none'; readonly isScanComplete: boolean }
   /** The partition had nothing to offer, or nothing of its confirmed batch could be deleted. */
@@ -42,7 +50,10 @@ export type TransferEvent =
   | ({ readonly type: 'owner.refused' } & Answer);
 
 export type TransferPorts = {
-  /** Offers a batch of a partition that is not passed over; answers `batch.offered` or `batch.none`. */
+  /**
+   * Takes the next step with a partition that is not passed over; answers `leaves.offered`,
+   * `leaves.deleted`, `batch.offered` or `batch.none`.
+   */
   offerBatch(passedOver: ReadonlySet<PartitionId>): void;
   /** Sends an owner the records that it lacks; answers `records.sent`. */
   sendRecords(to: NodeId, batch: TransferBatch, wanted: readonly number[]): void;
@@ -94,7 +105,7 @@ export const transferMachine = setup({
       if (batch !== undefined) ports.deleteBatch(batch);
     },
     recordBatch: assign(({ event }) => {
-      if (event.type !== 'batch.offered') return {};
+      if (event.type !== 'batch.offered' && event.type !== 'leaves.offered') return {};
       const { number, partition, version, entries, owners } = event;
       return {
         batch: { number, partition, version, entries },
@@ -102,6 +113,9 @@ export const transferMachine = setup({
         carried: { ...NOTHING_CARRIED, looked: entries.length },
       };
     }),
+    recordDeleted: assign(({ event }) =>
+      event.type === 'leaves.deleted' ? { carried: event.carried } : {},
+    ),
     recordSent: assign(({ context: { carried }, event }) => {
       if (event.type !== 'records.sent') return {};
       const records = carried.records + event.records;
@@ -140,9 +154,23 @@ export const transferMachine = setup({
       entry: 'offerBatch',
       on: {
         'partition.skipped': { actions: 'passOver' },
+        'leaves.offered': { target: 'comparing', actions: 'recordBatch' },
+        'leaves.deleted': { target: 'pausing', actions: 'recordDeleted' },
         'batch.offered': { target: 'offering', actions: 'recordBatch' },
         'batch.none': { target: 'resting', actions: 'endScan' },
       },
+    },
+    comparing: {
+      always: { guard: 'allConfirmed', target: 'choosing', actions: 'closeBatch' },
+      on: {
+        'owner.confirmed': { guard: 'isAwaited', actions: 'recordConfirmation' },
+        'owner.refused': {
+          guard: 'isAwaited',
+          target: 'resting',
+          actions: ['passOver', 'closeBatch'],
+        },
+      },
+      after: { confirmTimeout: { target: 'resting', actions: ['passOver', 'closeBatch'] } },
     },
     offering: {
       always: { guard: 'allConfirmed', target: 'pausing', actions: ['deleteBatch', 'closeBatch'] },

@@ -87,7 +87,7 @@ export const openLmdbStorage = (
       try {
         const found = [...entries].map(({ key, value }) => ({
           key: new Uint8Array(key),
-          value: kept(value),
+          value,
         }));
         // A damaged branch page can lead to earlier keys, and a reader of pages would never end.
         const last = found.length === limit ? found.at(-1) : undefined;
@@ -240,6 +240,14 @@ const refuseFullDisk = (path: string): void => {
   throw new DataDirectoryError({ type: 'unusable', path, reason });
 };
 
+/** Copies each value of a range out of LMDB's own buffer. LMDB's copy would get an array buffer each. */
+const COPYING = {
+  encoder: {
+    encode: (value: Uint8Array): Uint8Array => value,
+    decode: (value: Uint8Array): Uint8Array => kept(plainView(value)),
+  },
+};
+
 const openEnvironment = (path: string): Environment => {
   const binary = { keyEncoding: 'binary', encoding: 'binary' } as const;
   // LMDB documents this option, but its types lack it.
@@ -261,7 +269,7 @@ const openEnvironment = (path: string): Environment => {
   const { lastPageNumber, pageSize } = root.getStats() as FileStats;
   fillUp(path, (lastPageNumber + 1) * pageSize);
   const tables = Object.fromEntries(
-    TABLES.map((name) => [name, root.openDB({ name, ...binary })]),
+    TABLES.map((name) => [name, root.openDB({ name, ...binary, ...COPYING })]),
   ) as Record<StorageTable, Table>;
   return { root, tables };
 };

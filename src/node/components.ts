@@ -5,7 +5,7 @@
  *                                                                      └──▶ Replica ◀──┘
  */
 import type { NodeId, StartId } from '../core/base/ids.ts';
-import { FEATURES } from '../core/ring/features.ts';
+import { FEATURES, STREAMS } from '../core/ring/features.ts';
 import { digestOf } from '../core/ring/gossip.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import type { Announcement, MembershipEvent } from '../core/ring/members.ts';
@@ -170,6 +170,7 @@ export const composeComponents = (
   });
   const completeness: Completeness = new Completeness({
     self,
+    start,
     storage,
     trace,
     ring,
@@ -182,11 +183,13 @@ export const composeComponents = (
   });
   const rebuild: Rebuild = new Rebuild({
     self,
+    clock,
     ring,
     store,
     completeness,
     defaultW: config.defaultW,
     movesArePaused: () => movePause.isPaused,
+    streamsAreEnabled: () => features.enabled.includes(STREAMS),
     filled: (partitions) => map.stepIn(partitions),
   });
   const replica = new Replica({

@@ -51,5 +51,8 @@ export const dispatcher =
 
 const carriesRecords = (
   message: PeerMessage,
-): message is Extract<PeerMessage, { type: 'write' | 'deliver' | 'surrender' }> =>
-  message.type === 'write' || message.type === 'deliver' || message.type === 'surrender';
+): message is Extract<PeerMessage, { type: 'write' | 'deliver' | 'surrender' | 'page' }> =>
+  message.type === 'write' ||
+  message.type === 'deliver' ||
+  message.type === 'surrender' ||
+  message.type === 'page';

@@ -4,6 +4,8 @@ import type { ActorRefFrom } from 'xstate';
 import type { ActorInputs } from '../../actors/long-lived.ts';
 import { nodeMachine } from '../../actors/node.ts';
 import type { NodePorts } from '../../actors/node.ts';
+import { streamsMachine } from '../../actors/streams.ts';
+import { transferMachine } from '../../actors/transfer.ts';
 import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import { lightly } from '../host/light-logic.ts';
 import { xstateClock } from '../host/xstate-clock.ts';
@@ -21,7 +23,13 @@ export const createSupervisor = (
   const machine =
     actorHost === 'stock'
       ? nodeMachine
-      : nodeMachine.provide({ actors: { writeBuffer: lightly(writeBufferMachine, clock) } });
+      : nodeMachine.provide({
+          actors: {
+            writeBuffer: lightly(writeBufferMachine, clock),
+            streams: lightly(streamsMachine, clock),
+            transfer: lightly(transferMachine, clock),
+          },
+        });
   const { restartBackoffMs, restartsMax, drainTimeoutMs } = config;
   const supervisor = createActor(machine, {
     clock: xstateClock(clock),

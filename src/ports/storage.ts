@@ -20,7 +20,10 @@ export const checkStorageKey = ({ length }: Uint8Array): void => {
   }
 };
 
-/** `replacedBytes`: the size of the value that the key has now, if the caller knows it. */
+/**
+ * `replacedBytes`: the size of the value that the key has now, if the caller knows it. `isPlaced`:
+ * the key's neighbours are in the same commit, so a write log would spare nothing.
+ */
 export type StorageOp =
   | {
       readonly type: 'put';
@@ -28,12 +31,14 @@ export type StorageOp =
       readonly key: Uint8Array;
       readonly value: Uint8Array;
       readonly replacedBytes?: number;
+      readonly isPlaced?: boolean;
     }
   | {
       readonly type: 'remove';
       readonly table: StorageTable;
       readonly key: Uint8Array;
       readonly replacedBytes?: number;
+      readonly isPlaced?: boolean;
     };
 
 export type CommitResult =

@@ -7,7 +7,7 @@ export type Trace = {
 export const EVENT_SUBJECTS = [
   ...['admin', 'advertise', 'certificate', 'client-request', 'cluster', 'coordinator', 'delete'],
   ...['disk', 'hint', 'log', 'node', 'partitions', 'peer', 'record', 'request', 'scan', 'scrub'],
-  ...['security', 'tree'],
+  ...['security', 'stream', 'tree'],
 ] as const;
 export type LogEvent = `${(typeof EVENT_SUBJECTS)[number] | 'actor'}.${string}`;
 

@@ -16,6 +16,7 @@ import { isErrorCode } from '../core/base/errors.ts';
 import type { ErrorDetails } from '../core/base/errors.ts';
 import { isFeatureName } from '../core/ring/features.ts';
 import { isPutId, isStartId } from '../core/base/ids.ts';
+import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { ListedKey } from '../core/quorum/key-page.ts';
 import type { Announcement, Founder, MembershipEvent } from '../core/ring/members.ts';
 import {
@@ -32,6 +33,7 @@ import {
   text,
   textOf,
   uint,
+  uint64,
   variants,
 } from './binary.ts';
 import type { Form } from './binary.ts';
@@ -223,6 +225,27 @@ const message = variants<PeerMessage>({
   lacking: { partitions: bytes },
   'admin.ask': { request: uint, command: text, args: plain, timeoutMs: finite },
   'admin.answered': { request: uint, answer: adminAnswer },
+  compare: { request: uint, partition: uint, view: uint64, root: uint64 },
+  compared: {
+    request: uint,
+    complete: flag,
+    generation: text,
+    root: uint64,
+    leaves: optional(bytes),
+  },
+  'page.ask': {
+    request: uint,
+    partition: uint,
+    view: uint64,
+    generation: text,
+    runs: list(object<LeafRun>({ first: uint, count: uint })),
+    bytesMax: uint,
+    known: bytes,
+    after: optional(bytes),
+    until: optional(bytes),
+  },
+  page: { request: uint, round: uint, restMs: finite, rows: bytes, next: optional(bytes) },
+  'stream.refused': { request: uint },
 });
 
 /**

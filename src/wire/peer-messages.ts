@@ -4,6 +4,7 @@
  */
 import type { GossipMessage } from '../core/ring/gossip.ts';
 import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
+import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 
@@ -269,6 +270,55 @@ export type Surrender =
   /** The whole batch is durable at this owner. */
   | { readonly type: 'surrendered'; readonly batch: number };
 
+/**
+ * Streams (RULES C10); they need the cluster feature. `view` is the digest of the partition's
+ * register and the history as the asker sees them, and a node that sees others refuses.
+ */
+export type StreamQuestion = {
+  readonly request: RequestId;
+  readonly partition: number;
+  readonly view: bigint;
+} & (
+  | { readonly type: 'compare'; readonly root: bigint }
+  | {
+      readonly type: 'page.ask';
+      /** As the source told it in `compared`. */
+      readonly generation: string;
+      readonly runs: readonly LeafRun[];
+      readonly bytesMax: number;
+      /** Hashes of rows that the asker holds, 8 bytes each. */
+      readonly known: Uint8Array;
+      /** Names of rows in storage; `until` is included. */
+      readonly after?: Uint8Array | undefined;
+      readonly until?: Uint8Array | undefined;
+    }
+);
+
+export type StreamAnswer =
+  /** All that this tree counts is durable at the sender. */
+  | {
+      readonly type: 'compared';
+      readonly request: RequestId;
+      readonly complete: boolean;
+      /** Changes whenever the sender loses records. */
+      readonly generation: string;
+      readonly root: bigint;
+      /** Absent if the roots are equal, or the asker has no records. */
+      readonly leaves?: Uint8Array | undefined;
+    }
+  | {
+      readonly type: 'page';
+      readonly request: RequestId;
+      readonly round: Round;
+      /** How long the sender wants to rest for its clients' sake, ms. */
+      readonly restMs: number;
+      /** Made by `encodePage`. */
+      readonly rows: Uint8Array;
+      /** The `after` of the next page; absent at the end of the partition. */
+      readonly next?: Uint8Array | undefined;
+    }
+  | { readonly type: 'stream.refused'; readonly request: RequestId };
+
 /** Asks an owner for one page of a partition's keys (key-page.ts). */
 export type Scanning =
   | {
@@ -362,6 +412,8 @@ export type PeerMessage =
   | RegisterGossip
   | Lacking
   | Surrender
+  | StreamQuestion
+  | StreamAnswer
   | DiskAgeGossip
   | Scanning
   | Reaping

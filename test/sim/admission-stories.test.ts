@@ -4,7 +4,7 @@ import { hexOf, keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
-import { cluster } from './cluster.ts';
+import { cluster, olderCluster } from './cluster.ts';
 
 const stories = suite('background yields to foreground');
 
@@ -141,7 +141,7 @@ stories('clients that are slow whatever background work does do not hold it at i
 
 stories('repair of a stale replica rests between its batches while clients wait', () => {
   const steps = (clients: boolean) => {
-    const c = cluster(3, 1, { exchangeIntervalMs: 500 });
+    const c = olderCluster(3, 1, { exchangeIntervalMs: 500 });
     const { world } = c;
     const stale = world.hosts[2]!;
     const backup = stale.disk.snapshot();
@@ -198,7 +198,7 @@ stories(
 );
 
 stories('a node that fills itself rests, and so does whoever gives', () => {
-  const c = cluster(3, 1, { exchangeIntervalMs: 500 });
+  const c = olderCluster(3, 1, { exchangeIntervalMs: 500 });
   const { world } = c;
   const [giver, other, wiped] = world.hosts as [Host, Host, Host];
   for (let i = 0; i < 300; i++) ask(world, i);
@@ -260,7 +260,7 @@ stories('a move waits for disks and wires, and does not rest for having waited',
 });
 
 stories('owners rest, too, when a node that leaves gives them what it holds', () => {
-  const { world } = cluster(4, 1);
+  const { world } = olderCluster(4, 1);
   for (let i = 0; i < 200; i++) {
     ask(world, i);
     if (i % 100 === 0) world.clock.advance(100);

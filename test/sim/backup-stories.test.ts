@@ -157,7 +157,7 @@ backups('peers remember across their own restarts, and only until the node has c
   c.restore();
   for (const each of c.world.hosts) c.world.start(each);
   c.world.clock.advance(100);
-  assert.ok(isBehind(host));
+  assert.ok(alarms(c.world).some((line) => line.includes(` ${host.id} `)));
   until(c.world, 'refilled', () => host.node!.status().incomplete === 0);
   until(c.world, 'equal roots', () => rootsAreEqual(c.world));
   checkTrees(c.world);

@@ -2,10 +2,12 @@
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { hexOf, keyOfText, putId } from '../../src/core/base/ids.ts';
+import { FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Config } from '../../src/node/config/config.ts';
 import type { WriteLogLimits } from '../../src/node/storage/write-log.ts';
 import { HASTY_LOG, World } from '../../src/sim/world/world.ts';
+import type { WorldOptions } from '../../src/sim/world/world.ts';
 import type { HandledReply, HandledRequest, PutRequest } from '../../src/wire/client-messages.ts';
 import type { PutCommand } from '../../src/wire/peer-messages.ts';
 
@@ -25,8 +27,18 @@ export const cluster = (
   founders = nodes,
   zones = 1,
   writeLog: WriteLogLimits = HASTY_LOG,
-) => {
-  const world = new World({ seed, nodes, founders, zones, digest: nodeDigest, config, writeLog });
+) => clusterOf({ seed, nodes, founders, zones, config, writeLog });
+
+/** One whose partitions move as they do beside an older release, without streams. */
+export const olderCluster = (nodes = 3, seed = 1, config: Partial<Config> = {}) =>
+  clusterOf({ seed, nodes, config, holdsFeatures: true });
+
+export const clusterOf = ({
+  holdsFeatures = false,
+  ...options
+}: Omit<WorldOptions, 'digest'> & { holdsFeatures?: boolean }) => {
+  const world = new World({ ...options, digest: nodeDigest });
+  for (const host of world.hosts) host.featureSupport = { features: FEATURES, holdsFeatures };
   for (const host of world.hosts) world.start(host);
   world.clock.advance(3000);
   const ask = (at: number, request: HandledRequest, waitMs = 7000): HandledReply => {

@@ -107,7 +107,7 @@ moves('a plan made while an earlier change still moves begins with who owns what
   change(c, 0, { type: 'join', node: n4, zone: 'default', weight: 1 });
   change(c, 0, { type: 'leave', node: nodeId('n1') });
   const args = { type: 'join', node: 'n5' };
-  const reply = c.ask(0, { type: 'admin', command: 'membership.plan', args, timeoutMs: 1000 });
+  const reply = c.ask(0, { type: 'admin', command: 'membership.plan', args, timeoutMs: 1000 }, 1);
   assert.ok(reply.type === 'admin-is', JSON.stringify(reply));
   const { nodes, replicas } = reply.result as unknown as MembershipPlan;
   assert.ok(

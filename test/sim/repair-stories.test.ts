@@ -7,7 +7,7 @@ import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.t
 import { checkTrees, rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
 import { suite } from '../suite.ts';
-import { NO_LOG, cluster, codeOf } from './cluster.ts';
+import { NO_LOG, cluster, codeOf, olderCluster } from './cluster.ts';
 
 const repair = suite('replicas heal');
 
@@ -58,7 +58,8 @@ repair('a replica that lost writes nobody remembers becomes equal without a read
   }
   const moved = [a, b].map((peer) => repairOf(stale, peer)?.pulled ?? 0);
   const given = [a, b].map((peer) => repairOf(peer, stale)?.pushed ?? 0);
-  assert.ok(moved[0]! + moved[1]! + given[0]! + given[1]! >= KEYS.length);
+  const { records } = stale.node!.status().streams;
+  assert.ok(records + moved[0]! + moved[1]! + given[0]! + given[1]! >= KEYS.length);
 });
 
 /** Two megabits a second, and a batch that takes ten seconds at least. */
@@ -382,7 +383,7 @@ repair('whoever goes away in the middle of a comparison keeps nobody waiting', (
 });
 
 repair('nor does one that goes away while the comparison rests between two batches', () => {
-  const c = cluster(3, 1, { repairPaceMs: 60_000 });
+  const c = olderCluster(3, 1, { repairPaceMs: 60_000 });
   putAll(c);
   const [a, b, wiped] = c.world.hosts as [Host, Host, Host];
   c.world.crash(wiped);

@@ -7,7 +7,8 @@ import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, integer } from '../shared/exit.ts';
 import { ask } from './operator.ts';
-import { byName, bytesText, tableText } from '../shared/table.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
+import { byName, tableText } from '../shared/table.ts';
 
 type ChangeFlags = ConnectionFlags & {
   readonly zone?: string;

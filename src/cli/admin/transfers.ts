@@ -1,5 +1,9 @@
 /** `coterie transfers`: shows, pauses and resumes the moves of partitions. */
 import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import { streamText } from '../../core/load/stream-report.ts';
+import type { StreamReport } from '../../core/load/stream-report.ts';
+import type { Relayed } from '../../node/admin/admin-relay.ts';
 import type { TransferStatus } from '../../node/transfer/transfer-reports.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
@@ -9,11 +13,16 @@ import { tableText } from '../shared/table.ts';
 
 /** Rows of partitions shown; the others are counted. */
 const ROWS_MAX = 20;
+/** A receiver that does not answer in this time is left out, ms. */
+const RECEIVER_TIMEOUT_MS = 1000;
+
+type NodeStreams = StreamReport & { readonly node: string };
+type Transfers = TransferStatus & { readonly streams: readonly NodeStreams[] };
 
 export const addTransfersCommand = (program: Command): void => {
   const example = 'transfers --watch';
   const transfers = shows(program.command('transfers'), example, 'until all transfers are done')
-    .description('show the partitions that are moving between nodes')
+    .description('show moving partitions, with bytes, rate and time left')
     .action(show);
   for (const verb of ['pause', 'resume'] as const) {
     withConnection(transfers.command(verb), `transfers ${verb}`)
@@ -30,15 +39,40 @@ const show = (flags: OperatorFlags): Promise<void> => {
   let first: { readonly atMs: number; readonly left: number } | undefined;
   return showing(
     flags,
-    (client) => ask<TransferStatus>(client, 'transfers.status'),
+    transfersAt,
     (now) => {
       const left = now.moving.length;
       first ??= { atMs: Date.now(), left };
-      return textOf(now, paceOf(first, left));
+      return textOf(now, now.streams.length > 0 ? '' : paceOf(first, left));
     },
     // Whoever waits for this may switch a leaver off.
-    (now) => now.moving.length === 0 && now.departing === 0 && leaversOf(now).length === 0,
+    (now) =>
+      now.moving.length === 0 &&
+      now.departing === 0 &&
+      leaversOf(now).length === 0 &&
+      now.streams.every(({ bytesPerSecond }) => bytesPerSecond === 0),
   );
+};
+
+const transfersAt = async (client: Client): Promise<Transfers> => {
+  const status = await ask<TransferStatus>(client, 'transfers.status');
+  // Nodes of an earlier release do not say.
+  const { receivers = [] }: Partial<TransferStatus> = status;
+  const streams = await Promise.all(receivers.map((node) => streamsOf(client, node)));
+  return { ...status, streams: streams.flat() };
+};
+
+/** Empty if the node has no streams or does not answer: the moves are worth showing without it. */
+const streamsOf = async (client: Client, node: string): Promise<readonly NodeStreams[]> => {
+  const relayed = await client
+    .admin('relay', { node, command: 'streams.status' }, { timeoutMs: RECEIVER_TIMEOUT_MS })
+    .then(
+      (answer) => answer as Relayed,
+      () => undefined,
+    );
+  if (relayed === undefined || 'failed' in relayed) return [];
+  const report = relayed.result as StreamReport;
+  return report.partitions === 0 ? [] : [{ node, ...report }];
 };
 
 /** Nodes of an earlier release do not say. */
@@ -53,17 +87,20 @@ const paceOf = (first: { readonly atMs: number; readonly left: number }, left: n
   return `, ${rate.toFixed(1)} a second, about ${Math.ceil(left / rate)} s left`;
 };
 
-const textOf = (now: TransferStatus, pace: string): string => {
+const textOf = (now: Transfers, pace: string): string => {
   const { node, moving, filling, departing, given, paused } = now;
   // Nodes of an earlier release do not say.
   const waitsFor = now.waitsFor ?? [];
   const own =
     `${node}: receiving ${counted(filling, 'partition')}, handing over ${departing}, ` +
     `${counted(given, 'record')} sent${paused ? '; paused' : ''}`;
+  const streams = now.streams.map(
+    (each) => `${each.node} fills ${counted(each.partitions, 'partition')}: ${streamText(each)}`,
+  );
   const leavers = leaversOf(now).join(', ');
   if (moving.length === 0) {
     const still = `no partitions are moving, but ${leavers} may still have data to hand over: see coterie status`;
-    return `${leavers === '' ? 'no partitions are moving' : still}\n${own}\n`;
+    return [leavers === '' ? 'no partitions are moving' : still, own, ...streams, ''].join('\n');
   }
   const rows = moving
     .slice(0, ROWS_MAX)
@@ -78,6 +115,7 @@ const textOf = (now: TransferStatus, pace: string): string => {
   return [
     `${moving.length} partitions are moving${pace}`,
     own,
+    ...streams,
     ...waitsFor.map(
       (each) =>
         `${counted(each.partitions, 'partition')} waiting for ${each.node}: see coterie status`,

@@ -36,7 +36,7 @@ import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { reachNode } from '../admin/node-clients.ts';
 import { ask, nodesIn, statusOf } from '../admin/operator.ts';
-import { bytesText } from '../shared/table.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
 import { Progress } from '../shared/progress.ts';
 
 type BackupFlags = ConnectionFlags & { readonly partition?: string; readonly partial?: boolean };

@@ -20,7 +20,7 @@ import { manifestOf, readRecordsFile, refuseUnfinished } from './backup-files.ts
 import { print } from '../data/data.ts';
 import { counted } from '../shared/counted.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
-import { bytesText } from '../shared/table.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
 import { printable } from '../shared/terminal.ts';
 import { Progress } from '../shared/progress.ts';
 

@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { LIMITS } from '../../node/config/config.ts';
 import { usage } from '../shared/exit.ts';
-import { bytesText } from '../shared/table.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
 import { note } from '../shared/terminal.ts';
 
 /** No node can be set to take more, so an endless input is not read to its end. */

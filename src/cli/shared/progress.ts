@@ -1,6 +1,6 @@
 /** Progress on stderr: a line that rewrites itself on a terminal, else a new one now and then. */
 import { ageText } from '../../core/base/age-text.ts';
-import { bytesText } from './table.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
 
 const TERMINAL_MS = 200;
 const LOG_MS = 5000;

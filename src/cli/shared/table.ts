@@ -38,15 +38,3 @@ export const byName = (
   const nameOf = (row: readonly string[]): string => row.slice(0, columns).join(' ');
   return [...rows].sort((a, b) => NAMES.compare(nameOf(a), nameOf(b)));
 };
-
-/** Bytes as people read them: 3 digits and a unit. */
-export const bytesText = (bytes: number): string => {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1000 && unit < units.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${unit === 0 ? Math.round(value) : value.toPrecision(3)} ${units[unit]}`;
-};

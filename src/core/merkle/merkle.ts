@@ -57,6 +57,11 @@ export class MerkleTree {
     writer.raw(this.#bytes, leaf * HASH_BYTES, (leaf + 1) * HASH_BYTES);
   }
 
+  /** All leaves, for `decodeLeaves`. */
+  encodeLeaves(): Uint8Array {
+    return kept(this.#bytes, 0, LEAVES * HASH_BYTES);
+  }
+
   leavesOf(branch: number): readonly bigint[] {
     return decodeHashes(this.encodeBranch(branch));
   }
@@ -113,6 +118,12 @@ export const decodeHashes = (bytes: Uint8Array): readonly bigint[] => {
   if (bytes.length % 8 !== 0) throw new RangeError(`${bytes.length} bytes are not whole hashes`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return Array.from({ length: bytes.length / 8 }, (_, i) => view.getBigUint64(i * 8));
+};
+
+/** Throws RangeError unless `bytes` are the hashes of all leaves of a tree. */
+export const decodeLeaves = (bytes: Uint8Array): readonly bigint[] => {
+  if (bytes.length === LEAVES * HASH_BYTES) return decodeHashes(bytes);
+  throw new RangeError(`${bytes.length} bytes are not the leaves of a tree`);
 };
 
 /** The indexes at which two lists of equal length differ. */

@@ -6,11 +6,14 @@
 import type { NodeId } from '../base/ids.ts';
 import type { History } from './members.ts';
 
+/** Partitions move as streams of pages (RULES C10). */
+export const STREAMS = 'streams';
+
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [];
+export const FEATURES: readonly string[] = [STREAMS];
 
 export const isFeatureName = (name: unknown): name is string =>
   typeof name === 'string' && /^[a-z][a-z0-9-]{0,31}$/.test(name);

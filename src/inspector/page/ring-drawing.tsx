@@ -1,4 +1,5 @@
 /** Draws the ring: partitions in the colours of their owners, moves, and the place of a key. */
+import { streamText } from '../../core/load/stream-report.ts';
 import { computed, signal } from '@preact/signals';
 import type { RingPicture } from '../data/records.ts';
 import { NodeName } from './bits.tsx';
@@ -155,7 +156,8 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
   const { moving, members } = picture;
   const working = memberIds.value.flatMap((id) => {
     const status = nodes.value.get(id)?.gauges.status;
-    return status === undefined ? [] : [{ id, ...status.transfers, incomplete: status.incomplete }];
+    if (status === undefined) return [];
+    return [{ id, ...status.transfers, incomplete: status.incomplete, streams: status.streams }];
   });
   const busy = working.filter(
     ({ arriving, departing, incomplete }) => arriving + departing + incomplete > 0,
@@ -180,12 +182,14 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
         )}
       </p>
       <ul>
-        {busy.map(({ id, arriving, departing, incomplete, recordsGiven }) => (
+        {busy.map(({ id, arriving, departing, incomplete, recordsGiven, streams }) => (
           <li>
             <NodeName id={id} />{' '}
             {[
               arriving > 0 ? `receives ${arriving}` : '',
               incomplete > 0 ? `rebuilds ${incomplete}` : '',
+              // Nodes of an earlier release report no streams.
+              streams?.partitions > 0 ? streamText(streams) : '',
               departing > 0 ? `hands off ${departing}, ${recordsGiven} records so far` : '',
             ]
               .filter((part) => part !== '')

@@ -21,7 +21,7 @@ import type { ExchangeReport } from '../telemetry/status.ts';
 import { keepAllLooks, keepOtherLooks, stableDifferences } from './exchange-looks.ts';
 import { ExchangeRepairs } from './exchange-repairs.ts';
 import { ExchangeTurns } from './exchange-turns.ts';
-import { compareRecords, goDown, layOut, questionOf } from './exchange-walk.ts';
+import { compareRecords, goDown, isLeftToStreams, layOut, questionOf } from './exchange-walk.ts';
 import type { Exchange, Numberless, WalkParts } from './exchange-walk.ts';
 import { RepairRun } from './repair-run.ts';
 import type { ExchangeEnd, RepairProgress, RepairState } from './repair-run.ts';
@@ -170,7 +170,11 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     for (;;) {
       const step = exchange.walk.at(-1);
       if (step === undefined) return this.#parts.tellExchange({ type: 'steps.done' });
-      if (step.type === 'settled') {
+      if (isLeftToStreams(this.#parts, exchange, step.partition)) {
+        // Streams were enabled, or this node learned of it, after the walk was laid out.
+        exchange.walk = exchange.walk.filter(({ partition }) => partition !== step.partition);
+        exchange.leftToPeer += 1;
+      } else if (step.type === 'settled') {
         exchange.snapshot?.received([step.partition]);
         exchange.walk = stepDone(exchange.walk);
       } else if (step.type === 'repair') {

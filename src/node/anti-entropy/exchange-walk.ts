@@ -36,7 +36,7 @@ export type Exchange = {
   theirRoots: Map<PartitionId, Root>;
   /** Partitions whose roots differed. */
   differing: number;
-  /** Those of them that the peer is filling by itself. */
+  /** Those of them that the peer is filling by itself, or that streams are filling. */
   leftToPeer: number;
   /** Differences that there was no room to remember for a second look. */
   leftOut: number;
@@ -79,7 +79,9 @@ export const layOut = (
   exchange.theirRoots = new Map(known.map((root) => [root.partition, root]));
   const differing = known.filter(({ partition, root }) => root !== rootOf(partition));
   exchange.differing = differing.length;
-  const ours = differing.filter((root) => run !== undefined || !rebuild.isLeftToPeer(root));
+  const ours = differing
+    .filter((root) => run !== undefined || !rebuild.isLeftToPeer(root))
+    .filter(({ partition }) => !isLeftToStreams({ rebuild }, exchange, partition));
   exchange.leftToPeer = differing.length - ours.length;
   // What is still to be filled first, the last of a walk: an exchange may break off at any time, and under
   // steady writes what was filled before differs again.
@@ -95,6 +97,13 @@ export const layOut = (
   const same = known.filter(({ partition, root }) => root === rootOf(partition));
   exchange.snapshot?.received(same.map(({ partition }) => partition));
 };
+
+/** Whether streams are filling a partition. A repair that an operator asked for covers it even so. */
+export const isLeftToStreams = (
+  { rebuild }: Pick<WalkParts, 'rebuild'>,
+  { peer, run }: Exchange,
+  partition: PartitionId,
+): boolean => run === undefined && rebuild.isLeftToStreams(partition, peer);
 
 /** What a step asks of the peer. */
 export const questionOf = (step: Exclude<Step, { type: 'settled' | 'repair' }>): Numberless => {

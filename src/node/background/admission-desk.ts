@@ -21,6 +21,10 @@ import { Strain } from './strain.ts';
 
 /** The part that background tasks see. */
 export type Admission = {
+  /** Whether no client has needed this node of late. */
+  readonly isAlone: boolean;
+  /** Enters a step that took `tookMs` and may overlap others; returns how long to rest, ms. */
+  charge(task: BackgroundTask, carried: Carried, tookMs: number): number;
   begin(task: BackgroundTask): void;
   /**
    * Ends a step of `task`, and returns how long to rest before the next one, ms. Without `carried`
@@ -128,6 +132,15 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     this.#resting.clear();
   }
 
+  get isAlone(): boolean {
+    return this.#pressureNow() === 'alone';
+  }
+
+  charge(task: BackgroundTask, carried: Carried, tookMs: number): number {
+    const nowMs = this.#parts.clock.monotonicMs();
+    return this.#enter(this.#ledgerOf(task), workOf(carried), tookMs, nowMs);
+  }
+
   begin(task: BackgroundTask): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const ledger = this.#ledgerOf(task);
@@ -153,9 +166,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     const { clock } = this.#parts;
     const begunAtMs = clock.monotonicMs();
     return (answer) => {
-      const nowMs = clock.monotonicMs();
-      const tookMs = nowMs - begunAtMs;
-      const restMs = this.#enter(this.#ledgerOf(task), workOf(carried(answer)), tookMs, nowMs);
+      const restMs = this.charge(task, carried(answer), clock.monotonicMs() - begunAtMs);
       if (restMs === 0) return reply(answer);
       const timer = clock.setTimeout(() => {
         this.#resting.delete(timer);

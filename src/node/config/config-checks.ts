@@ -43,6 +43,10 @@ export const impossibleIn = (config: Config): string | undefined => {
 /** A frame holds more than the values: keys, contexts, vectors. */
 const FRAME_OVERHEAD_BYTES = 64 * 1024;
 
+/** The largest batch that fits a frame between nodes even if it ends with a merged record. */
+export const batchBytesThatFit = ({ links, replica }: Config): number =>
+  Math.max(1, links.peerFrameBytesMax - 3 * replica.recordBytesMax - FRAME_OVERHEAD_BYTES);
+
 type Sum = readonly [name: string, value: number];
 
 const notAbove = ([a, aValue]: Sum, [b, bValue]: Sum) =>

@@ -283,8 +283,30 @@ export const LIMITS = {
   repairPaceMs: live.ms(
     0,
     [0, 60_000],
-    'Shortest pause after each batch of 128 repaired or 64 transferred keys. Higher values make that work slower and lighter.',
+    'Shortest pause after each batch of 128 repaired or streamed keys, or 64 keys handed over. Higher values make that work slower and lighter.',
   ),
+  streams: {
+    pageBytes: live.bytes(
+      MiB,
+      [1, 16 * MiB],
+      'Largest page of records in a stream that fills a partition. Pages are an eighth of this while clients are active, and smaller on a slow link.',
+    ),
+    windowPages: live.count(
+      4,
+      [1, 64],
+      'Most pages that this node has asked for and not yet written to disk. Higher values help on long links and take more memory.',
+    ),
+    bytesPerSecondMin: live.bytes(
+      8 * MiB,
+      [0, 64 * GiB],
+      'Rate at which this node fills partitions that are short of a copy, even if that slows clients. With 0, clients always come first.',
+    ),
+    bytesPerSecondMax: live.bytes(
+      0,
+      [0, 64 * GiB],
+      'Highest rate at which this node receives streams; 0 means no limit. It overrides `streams.bytesPerSecondMin`.',
+    ),
+  },
   scrubIntervalMs: live.ms(
     24 * HOUR_MS,
     [1000, 720 * HOUR_MS],

@@ -6,11 +6,10 @@ import type { PartitionId } from '../../core/base/ids.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
 import { SHARING_BYTES_MAX } from '../../ports/storage.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import { reachOf } from '../storage/stored.ts';
 
 const PARTITIONS = 8;
 const RECORDS = 64;
-/** The bytes of a position that a number can hold exactly. */
-const DIGITS = 6;
 
 /**
  * Samples some of the partitions in `held`; undefined if they are empty. Rows are sorted by
@@ -34,15 +33,9 @@ export const bytesPerPartition = (
       const length = record === 'corrupt' ? 0 : encodeRecord(record, 'with-values').length;
       if (length <= sampledMax) bytes += length;
     }
-    share += next === undefined ? 1 : reachOf(next, partitions);
+    share += next === undefined ? 1 : reachOf(next, partitions, 0);
   }
   // Also of partitions that this node fills or gives away.
   const large = (largeBytes ?? 0) / Math.max(held.length, store.partitionsHeld().size);
   return bytes + large === 0 ? undefined : Math.round(bytes / share + large);
-};
-
-/** How far into its partition a ring key lies, 0 to 1. */
-const reachOf = (ringKey: Uint8Array, partitions: number): number => {
-  const digits = ringKey.subarray(0, DIGITS).reduce((number, byte) => number * 256 + byte, 0);
-  return ((digits / 256 ** DIGITS) * partitions) % 1;
 };

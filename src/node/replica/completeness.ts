@@ -7,7 +7,7 @@
  * that starts on one refills itself first.
  */
 import { partitionId } from '../../core/base/ids.ts';
-import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import type { NodeId, PartitionId, StartId } from '../../core/base/ids.ts';
 import type { CommitResult, Storage, StorageOp } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { Lacking } from '../../wire/peer-messages.ts';
@@ -19,6 +19,7 @@ const utf8 = new TextEncoder();
 
 export type CompletenessParts = {
   readonly self: NodeId;
+  readonly start: StartId;
   readonly ring: RingView;
   readonly storage: Storage;
   readonly store: RecordStore;
@@ -42,6 +43,7 @@ export class Completeness {
   /** Rounds of gossip in which peers will still hear what is lacking here. */
   #toTell = 0;
   #losses = 0;
+  #generation: string;
   /** Registers and membership may be lost as well, until every other node was found to know no more. */
   #hasLost: boolean;
   /** The nodes found to know the same as this one. */
@@ -52,11 +54,17 @@ export class Completeness {
     this.#parts = parts;
     this.#complete = new Set(fromBits(parts.storage.get('meta', META.complete)));
     this.#hasLost = parts.storage.get('meta', META.lost)?.[0] === 1;
+    this.#generation = new TextDecoder().decode(parts.storage.get('meta', META.generation));
   }
 
   /** How many losses there were: a snapshot that began before the last one is worthless. */
   get losses(): number {
     return this.#losses;
+  }
+
+  /** A durable name that changes with each loss of records, and with nothing else (C10). */
+  get generation(): string {
+    return this.#generation;
   }
 
   /** Whether this node was started on a copy of a data directory. */
@@ -68,8 +76,10 @@ export class Completeness {
   begin(): void {
     const { storage, trace } = this.#parts;
     const written = new TextDecoder().decode(storage.get('meta', META.birthmark));
-    if (written === storage.birthmark()) return;
-    if (written === '') return this.#save();
+    const isSameFile = written === storage.birthmark();
+    if (isSameFile && this.#generation !== '') return;
+    this.#generation ||= `${this.#parts.start}.0`;
+    if (isSameFile || written === '') return this.#save();
     this.#isCopy = true;
     trace.log('warn', 'disk.copied', { partitions: this.#complete.size });
     this.forgetAll();
@@ -107,6 +117,11 @@ export class Completeness {
   mayBeLackedBy(peer: NodeId, partition: PartitionId): boolean {
     const lacked = this.#lackedBy.get(peer);
     return lacked === undefined || hasBit(lacked, partition);
+  }
+
+  /** The peers that last said that they are refilling something. */
+  refillingPeers(): readonly NodeId[] {
+    return [...this.#lackedBy].flatMap(([peer, bits]) => (bits.some(Boolean) ? [peer] : []));
   }
 
   /** C7: whether the partition's register may have been lost together with records. */
@@ -161,6 +176,7 @@ export class Completeness {
   /** Some records of these partitions are lost: they are refilled before they are read again. */
   forget(partitions: readonly PartitionId[]): void {
     this.#losses += 1;
+    this.#generation = `${this.#parts.start}.${this.#losses}`;
     for (const partition of partitions) {
       if (this.#complete.has(partition)) this.#informed.add(partition);
       this.#complete.delete(partition);
@@ -184,6 +200,7 @@ export class Completeness {
     store.change(() => {
       store.putMeta(META.complete, value);
       store.putMeta(META.birthmark, birthmark);
+      store.putMeta(META.generation, utf8.encode(this.#generation));
       // Else no row: an earlier release takes any, whatever it says, for a loss.
       if (this.#hasLost) store.putMeta(META.lost, Uint8Array.of(1));
     });

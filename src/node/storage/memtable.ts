@@ -10,6 +10,8 @@ export type RecordChange = {
   readonly row: Row | 'removed';
   /** The size of the row that the commit of this change replaces in storage. */
   readonly replacedBytes: number;
+  /** Whether it goes straight to its place, and not through the write log. */
+  readonly isPlaced: boolean;
 };
 export type HintChange = { readonly hint: Hint; readonly state: 'kept' | 'removed' };
 
@@ -80,9 +82,15 @@ export class Memtable {
   }
 
   /** `heldBytes`: the size of the row that the key has now, buffered or stored. */
-  putRecord(key: Key, place: Place, row: RecordChange['row'], heldBytes: number): void {
+  putRecord(
+    key: Key,
+    place: Place,
+    row: RecordChange['row'],
+    heldBytes: number,
+    isPlaced = false,
+  ): void {
     const earlier = this.#open.records.get(key);
-    const change = { place, row, replacedBytes: earlier?.replacedBytes ?? heldBytes };
+    const change = { place, row, replacedBytes: earlier?.replacedBytes ?? heldBytes, isPlaced };
     this.#next();
     this.#open.bytes += bytesOf(change) - (earlier === undefined ? 0 : bytesOf(earlier));
     this.#open.records.set(key, change);

@@ -4,6 +4,8 @@ const MEANINGS = {
   complete: 'partitions of which it has every record (completeness.ts)',
   birthmark: 'the file in which those marks are valid',
   lost: '1 until every peer was found to know of no more moves than this file',
+  generation: 'a name that changes whenever records are lost (completeness.ts)',
+  cursors: 'how far each unfinished stream has come (cursors.ts)',
   progress: 'the number of commits with records (witness.ts)',
   remembered: 'the same number of each peer',
   lives: 'the lives of this directory, and that number at the end of each (lives.ts)',

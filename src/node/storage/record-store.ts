@@ -31,6 +31,8 @@ import { pageOf, someOf } from './record-pages.ts';
 import type { KeyHash, Most, RecordPage, Sieve } from './record-pages.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import { RowCache } from './row-cache.ts';
+import { sortedRows, storedAmong } from './sorted-rows.ts';
+import type { RowRange, SortedRows } from './sorted-rows.ts';
 import type { RowCacheCounts } from '../telemetry/status.ts';
 import type { Witness } from './witness.ts';
 import {
@@ -46,7 +48,7 @@ import {
   recordBytesIn,
   recordKey,
 } from './stored.ts';
-import type { Place, StoredForm, StoredRecord } from './stored.ts';
+import type { Place, Slot, StoredForm, StoredRecord } from './stored.ts';
 
 export type RecordStoreParts = {
   readonly storage: Storage;
@@ -64,12 +66,10 @@ export type RecordStoreParts = {
   readonly tellBuffer: (event: BufferEvent) => void;
 };
 
-/** What is stored under a key; `corrupt`: its row fails the checksum. */
-export type Slot = {
-  readonly key: Key;
-  readonly place: Place;
-  readonly held: Row | 'nothing' | 'corrupt';
-};
+export type { Slot };
+
+/** `placed`: past the write log and the row cache, for rows that come in key order. */
+export type Written = 'logged' | 'placed';
 
 /**
  * `lent` spares a copy: a row's bytes, and so the values and seen puts of its record, may be the
@@ -96,6 +96,7 @@ export class RecordStore {
   #hurried = 0;
   /** Something other than a change waits for the next commit. */
   #wanted = false;
+  #isChanging = false;
   #corruptFound = 0;
 
   constructor(parts: RecordStoreParts) {
@@ -180,6 +181,16 @@ export class RecordStore {
     return slot;
   }
 
+  /** Whether the record of `key` has a change that is not durable yet. */
+  isBuffered(key: Key): boolean {
+    return this.#memtable.record(key) !== undefined;
+  }
+
+  /** For each of these ascending names, whether storage has such a row (sorted-rows.ts). */
+  storedAmong(names: readonly Uint8Array[]): readonly boolean[] {
+    return storedAmong(this.#parts.storage, names);
+  }
+
   #onDisk(key: Key): Slot {
     const { ring, storage, digest } = this.#parts;
     const { partition, position } = ring.placeOf(key);
@@ -212,8 +223,8 @@ export class RecordStore {
    * Replaces the record of a slot that was opened since its key last changed; only within `change`.
    * Row, tree and cache change now: by the commit, all this has left the processor's caches.
    */
-  put(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): void {
-    const row = this.#replace(slot, stored);
+  put(slot: Slot, stored: StoredRecord | StoredForm | 'removed', how: Written = 'logged'): void {
+    const row = this.#replace(slot, stored, how === 'placed');
     if (row !== undefined) {
       this.#expiry.expires(slot.place.partition, earliestExpiryIn(recordBytesIn(row.bytes)));
     }
@@ -234,17 +245,26 @@ export class RecordStore {
     if (typeof slot.held === 'string') return;
     const { record: held, me } = slot.held;
     const record = withoutExpired(held, passedMs);
-    if (record !== held) this.change(() => this.#replace(slot, { record, me }));
+    if (record !== held) this.change(() => this.#replace(slot, { record, me }, false));
   }
 
-  #replace(slot: Slot, stored: StoredRecord | StoredForm | 'removed'): Row | undefined {
+  #replace(
+    slot: Slot,
+    stored: StoredRecord | StoredForm | 'removed',
+    isPlaced: boolean,
+  ): Row | undefined {
     const { key, place, held } = slot;
     if (held === 'corrupt') this.#recount(place);
-    const row = stored === 'removed' ? undefined : encodeStored(this.#parts.digest, key, stored);
+    const row =
+      stored === 'removed'
+        ? undefined
+        : stored instanceof Row
+          ? stored
+          : encodeStored(this.#parts.digest, key, stored);
     const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
-    this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes);
+    this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes, isPlaced);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
-    this.#rows.keep(key, place.name, row?.bytes);
+    this.#rows.keep(key, place.name, isPlaced ? undefined : row?.bytes);
     return row;
   }
 
@@ -253,11 +273,20 @@ export class RecordStore {
     this.#memtable.putMeta(name, value);
   }
 
-  /** Makes changes in memory, and tells the write buffer if they are the first or too many. */
+  /**
+   * Makes changes in memory, and tells the write buffer if they are the first or too many. A call
+   * within another is part of it, so their changes share a commit.
+   */
   change(make: () => void): void {
+    if (this.#isChanging) return make();
     const { limits } = this.#parts;
     const before = this.#memtable.openSize;
-    make();
+    this.#isChanging = true;
+    try {
+      make();
+    } finally {
+      this.#isChanging = false;
+    }
     const after = this.#memtable.openSize;
     if (before === 0 && after > 0) this.#tellBuffer('buffer.filled');
     if (before < limits.bufferedObjectsMax && after >= limits.bufferedObjectsMax) {
@@ -336,6 +365,11 @@ export class RecordStore {
     return someOf(this.#looking, partition, most, sieve);
   }
 
+  /** A page of rows in key order (sorted-rows.ts). */
+  sortedRows(range: RowRange, weightMax: number): SortedRows {
+    return sortedRows(this.#looking, range, weightMax);
+  }
+
   /** A partition's Merkle root, as stored and as recomputed from its rows; equal when idle. */
   rootsOf(partition: PartitionId): { readonly kept: bigint; readonly rebuilt: bigint } {
     const { storage, digest } = this.#parts;
@@ -378,10 +412,12 @@ export class RecordStore {
 
   #opsOf(layer: Layer): readonly StorageOp[] {
     const ops: StorageOp[] = [];
-    for (const { place, row, replacedBytes } of layer.records.values()) {
+    for (const { place, row, replacedBytes, isPlaced } of layer.records.values()) {
       const key = place.name;
-      if (row === 'removed') ops.push({ type: 'remove', table: 'records', key, replacedBytes });
-      else ops.push({ type: 'put', table: 'records', key, value: row.bytes, replacedBytes });
+      if (row === 'removed')
+        ops.push({ type: 'remove', table: 'records', key, replacedBytes, isPlaced });
+      else
+        ops.push({ type: 'put', table: 'records', key, value: row.bytes, replacedBytes, isPlaced });
     }
     ops.push(...this.forest.takeOps());
     for (const { hint, state } of layer.hints.values()) {

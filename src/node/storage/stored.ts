@@ -29,6 +29,8 @@ const POSITION_BYTES = 16;
 export const POSITION_AT = 2;
 /** … and of the key itself. */
 export const KEY_AT = POSITION_AT + POSITION_BYTES;
+/** The bytes of a position that a number can hold exactly. */
+const REACH_BYTES = 6;
 const HASH_BYTES = 8;
 export const CHECKSUM_BYTES = 4;
 const PAGE = 1000;
@@ -68,6 +70,13 @@ export type Place = {
   readonly name: Uint8Array;
 };
 
+/** What is stored under a key; `corrupt`: its row fails the checksum. */
+export type Slot = {
+  readonly key: Key;
+  readonly place: Place;
+  readonly held: Row | 'nothing' | 'corrupt';
+};
+
 /** Storage bounds: from inclusive, to exclusive. */
 export type Bounds = { readonly from?: Uint8Array; readonly to?: Uint8Array };
 
@@ -97,6 +106,12 @@ export const keyOfRingKey = (ringKey: Uint8Array): Key => keyOfBytes(kept(ringKe
 
 export const positionOfRecordKey = (bytes: Uint8Array): Uint8Array =>
   bytes.subarray(POSITION_AT, KEY_AT);
+
+/** How far into its partition the record with this storage key lies, 0 to 1. */
+export const reachOf = (name: Uint8Array, partitions: number, at = POSITION_AT): number => {
+  const digits = name.subarray(at, at + REACH_BYTES).reduce((sum, byte) => sum * 256 + byte, 0);
+  return ((digits / 256 ** REACH_BYTES) * partitions) % 1;
+};
 
 /** Storage bounds of one partition. */
 export const partitionRange = (partition: PartitionId): Bounds => {
@@ -173,6 +188,18 @@ export const encodeStored = (digest: Digest, key: Key, stored: StoredRecord | St
   writer.raw(form.bytes);
   writer.uint32(digest.crc32(writer.view()));
   return new Row(writer.take(), hash);
+};
+
+/** The same row without `me`, made within its own bytes, which it overwrites. */
+export const withoutMe = (digest: Digest, row: Row): Row => {
+  const at = hashAt(row.bytes) - 1;
+  if (at === 0) return row;
+  const bytes = row.bytes.subarray(at);
+  const end = bytes.length - CHECKSUM_BYTES;
+  bytes[0] = 0;
+  const checksum = digest.crc32(bytes.subarray(0, end));
+  for (let i = 0; i < CHECKSUM_BYTES; i++) bytes[end + i] = checksum >>> (24 - 8 * i);
+  return new Row(bytes, row.hash);
 };
 
 /** `corrupt` if the checksum does not match. */

@@ -10,7 +10,7 @@
  *
  * Opening replays the log. After a crash a new pass repeats what the last one wrote, so storage is
  * always in the state of some prefix of the commits, as the port promises. Only records are logged;
- * the rest of a commit goes straight to its place.
+ * the rest of a commit goes straight to its place, and so do the sorted rows of a stream.
  *
  * A logged delete keeps the value that it replaces in the file until the next pass. So the delete of
  * a large value goes straight to its place, and the deletes of small ones bring the pass forward.
@@ -222,7 +222,7 @@ class WriteLog {
       }
       const freedBytes = freedBy(op);
       const isLarge = Math.max(valueBytesOf(op), freedBytes) > this.#limits.rowBytesMax;
-      if (!isLarge && !isShort) {
+      if (!isLarge && !isShort && op.isPlaced !== true) {
         this.#heldBackBytes += freedBytes;
         writer.add(op, 'logged');
         continue;

@@ -5,6 +5,7 @@
  * complete and a pending replica becomes its owner.
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
@@ -13,11 +14,14 @@ import type { SourcePartition } from './snapshot.ts';
 
 export type RebuildDependencies = {
   readonly self: NodeId;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly ring: RingView;
   readonly store: RecordStore;
   readonly completeness: Completeness;
   /** Whether an operator has paused moves (`coterie transfers pause`). */
   readonly movesArePaused: () => boolean;
+  /** Whether the cluster feature for streams is enabled (C10). */
+  readonly streamsAreEnabled: () => boolean;
   /** The cluster's default W. Writes with a smaller one rely on hints alone (C4). */
   readonly defaultW: number;
   /** This pending replica has filled these partitions, and may become their owner (C5). */
@@ -29,11 +33,18 @@ type Snapshots = { readonly seenAs: bigint; readonly from: ReadonlyMap<NodeId, b
 
 const NO_SNAPSHOTS: ReadonlyMap<NodeId, boolean> = new Map();
 
+/**
+ * Each step of ownership makes a new ring in every node and client. So while streams go on, filled
+ * partitions wait at least this long for others, ms.
+ */
+const STEP_INTERVAL_MS = 500;
+
 export class Rebuild {
   readonly #dependencies: RebuildDependencies;
   readonly #snapshots = new Map<PartitionId, Snapshots>();
   /** Partitions that this node has filled as a pending replica and is about to own. */
   readonly #awaitingOwnership = new Set<PartitionId>();
+  #steppedAtMs = -Infinity;
 
   constructor(dependencies: RebuildDependencies) {
     this.#dependencies = dependencies;
@@ -42,6 +53,56 @@ export class Rebuild {
   /** Whether this node needs everything that other owners hold of the partition. */
   isFilling(partition: PartitionId): boolean {
     return !this.#dependencies.completeness.isComplete(partition) || this.#isLeftWithFew(partition);
+  }
+
+  /** Whether streams take the snapshots. A full disk is left to anti-entropy, which finds deletes (A14). */
+  get usesStreams(): boolean {
+    const { store, streamsAreEnabled } = this.#dependencies;
+    return streamsAreEnabled() && store.refusal !== 'INSUFFICIENT_STORAGE';
+  }
+
+  /** The partitions that need more snapshots. */
+  unfilled(): readonly PartitionId[] {
+    const { completeness, ring } = this.#dependencies;
+    const few = ring.moving().filter((each) => this.#isLeftWithFew(each));
+    const filling = new Set([...completeness.missing(), ...few, ...ring.arriving()]);
+    return [...filling].filter((partition) => !this.#isFilled(partition));
+  }
+
+  /** The nodes of which a snapshot can be taken now, and would help to fill the partition. */
+  sourcesToAsk(partition: PartitionId): readonly NodeId[] {
+    const { ring } = this.#dependencies;
+    if (!ring.isHolder(partition) || !this.isFilling(partition) || this.#isFilled(partition)) {
+      return [];
+    }
+    const held = this.#heldOf(partition);
+    return this.#sourcesOf(partition).filter(
+      (node) =>
+        !held.has(node) && ring.healthOf(node) !== 'down' && !this.isPaused(partition, node),
+    );
+  }
+
+  hasSnapshot(partition: PartitionId): boolean {
+    return this.#heldOf(partition).size > 0;
+  }
+
+  /** Whether fewer owners can answer for the partition than it should have. */
+  isShortOfCopy(partition: PartitionId): boolean {
+    const { completeness, ring, self } = this.#dependencies;
+    const answers = (node: NodeId): boolean =>
+      node === self
+        ? completeness.isComplete(partition)
+        : !ring.isRemoved(node) && ring.healthOf(node) !== 'down';
+    return ring.ownersIn(partition).filter(answers).length < ring.targetOf(partition).length;
+  }
+
+  /** Whether streams are filling the partition, here or at `peer`, so that an exchange skips it. */
+  isLeftToStreams(partition: PartitionId, peer: NodeId): boolean {
+    if (!this.usesStreams) return false;
+    const isArrivingThere = this.#dependencies.ring.newcomersOf(partition).includes(peer);
+    return (
+      this.sourcesToAsk(partition).length > 0 || (isArrivingThere && !this.lacks(partition, peer))
+    );
   }
 
   /** Whether a snapshot from `peer` could help to complete a partition. */
@@ -183,18 +244,32 @@ export class Rebuild {
   }
 
   #review(partitions: readonly PartitionId[]): void {
-    const { completeness, ring, filled: tellFilled } = this.#dependencies;
+    const { completeness, ring } = this.#dependencies;
     const filled = partitions.filter(
       (each) => !completeness.isComplete(each) && this.#isFilled(each),
     );
     const owned = filled.filter((each) => ring.isOwner(each));
     for (const partition of owned) this.#snapshots.delete(partition);
     if (owned.length > 0) completeness.markComplete(owned);
-    const arrived = filled.filter(
-      (each) => ring.isNext(each) && !this.#awaitingOwnership.has(each),
-    );
+    if (filled.some((each) => this.#mayStepIn(each))) this.#stepIn();
+  }
+
+  #mayStepIn(partition: PartitionId): boolean {
+    return this.#dependencies.ring.isNext(partition) && !this.#awaitingOwnership.has(partition);
+  }
+
+  /** Takes over all filled partitions. If it is too early, a later review does. */
+  #stepIn(): void {
+    const { clock, ring, filled } = this.#dependencies;
+    if (this.usesStreams) {
+      const isEarly = clock.monotonicMs() - this.#steppedAtMs < STEP_INTERVAL_MS;
+      const isToCome = (each: PartitionId): boolean => this.sourcesToAsk(each).length > 0;
+      if (isEarly && ring.arriving().findLast(isToCome) !== undefined) return;
+      this.#steppedAtMs = clock.monotonicMs();
+    }
+    const arrived = ring.arriving().filter((each) => this.#mayStepIn(each) && this.#isFilled(each));
     for (const partition of arrived) this.#awaitingOwnership.add(partition);
-    if (arrived.length > 0) tellFilled(arrived);
+    filled(arrived);
   }
 
   /** C4: a snapshot of N - W + 1 complete owners is enough, or one of all sources, complete or not. */

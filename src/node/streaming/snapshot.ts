@@ -68,16 +68,18 @@ export class Snapshot {
     this.#hasSkipped = true;
   }
 
-  /** Every record that the source offered of these partitions is here, though perhaps only buffered. */
-  received(partitions: readonly PartitionId[]): void {
+  /**
+   * Every record that the source offered of these partitions is here, though perhaps only buffered.
+   * `counts` is called for each of them just before its snapshot counts.
+   */
+  received(partitions: readonly PartitionId[], counts?: (partition: PartitionId) => void): void {
     if (this.#hasSkipped) return;
     const { completeness, ring, store } = this.#dependencies;
     store.whenAllDurable(() => {
       if (completeness.losses !== this.#lossesAtStart) return;
-      this.#counted(
-        partitions.filter((each) => this.#agreedViews.get(each) === ring.seenAs(each)),
-        (each) => this.#sourceIsComplete.get(each) ?? false,
-      );
+      const agreed = partitions.filter((each) => this.#agreedViews.get(each) === ring.seenAs(each));
+      for (const partition of agreed) counts?.(partition);
+      this.#counted(agreed, (each) => this.#sourceIsComplete.get(each) ?? false);
     });
   }
 }

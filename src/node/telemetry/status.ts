@@ -1,5 +1,6 @@
 /** What one node knows of the cluster and of itself: the answer to `status`, and all that is in it. */
 import type { BackgroundTask, Pressure } from '../../core/load/admission.ts';
+import type { StreamReport } from '../../core/load/stream-report.ts';
 import type { Behind } from '../../core/ring/features.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { Health } from '../../core/ring/suspicion.ts';
@@ -68,6 +69,8 @@ export type Status = {
     /** Nodes that are down and hold up moves, or the refill of the answering node. */
     readonly waitsFor: readonly Awaited[];
   };
+  /** The streams that fill partitions of the answering node. */
+  readonly streams: StreamReport;
   /** Anti-entropy with each co-owner since the start. */
   readonly repair: readonly ExchangeReport[];
   /** How often its gets and puts found a stored row in memory. */

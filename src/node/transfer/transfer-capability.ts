@@ -1,8 +1,10 @@
 /** Gives away the records of partitions that this node does not own (RULES C6), and reports on moves. */
+import { STREAMS } from '../../core/ring/features.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { AdminCommand } from '../capability/admin-commands.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { MovePause } from '../ring/move-pause.ts';
 import type { Rebuild } from '../streaming/rebuild.ts';
@@ -17,16 +19,18 @@ import {
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'send' | 'tell' | 'isSilent'> & {
+    readonly features: Pick<ClusterFeatures, 'enabled'>;
     readonly peers: Peers;
     readonly movePause: MovePause;
     readonly rebuild: Rebuild;
   };
 
 export const transfer = (dependencies: Dependencies): Capability => {
-  const { config, tell, isSilent, movePause } = dependencies;
+  const { config, features, tell, isSilent, movePause } = dependencies;
   const transfers = new TransferService({
     ...dependencies,
     movesArePaused: () => movePause.isPaused,
+    streamsAreEnabled: () => features.enabled.includes(STREAMS),
     tell: (event) => tell('transfer', event),
   });
   const stalledMoves = new StalledMoves({ ...dependencies, transfers });
@@ -54,8 +58,15 @@ export const transfer = (dependencies: Dependencies): Capability => {
       ...handling(['offer.answered', 'offer.refused', 'surrendered'], (from, message) =>
         transfers.answered(from, message),
       ),
+      ...handling(['compared', 'stream.refused'], (from, answer) =>
+        transfers.compared(from, answer),
+      ),
     },
-    on: { ringChanged: wake, healthChanged: () => stalledMoves.looked() },
+    on: {
+      ringChanged: wake,
+      healthChanged: () => stalledMoves.looked(),
+      peerLost: (node) => transfers.lost(node),
+    },
     commands: {
       'transfers.status': (_, answer) => answer(transferStatusOf(sources)),
       'transfers.pause': answeringStatusAfter(() => movePause.set('paused')),

@@ -3,6 +3,7 @@ import { ageText } from '../../core/base/age-text.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { Peers } from '../peers/peers.ts';
+import type { Completeness } from '../replica/completeness.ts';
 import type { MovePause } from '../ring/move-pause.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
@@ -16,6 +17,7 @@ type Sources = {
   readonly ring: RingView;
   readonly peers: Pick<Peers, 'linked'>;
   readonly store: Pick<RecordStore, 'hints'>;
+  readonly completeness: Pick<Completeness, 'missing' | 'refillingPeers'>;
   readonly movePause: MovePause;
   readonly transfers: Pick<TransferService, 'departing' | 'given' | 'sent'>;
   readonly stalledMoves: StalledMoves;
@@ -34,6 +36,8 @@ export type TransferStatus = {
   }[];
   /** Nodes on their way out, which may still hand over what they hold when no partition moves. */
   readonly leavers: readonly NodeId[];
+  /** Nodes that are filling partitions, as far as this one knows: ask each for `streams.status`. */
+  readonly receivers: readonly NodeId[];
   /** Partitions this node fills itself for, and such it keeps something of for others. */
   readonly filling: number;
   readonly departing: number;
@@ -62,6 +66,7 @@ export const transferStatusOf = (sources: Sources): TransferStatus => {
       };
     }),
     leavers: ring.leavers(),
+    receivers: receiversOf(sources),
     filling: ring.arriving().length,
     departing: transfers.departing().length,
     given: transfers.given,
@@ -69,6 +74,15 @@ export const transferStatusOf = (sources: Sources): TransferStatus => {
     paused: movePause.isPaused,
     waitsFor: stalledMoves.awaited(),
   };
+};
+
+const receiversOf = ({ self, ring, completeness }: Sources): readonly NodeId[] => {
+  const nodes = new Set([
+    ...ring.moving().flatMap((partition) => ring.newcomersOf(partition)),
+    ...completeness.refillingPeers(),
+    ...(completeness.missing().length > 0 ? [self] : []),
+  ]);
+  return [...nodes].filter((node) => ring.healthOf(node) !== 'down').toSorted();
 };
 
 export const transferSummary = (sources: Sources): Status['transfers'] => {

@@ -10,11 +10,14 @@ import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import { decodeHashes, encodeHashes } from '../../core/merkle/merkle.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
-import type { Surrender } from '../../wire/peer-messages.ts';
+import type { StreamAnswer, StreamQuestion, Surrender } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import { pageBytesNow } from '../streaming/stream-pace.ts';
+import { LeafComparison } from './leaf-comparison.ts';
 
 export type TransferDependencies = DeskParts & {
-  readonly send: (to: NodeId, message: Surrender) => void;
+  readonly send: (to: NodeId, message: Surrender | StreamQuestion) => void;
+  readonly streamsAreEnabled: () => boolean;
   readonly movesArePaused: () => boolean;
   readonly tell: (event: TransferEvent) => void;
 };
@@ -28,6 +31,8 @@ const HINTED_ROWS_MAX = 1000;
 
 export class TransferService implements TransferPorts {
   readonly #dependencies: TransferDependencies;
+  /** Of the partition that is being given up. */
+  #comparison: LeafComparison | undefined;
   #given = 0;
   #sent = { records: 0, bytes: 0 };
 
@@ -52,19 +57,23 @@ export class TransferService implements TransferPorts {
   }
 
   offerBatch(passedOver: ReadonlySet<PartitionId>): void {
-    const { ring, tell, send, admission, nextNumber, movesArePaused } = this.#dependencies;
+    const { ring, store, tell, send, admission, nextNumber, movesArePaused } = this.#dependencies;
     admission.begin('transfer');
     if (movesArePaused()) return tell({ type: 'batch.none', isScanComplete: false });
     let searches = 0;
-    for (const partition of this.departing()) {
+    for (const partition of this.#comparedFirst(this.departing())) {
       const owners = ring.ownersIn(partition);
       if (passedOver.has(partition) || !this.#canOfferTo(owners)) continue;
       if (searches++ === SEARCHES_MAX) return tell({ type: 'batch.none', isScanComplete: false });
+      if (this.#deleteEqualLeaves(partition)) return;
+      // Without hints every row is to be given away, so there is no need to look first.
+      if (store.hints.total === 0 && this.#compareLeaves(partition)) return;
       const entries = this.#entriesOf(partition, owners);
       if (entries.length === 0) {
         tell({ type: 'partition.skipped', partition });
         continue;
       }
+      if (this.#compareLeaves(partition)) return;
       const number = nextNumber();
       const version = ring.versionOf(partition);
       tell({ type: 'batch.offered', number, partition, version, entries, owners });
@@ -74,6 +83,7 @@ export class TransferService implements TransferPorts {
       }
       return;
     }
+    this.#comparison = undefined;
     tell({ type: 'batch.none', isScanComplete: true });
   }
 
@@ -125,6 +135,23 @@ export class TransferService implements TransferPorts {
     }
   }
 
+  /** Takes an owner's answer to the comparison of leaves. Throws RangeError on nonsense. */
+  compared(from: NodeId, answer: StreamAnswer): void {
+    const batch = answer.request;
+    if (batch !== this.#comparison?.number) return;
+    if (answer.type === 'compared') this.#comparison.heard(from, answer);
+    const type = answer.type === 'compared' ? 'owner.confirmed' : 'owner.refused';
+    this.#dependencies.tell({ type, from, batch });
+  }
+
+  /** An owner whose link broke may come back without its disk, so it is asked again. */
+  lost(peer: NodeId): void {
+    const comparison = this.#comparison;
+    if (comparison?.owners.includes(peer) !== true) return;
+    this.#comparison = undefined;
+    this.#dependencies.tell({ type: 'owner.refused', from: peer, batch: comparison.number });
+  }
+
   /** The owners' side: confirms only under the same register, and only what is durable. */
   asked(message: Surrender, say: (answer: Surrender) => void): void {
     const { ring, store, replica, admission } = this.#dependencies;
@@ -154,6 +181,42 @@ export class TransferService implements TransferPorts {
   paceMs(carried: Carried): number {
     const { admission, config } = this.#dependencies;
     return Math.max(config.repairPaceMs, admission.grant('transfer', carried));
+  }
+
+  /** A partition that was compared is finished before another begins. */
+  #comparedFirst(partitions: readonly PartitionId[]): readonly PartitionId[] {
+    const compared = this.#comparison?.partition;
+    if (compared === undefined || !partitions.includes(compared)) return partitions;
+    return [compared, ...partitions.filter((each) => each !== compared)];
+  }
+
+  /** Asks the owners for their leaves; false if they have told them, or cannot. */
+  #compareLeaves(partition: PartitionId): boolean {
+    const { nextNumber, ring, send, streamsAreEnabled, tell } = this.#dependencies;
+    if (!streamsAreEnabled() || this.#confirmedFor(partition) !== undefined) return false;
+    const comparison = new LeafComparison(this.#dependencies, partition, nextNumber());
+    this.#comparison = comparison;
+    const { number, owners, question } = comparison;
+    const version = ring.versionOf(partition);
+    tell({ type: 'leaves.offered', number, partition, version, entries: [], owners });
+    for (const owner of owners) send(owner, question);
+    return true;
+  }
+
+  /** Deletes a page of the rows that all owners have confirmed; false if none are left. */
+  #deleteEqualLeaves(partition: PartitionId): boolean {
+    const comparison = this.#confirmedFor(partition);
+    if (comparison === undefined || comparison.isSpent) return false;
+    const { rows, weight } = comparison.deleteSome(pageBytesNow(this.#dependencies));
+    this.#given += rows;
+    const carried = { ...NOTHING_CARRIED, bytes: weight };
+    this.#dependencies.tell({ type: 'leaves.deleted', carried });
+    return true;
+  }
+
+  #confirmedFor(partition: PartitionId): LeafComparison | undefined {
+    const comparison = this.#comparison;
+    return comparison?.partition === partition && comparison.isConfirmed ? comparison : undefined;
   }
 
   /** All owners have to confirm, and a search would read all the rows that the handoff delivers. */

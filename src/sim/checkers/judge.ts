@@ -20,6 +20,7 @@ import { InvariantBroken, demand } from '../runtime/invariants.ts';
 import { RingsSeen } from './rings-seen.ts';
 import { mayGo } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
+import { StreamChecks } from './streams.ts';
 import { Surrenders } from './surrenders.ts';
 import type { Host, World } from '../world/world.ts';
 
@@ -61,9 +62,11 @@ export class OnlineJudge {
         host.node?.ringView.ownersOf(keyOfText(key)).includes(host.id) === true,
     });
     const degraded = new DegradedReads(scenario.config.defaultR);
+    const streams = new StreamChecks({ world, keys: scenario.keys, history, holdings, digest });
     world.observe((event, atMs) => {
       this.#hear(event);
       this.#try(() => degraded.hear(event, atMs));
+      this.#try(() => streams.hear(event));
     });
   }
 

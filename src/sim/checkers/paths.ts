@@ -54,6 +54,11 @@ export const PATHS = [
   'record written to its place',
   'log trimmed',
   'log replayed',
+  'page streamed',
+  'stream of many pages',
+  'stream resumed',
+  'leaves compared',
+  'records offered',
 ] as const;
 
 export class Paths {
@@ -110,6 +115,7 @@ export class Paths {
         return;
       case 'said':
         if (event.text.includes(' warn hint.refused')) this.add('hint refused');
+        if (event.text.includes(' info stream.started ')) this.add('stream resumed');
         if (event.text.includes(' delete.forgotten ')) this.#hearForgotten(event.text);
         return;
       default:
@@ -131,6 +137,14 @@ export class Paths {
         return this.add('forwarded');
       case 'deliver':
         return this.add('handoff');
+      case 'page':
+        if (message.next !== undefined) this.add('stream of many pages');
+        return this.add('page streamed');
+      case 'compared':
+        if (message.leaves !== undefined) this.add('leaves compared');
+        return;
+      case 'offer':
+        return this.add('records offered');
       case 'refused':
         if (message.code === 'OVERLOADED') this.add('hint refused');
         if (message.code === 'INSUFFICIENT_STORAGE') this.add('storage refused');

@@ -3,6 +3,7 @@
  * converge, and nothing acknowledged may be lost.
  */
 import type { ActorHost } from '../../node/coordinator/nursery.ts';
+import { FEATURES } from '../../core/ring/features.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { Baskets } from '../checkers/baskets.ts';
 import type { Basket } from '../checkers/baskets.ts';
@@ -59,6 +60,8 @@ const run = (options: RunOptions): RunResult => {
   const { founders, spares, zones, n, config, network } = scenario;
   const nodes = founders + spares;
   const world = new World({ seed, nodes, founders, zones, n, digest, config, actorHost, watch });
+  const featureSupport = { features: FEATURES, holdsFeatures: scenario.holdsFeatures };
+  for (const host of world.hosts) host.featureSupport = featureSupport;
   if (observe !== undefined) world.observe(observe);
   const paths = new Paths(world);
   const history = new History(scenario.limits);

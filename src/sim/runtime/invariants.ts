@@ -32,6 +32,8 @@ export const INVARIANTS = {
   ownership: 'once the faults end, each partition has min(N, members) distinct owners, as planned',
   'quorums overlap':
     'fewer than R complete owners ever lack a strict write, so every strict read sees it',
+  'streams are whole':
+    'all that a source held is on disk up to the cursor of its stream, and when its snapshot counts',
   'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',

@@ -74,6 +74,8 @@ export type Scenario = {
   readonly limits: 'roomy' | 'tiny';
   /** No fault loses data, and anti-entropy rests: hints alone must make owners equal. */
   readonly hintsOnly: boolean;
+  /** Cluster features are held back, so partitions move as they do beside an older release. */
+  readonly holdsFeatures: boolean;
   readonly network: NetworkFaults;
   /** How far each client's clock is off, ms. */
   readonly clientSkewMs: readonly number[];
@@ -185,6 +187,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     keys: [...keys, ...freshKeys],
     freshKeys,
     config: hintsOnly ? withHintsOnly(config) : config,
+    holdsFeatures: randomStream(seed, 'features').fraction() < 0.15,
     network: networkOf(seed, mayStrike(options, 'network')),
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
@@ -281,6 +284,18 @@ const configOf = (
     hintBatchMax: rarely(256, 1),
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
+    streams: streamsOf(seed),
+  };
+};
+
+/** Mostly a page holds one row or two. A low rate keeps streams open while faults strike. */
+const streamsOf = (seed: number): Config['streams'] => {
+  const random = randomStream(seed, 'streams');
+  return {
+    ...DEFAULT_CONFIG.streams,
+    pageBytes: pick(random, [1, 1, 1000, 8000]),
+    windowPages: pick(random, [1, 2, 4]),
+    bytesPerSecondMax: pick(random, [0, 0, 4000]),
   };
 };
 

@@ -69,6 +69,7 @@ export const node = (self: NodeId, ring: Ring, disk = new SimDisk()) => {
     completeness,
     defaultW: 2,
     movesArePaused: () => moves.arePaused,
+    streamsAreEnabled: () => false,
     filled: (partitions) => arrived.push(...partitions),
   });
   const looks = (peer: NodeId, how: 'complete' | 'incomplete') => {

@@ -1,0 +1,86 @@
+/**
+ * Fills the partitions that this node lacks, by streams of pages (RULES C10). Whenever something
+ * has happened, it opens streams and spends credits on pages as far as it may. The streams and their
+ * cursors are kept outside the actor, so after a restart it goes on where it was.
+ *
+ *   idle ◀──nothing to fill── asking ──questions are out──▶ awaiting ──an answer, a page durable,
+ *     └──streams wanted──────▶ │ ▲ ▲                                   or a timeout──┐
+ *                  ahead of its pace ▼ │ └───────────────────────────────────────────┘
+ *                             pausing ─┘ pace
+ */
+import { assign, setup } from 'xstate';
+import type { NodeId, PartitionId } from '../src/core/base/ids.ts';
+
+export type StreamUnderWay = {
+  readonly partition: PartitionId;
+  readonly source: NodeId;
+  readonly phase: 'comparing' | 'ready' | 'paging' | 'finishing';
+};
+
+export type StreamsEvent =
+  /** A partition has to be filled, or a link to a source broke. */
+  | { readonly type: 'streams.wanted' }
+  | { readonly type: 'answer.heard' }
+  /** A page is durable, which returns its credit. */
+  | { readonly type: 'page.stored' }
+  | { readonly type: 'streams.none' }
+  /** All that may be asked now is asked; `paced`: more may be after a rest. */
+  | {
+      readonly type: 'streams.asked' | 'streams.paced';
+      readonly underWay: readonly StreamUnderWay[];
+    };
+
+export type StreamsPorts = {
+  /**
+   * Gives up streams that are overdue, opens others and asks for pages. Answers with
+   * `streams.none`, `streams.asked` or `streams.paced`.
+   */
+  advance(): void;
+  /** How long until the next page may be asked for, ms. */
+  restMs(): number;
+  /** How long until the first answer is overdue, ms. */
+  timeoutMs(): number;
+};
+
+export type StreamsInput = { readonly ports: StreamsPorts };
+
+type StreamsContext = StreamsInput & { readonly underWay: readonly StreamUnderWay[] };
+
+const NEWS = {
+  'streams.wanted': 'asking',
+  'answer.heard': 'asking',
+  'page.stored': 'asking',
+} as const;
+
+export const streamsMachine = setup({
+  types: {
+    context: {} as StreamsContext,
+    input: {} as StreamsInput,
+    events: {} as StreamsEvent,
+  },
+  delays: {
+    pace: ({ context }) => context.ports.restMs(),
+    answerTimeout: ({ context }) => context.ports.timeoutMs(),
+  },
+  actions: {
+    advance: ({ context }) => context.ports.advance(),
+    recordStreams: assign(({ event }) => ({ underWay: 'underWay' in event ? event.underWay : [] })),
+  },
+}).createMachine({
+  id: 'streams',
+  context: ({ input }) => ({ ...input, underWay: [] }),
+  initial: 'idle',
+  states: {
+    idle: { on: NEWS },
+    asking: {
+      entry: 'advance',
+      on: {
+        'streams.none': { target: 'idle', actions: 'recordStreams' },
+        'streams.asked': { target: 'awaiting', actions: 'recordStreams' },
+        'streams.paced': { target: 'pausing', actions: 'recordStreams' },
+      },
+    },
+    awaiting: { on: NEWS, after: { answerTimeout: 'asking' } },
+    pausing: { on: NEWS, after: { pace: 'asking' } },
+  },
+});

@@ -1,0 +1,110 @@
+/** Reads the rows in some leaves of a partition in key order and undecoded, one page at a time. */
+import type { PartitionId } from '../../core/base/ids.ts';
+import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
+import { compareBytes } from '../../core/quorum/key-page.ts';
+import type { Storage, StorageEntry } from '../../ports/storage.ts';
+import type { RowParts } from './leaf-rows.ts';
+import { decodeStored, isRecordKey, keyOfRecordKey, leafRange, placeOf } from './stored.ts';
+import type { Bounds, Slot } from './stored.ts';
+
+/** `after` and `until` are names of rows in storage; `until` is included. */
+export type RowRange = {
+  readonly partition: PartitionId;
+  readonly runs: readonly LeafRun[];
+  readonly after?: Uint8Array | undefined;
+  readonly until?: Uint8Array | undefined;
+};
+
+export type SortedRows = {
+  readonly slots: readonly Slot[];
+  /** What reading them counts as, by `weightOf`. */
+  readonly weight: number;
+  /** The name of the last row that was read; undefined if the range has ended. */
+  readonly last: Uint8Array | undefined;
+};
+
+/** Handling a row costs about as much as copying this many more bytes. */
+const ROW_OVERHEAD_BYTES = 256;
+/** Rows in one read transaction. It begins with few, since they may be large. */
+const READ_ROWS = { first: 1, growth: 8, most: 512 } as const;
+
+/** The size of a row where pages are cut and paced. */
+export const weightOf = ({ key, value }: StorageEntry): number =>
+  key.length + value.length + ROW_OVERHEAD_BYTES;
+
+/**
+ * Reads until the rows weigh `weightMax`, and one at least. A buffered change replaces the stored
+ * row of its key. A key that is only in the buffer is left out.
+ */
+export const sortedRows = (parts: RowParts, range: RowRange, weightMax: number): SortedRows => {
+  const slots: Slot[] = [];
+  let [weight, count] = [0, 0];
+  let limit: number = READ_ROWS.first;
+  for (let bounds of boundsOf(parts, range)) {
+    for (let isRunRead = false; !isRunRead;) {
+      const entries = parts.storage.range('records', { ...bounds, limit });
+      for (const entry of entries) {
+        const slot = slotOf(parts, entry);
+        if (slot !== undefined) slots.push(slot);
+        weight += weightOf(entry);
+        if (weight >= weightMax) return { slots, weight, last: entry.key };
+      }
+      isRunRead = entries.length < limit;
+      if (isRunRead) continue;
+      count += entries.length;
+      bounds = { ...bounds, from: successorOf(entries.at(-1)!.key) };
+      const expected = Math.ceil(((weightMax - weight) * count) / weight);
+      limit = Math.min(expected, limit * READ_ROWS.growth, READ_ROWS.most);
+    }
+  }
+  return { slots, weight, last: undefined };
+};
+
+/**
+ * For each of the ascending `names`, whether storage has such a row. Among the rows of a stream it
+ * mostly has few or none, so it seeks the next stored row and passes over all names before that.
+ */
+export const storedAmong = (
+  storage: Pick<Storage, 'range'>,
+  names: readonly Uint8Array[],
+): readonly boolean[] => {
+  if (names.length === 0) return [];
+  const to = successorOf(names.reduce((a, b) => (compareBytes(a, b) < 0 ? b : a)));
+  /** No row lies from `from` up to `next`, which is stored; `next` is undefined after the last. */
+  let gap: { readonly from: Uint8Array; readonly next: Uint8Array | undefined } | undefined;
+  return names.map((from) => {
+    const isInGap =
+      gap !== undefined &&
+      compareBytes(from, gap.from) >= 0 &&
+      (gap.next === undefined || compareBytes(from, gap.next) <= 0);
+    if (!isInGap) gap = { from, next: storage.range('records', { from, to, limit: 1 })[0]?.key };
+    return gap!.next !== undefined && compareBytes(from, gap!.next) === 0;
+  });
+};
+
+/** Undefined if the row was removed since, or has a name that no key has. */
+const slotOf = ({ digest, memtable, ring }: RowParts, entry: StorageEntry): Slot | undefined => {
+  if (!isRecordKey(entry.key)) return undefined;
+  const key = keyOfRecordKey(entry.key);
+  const held = memtable.record(key)?.row ?? decodeStored(digest, entry.value);
+  if (held === 'removed') return undefined;
+  return { key, place: placeOf(entry.key, ring.inForce.partitions), held };
+};
+
+const boundsOf = ({ ring }: RowParts, { partition, runs, after, until }: RowRange): Bounds[] => {
+  const start = after && successorOf(after);
+  const end = until && successorOf(until);
+  return runs.flatMap(({ first, count }): Bounds[] => {
+    const run = leafRange(partition, first, ring.inForce.partitions, count);
+    const from = start !== undefined && compareBytes(start, run.from!) > 0 ? start : run.from!;
+    const to = end !== undefined && (!run.to || compareBytes(end, run.to) < 0) ? end : run.to;
+    if (to === undefined) return [{ from }];
+    return compareBytes(from, to) < 0 ? [{ from, to }] : [];
+  });
+};
+
+const successorOf = (name: Uint8Array): Uint8Array => {
+  const next = new Uint8Array(name.length + 1);
+  next.set(name);
+  return next;
+};

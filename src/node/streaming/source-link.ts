@@ -1,0 +1,50 @@
+/**
+ * What streams have learned of the link to one source. Requests and pings share that link and wait
+ * behind pages, so pages begin small and grow only while they arrive quickly.
+ */
+
+const FIRST_PAGE_BYTES = 64 * 1024;
+const PAGE_BYTES_MIN = 4 * 1024;
+/** What a page may take beyond the quickest round trip, ms, for the next to be larger or smaller. */
+const GROW_BELOW_MS = 100;
+const SHRINK_ABOVE_MS = 200;
+/** A single row may be large, so the time allowed doubles with each silence, up to this factor. */
+const TIMEOUT_FACTOR_MAX = 32;
+
+export class SourceLink {
+  #pageBytes = FIRST_PAGE_BYTES;
+  #roundTripMs = Infinity;
+  #timeoutFactor = 1;
+  #avoidedUntilMs = -Infinity;
+
+  get pageBytes(): number {
+    return this.#pageBytes;
+  }
+
+  get timeoutFactor(): number {
+    return this.#timeoutFactor;
+  }
+
+  isAvoided(nowMs: number): boolean {
+    return nowMs < this.#avoidedUntilMs;
+  }
+
+  compared(tookMs: number): void {
+    this.#roundTripMs = Math.min(this.#roundTripMs, tookMs);
+  }
+
+  /** A page of `weight` bytes has come, of `bytesMax` that were allowed. */
+  paged(tookMs: number, weight: number, bytesMax: number): void {
+    this.#timeoutFactor = 1;
+    const transferMs = tookMs - this.#roundTripMs;
+    if (transferMs > SHRINK_ABOVE_MS) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
+    else if (transferMs < GROW_BELOW_MS) this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
+  }
+
+  /** The source has not answered in time, so others are preferred until `untilMs`. */
+  silent(untilMs: number): void {
+    this.#timeoutFactor = Math.min(2 * this.#timeoutFactor, TIMEOUT_FACTOR_MAX);
+    this.#pageBytes = Math.min(this.#pageBytes, FIRST_PAGE_BYTES);
+    this.#avoidedUntilMs = untilMs;
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * When the next page may be asked for. Clients come first, on both nodes (paper § 6.5). A partition
+ * that is short of a copy moves at the floor rate even so. An operator's limits always hold.
+ */
+import type { NodeId } from '../../core/base/ids.ts';
+import { NOTHING_CARRIED } from '../../core/load/admission.ts';
+import type { DeskParts } from '../background/desk-parts.ts';
+import { batchBytesThatFit } from '../config/config-checks.ts';
+import type { PageSize } from './stream.ts';
+
+type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config'>;
+
+export type PagePaced = PageSize & {
+  readonly source: NodeId;
+  readonly askedAtMs: number;
+  /** The rest that the source asks for. */
+  readonly sourceRestMs: number;
+  readonly isShortOfCopy: boolean;
+};
+
+/** A request may wait for one page to be read or stored, so pages are smaller among clients. */
+const SHARE_AMONG_CLIENTS = 1 / 8;
+/** `repairPaceMs` is a pause after this many rows. */
+const ROWS_PER_PAUSE = 128;
+
+/** The largest page that this node reads or takes now. */
+export const pageBytesNow = ({ admission, config }: Omit<PaceParts, 'clock'>): number => {
+  const { pageBytes, windowPages, bytesPerSecondMax } = config.streams;
+  return Math.ceil(
+    Math.min(
+      admission.isAlone ? pageBytes : pageBytes * SHARE_AMONG_CLIENTS,
+      // Half of the write buffer, and of a link's queue, is left to clients.
+      Math.min(config.replica.bufferedBytesMax, config.peerBufferBytesMax) / (2 * windowPages),
+      batchBytesThatFit(config),
+      bytesPerSecondMax || Infinity,
+    ),
+  );
+};
+
+export class StreamPace {
+  readonly #parts: PaceParts;
+  /** When this node has rested enough for its clients, and when each source has. */
+  #restedAtMs = -Infinity;
+  readonly #sourceRestedAtMs = new Map<NodeId, number>();
+  /** When the pages so far are within the floor rate, and within the operator's limits. */
+  #floorAtMs = -Infinity;
+  #allowedAtMs = -Infinity;
+  #isHeldBack = false;
+
+  constructor(parts: PaceParts) {
+    this.#parts = parts;
+  }
+
+  /** By the monotonic clock. */
+  nextPageAtMs(source: NodeId, isShortOfCopy: boolean): number {
+    const restedAtMs = Math.max(this.#restedAtMs, this.#sourceRestedAtMs.get(source) ?? -Infinity);
+    const hasFloor = isShortOfCopy && this.#parts.config.streams.bytesPerSecondMin > 0;
+    return Math.max(this.#allowedAtMs, Math.min(restedAtMs, hasFloor ? this.#floorAtMs : Infinity));
+  }
+
+  /** Whether pages are followed by rests. Then each source is asked for one at a time. */
+  get isHeldBack(): boolean {
+    return this.#isHeldBack || this.#parts.config.repairPaceMs > 0;
+  }
+
+  charge(page: PagePaced): void {
+    const { rows, bytes, weight, askedAtMs, source } = page;
+    const { admission, clock, config } = this.#parts;
+    const { bytesPerSecondMin, bytesPerSecondMax } = config.streams;
+    const nowMs = clock.monotonicMs();
+    const carried = { ...NOTHING_CARRIED, bytes: weight };
+    this.#restedAtMs = nowMs + admission.charge('transfer', carried, nowMs - askedAtMs);
+    this.#sourceRestedAtMs.set(source, nowMs + page.sourceRestMs);
+    const atFloorMs = msFor(bytes, bytesPerSecondMin);
+    // Of what came faster than the floor, no more than a window is made up for by rest.
+    const aheadMsMax = config.streams.windowPages * atFloorMs;
+    this.#floorAtMs = Math.min(
+      Math.max(this.#floorAtMs, askedAtMs) + atFloorMs,
+      nowMs + aheadMsMax,
+    );
+    const pausesMs = config.repairPaceMs * Math.ceil(rows / ROWS_PER_PAUSE);
+    this.#allowedAtMs =
+      Math.max(this.#allowedAtMs, askedAtMs) + Math.max(msFor(bytes, bytesPerSecondMax), pausesMs);
+    this.#isHeldBack = this.nextPageAtMs(source, page.isShortOfCopy) > nowMs;
+  }
+}
+
+/** A rate of 0 is no rate. */
+const msFor = (bytes: number, bytesPerSecond: number): number =>
+  bytesPerSecond === 0 ? 0 : (1000 * bytes) / bytesPerSecond;

@@ -1,0 +1,77 @@
+/**
+ * The answering side of streams (RULES C10): the leaves of a partition's Merkle tree, and pages of
+ * its rows. It keeps no state between questions, so it has nothing to resume.
+ */
+import { partitionId } from '../../core/base/ids.ts';
+import type { PartitionId } from '../../core/base/ids.ts';
+import { NOTHING_CARRIED } from '../../core/load/admission.ts';
+import { areRuns } from '../../core/merkle/leaf-runs.ts';
+import { NO_HASH, decodeHashes } from '../../core/merkle/merkle.ts';
+import type { StorageEntry } from '../../ports/storage.ts';
+import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
+import type { DeskParts } from '../background/desk-parts.ts';
+import { encodePage } from './page.ts';
+import { pageBytesNow } from './stream-pace.ts';
+
+type Question<Type> = Extract<StreamQuestion, { readonly type: Type }>;
+type Reply = (answer: StreamAnswer) => void;
+
+export const answerStreamQuestion = (
+  parts: DeskParts,
+  question: StreamQuestion,
+  reply: Reply,
+): void => {
+  if (!agrees(parts, question)) reply({ type: 'stream.refused', request: question.request });
+  else if (question.type === 'compare') answerComparison(parts, question, reply);
+  else reply(pageFor(parts, question));
+};
+
+/** C3: both sides see the same register and history. */
+const agrees = ({ ring }: DeskParts, { partition, view }: StreamQuestion): boolean =>
+  partition < ring.inForce.table.length && ring.seenAs(partitionId(partition)) === view;
+
+/** Tells the tree as it is now, once all that it counts is durable. */
+const answerComparison = (parts: DeskParts, question: Question<'compare'>, reply: Reply): void => {
+  const { completeness, store } = parts;
+  const { request } = question;
+  const partition: PartitionId = partitionId(question.partition);
+  const tree = store.forest.tree(partition);
+  const { root } = tree;
+  const needsLeaves = question.root !== root && question.root !== NO_HASH;
+  const leaves = needsLeaves ? tree.encodeLeaves() : undefined;
+  const { generation } = completeness;
+  const complete = completeness.isComplete(partition);
+  store.whenAllDurable(() => {
+    if (agrees(parts, question) && completeness.generation === generation) {
+      reply({ type: 'compared', request, complete, generation, root, leaves });
+    } else reply({ type: 'stream.refused', request });
+  });
+};
+
+const pageFor = (parts: DeskParts, question: Question<'page.ask'>): StreamAnswer => {
+  const { admission, completeness, replica, rounds, store } = parts;
+  const { request, runs, after, until } = question;
+  const refusal = { type: 'stream.refused', request } as const;
+  if (question.generation !== completeness.generation || !areRuns(runs)) return refusal;
+  const range = { partition: partitionId(question.partition), runs, after, until };
+  const weightMax = Math.min(question.bytesMax, pageBytesNow(parts));
+  const { slots, weight, last } = store.sortedRows(range, weightMax);
+  const known = new Set(decodeHashes(question.known));
+  const rows: StorageEntry[] = [];
+  for (const { key, place, held } of slots) {
+    if (held === 'corrupt') replica.readDamaged(key);
+    else if (held !== 'nothing' && !known.has(held.hash)) {
+      rows.push({ key: place.name, value: held.bytes });
+    }
+  }
+  // A damaged row was given up, so this node is no longer the source that was compared with.
+  if (question.generation !== completeness.generation) return refusal;
+  return {
+    type: 'page',
+    request,
+    round: rounds.current,
+    rows: encodePage(rows),
+    next: last ?? until,
+    restMs: admission.charge('transfer', { ...NOTHING_CARRIED, bytes: weight }, 0),
+  };
+};

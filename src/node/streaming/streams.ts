@@ -1,0 +1,250 @@
+/**
+ * The ports of the streams actor: runs the streams that fill this node, within a window of credits.
+ * A page takes a credit when it is asked for and returns it when it is durable, so the window bounds
+ * both the link's queue and the write buffer. Each stream is in one of these phases:
+ *
+ *   comparing ──▶ ready ──a credit──▶ paging ──▶ ready …  ──last page──▶ finishing ──durable──▶ gone
+ */
+import type { StreamsEvent, StreamsPorts } from '../../../actors/streams.ts';
+import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { travelMs } from '../../core/load/admission.ts';
+import type { StreamReport } from '../../core/load/stream-report.ts';
+import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
+import type { DeskParts } from '../background/desk-parts.ts';
+import { reachOf } from '../storage/stored.ts';
+import type { Rebuild } from './rebuild.ts';
+import { SourceLink } from './source-link.ts';
+import { StreamPace, pageBytesNow } from './stream-pace.ts';
+import { StreamProgress } from './stream-progress.ts';
+import { StreamQueue } from './stream-queue.ts';
+import { Stream } from './stream.ts';
+import type { StreamParts } from './stream.ts';
+
+export type StreamsParts = DeskParts &
+  StreamParts & {
+    readonly rebuild: Rebuild;
+    readonly send: (to: NodeId, question: StreamQuestion) => void;
+    readonly tell: (event: StreamsEvent) => void;
+    /** Whether this node is a member and accepts records. */
+    readonly takesPart: () => boolean;
+  };
+
+type Question = {
+  readonly request: number;
+  readonly askedAtMs: number;
+  readonly dueAtMs: number;
+  readonly bytesMax: number;
+};
+
+type Phase =
+  ({ readonly name: 'comparing' | 'paging' } & Question) | { readonly name: 'ready' | 'finishing' };
+
+type Open = { readonly stream: Stream; phase: Phase };
+
+/** Some streams compare or finish while others use the credits. */
+const STREAMS_PER_CREDIT = 2;
+
+export class Streams implements StreamsPorts {
+  readonly #parts: StreamsParts;
+  readonly #queue: StreamQueue;
+  readonly #pace: StreamPace;
+  readonly #progress: StreamProgress;
+  /** The one that was answered longest ago is first, and gets the next credit. */
+  readonly #open = new Map<PartitionId, Open>();
+  readonly #links = new Map<NodeId, SourceLink>();
+  /** Pages that are buffered and not durable yet. */
+  #storing = 0;
+  /** When the first stream that waits for its pace may go on; Infinity if none waits. */
+  #nextPageAtMs = Infinity;
+
+  constructor(parts: StreamsParts) {
+    this.#parts = parts;
+    this.#queue = new StreamQueue(parts);
+    this.#pace = new StreamPace(parts);
+    this.#progress = new StreamProgress(parts.clock);
+  }
+
+  /** Looks for work, after a change of the ring or at intervals. */
+  review(when: 'now' | 'when done'): void {
+    const { cursors, rebuild, tell } = this.#parts;
+    if (!rebuild.usesStreams) return;
+    const unfilled = rebuild.unfilled();
+    cursors.keepOnly(new Set(unfilled));
+    if (unfilled.length === 0) return this.#progress.ended();
+    this.#queue.renew(when);
+    tell({ type: 'streams.wanted' });
+  }
+
+  advance(): void {
+    const { clock, tell } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    this.#closeUnusable(nowMs);
+    this.#openMore(nowMs);
+    this.#askForPages(nowMs);
+    if (this.#open.size === 0) return tell({ type: 'streams.none' });
+    const underWay = [...this.#open.values()].map(({ stream: { partition, source }, phase }) => ({
+      partition,
+      source,
+      phase: phase.name,
+    }));
+    const isResting = this.#nextPageAtMs < Infinity;
+    tell({ type: isResting ? 'streams.paced' : 'streams.asked', underWay });
+  }
+
+  restMs(): number {
+    const restMs = Math.ceil(this.#nextPageAtMs - this.#parts.clock.monotonicMs());
+    return Math.max(1, Math.min(restMs, this.timeoutMs()));
+  }
+
+  timeoutMs(): number {
+    const { clock, config } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const left = [...this.#open.values()].map(({ phase }) =>
+      'dueAtMs' in phase ? phase.dueAtMs - nowMs : Infinity,
+    );
+    return Math.max(1, Math.min(config.exchangeAnswerTimeoutMs, ...left));
+  }
+
+  /** Takes the answer to a question under way and ignores all others. Throws on nonsense. */
+  answered(from: NodeId, answer: StreamAnswer): void {
+    const open = [...this.#open.values()].find(
+      ({ stream, phase }) =>
+        stream.source === from && 'request' in phase && phase.request === answer.request,
+    );
+    if (open === undefined || !('request' in open.phase)) return;
+    const { stream, phase } = open;
+    // Closed unless the answer turns out to be of use.
+    this.#open.delete(stream.partition);
+    if (this.#mayGoOn(stream) && this.#take(stream, phase, answer)) {
+      open.phase = { name: stream.isAtEnd ? 'finishing' : 'ready' };
+      this.#open.set(stream.partition, open);
+      if (stream.isAtEnd) stream.finish(() => this.#finished(stream));
+    }
+    this.#parts.tell({ type: 'answer.heard' });
+  }
+
+  /** The link to `peer` broke, so its answers cannot come. */
+  lost(peer: NodeId): void {
+    const broken = [...this.#open.values()].filter(
+      ({ stream, phase }) => stream.source === peer && phase.name !== 'finishing',
+    );
+    for (const { stream } of broken) this.#open.delete(stream.partition);
+    this.#links.delete(peer);
+    if (broken.length > 0) this.#parts.tell({ type: 'streams.wanted' });
+  }
+
+  report(): StreamReport {
+    const { cursors, rebuild, ring } = this.#parts;
+    const unfilled = rebuild.usesStreams ? rebuild.unfilled() : [];
+    let unstreamed = 0;
+    for (const partition of unfilled.filter((each) => !rebuild.hasSnapshot(each))) {
+      const after = cursors.of(partition)?.after;
+      unstreamed += after === undefined ? 1 : 1 - reachOf(after, ring.inForce.partitions);
+    }
+    return this.#progress.report(unfilled.length, unstreamed);
+  }
+
+  #take(stream: Stream, phase: Phase & Question, answer: StreamAnswer): boolean {
+    const { clock, rebuild, ring, store, tell } = this.#parts;
+    const { partition, source, after } = stream;
+    const { askedAtMs } = phase;
+    const tookMs = clock.monotonicMs() - askedAtMs;
+    if (phase.name === 'comparing' && answer.type === 'compared') {
+      this.#linkTo(source).compared(tookMs);
+      stream.compared(answer);
+      return true;
+    }
+    if (phase.name !== 'paging' || answer.type !== 'page') return false;
+    const size = stream.take(answer);
+    if (size === undefined) return false;
+    this.#linkTo(source).paged(tookMs, size.weight, phase.bytesMax);
+    const isShortOfCopy = rebuild.isShortOfCopy(partition);
+    this.#pace.charge({ ...size, source, askedAtMs, sourceRestMs: answer.restMs, isShortOfCopy });
+    const { partitions } = ring.inForce;
+    const from = after === undefined ? 0 : reachOf(after, partitions);
+    const to = answer.next === undefined ? 1 : reachOf(answer.next, partitions);
+    this.#progress.count(size, askedAtMs, rebuild.hasSnapshot(partition) ? undefined : to - from);
+    this.#storing += 1;
+    store.whenAllDurable(() => {
+      this.#storing -= 1;
+      tell({ type: 'page.stored' });
+    });
+    return true;
+  }
+
+  #finished({ partition }: Stream): void {
+    this.#open.delete(partition);
+    this.#queue.continueWith(partition);
+    this.#parts.tell({ type: 'page.stored' });
+  }
+
+  #mayGoOn({ isVoid, partition, source }: Stream): boolean {
+    const { rebuild, takesPart } = this.#parts;
+    return !isVoid && takesPart() && rebuild.sourcesToAsk(partition).includes(source);
+  }
+
+  /** Their cursors stay, and their partitions come up again with the next list. */
+  #closeUnusable(nowMs: number): void {
+    for (const { stream, phase } of this.#open.values()) {
+      const isOverdue = 'dueAtMs' in phase && phase.dueAtMs <= nowMs;
+      if (isOverdue) this.#linkTo(stream.source).silent(nowMs + this.#parts.config.lookAgainMs);
+      if (isOverdue || (phase.name === 'ready' && !this.#mayGoOn(stream))) {
+        this.#open.delete(stream.partition);
+      }
+    }
+  }
+
+  #openMore(nowMs: number): void {
+    const { config, nextNumber, rebuild, send, takesPart } = this.#parts;
+    if (!rebuild.usesStreams || !takesPart()) return;
+    while (this.#open.size < STREAMS_PER_CREDIT * config.streams.windowPages) {
+      const choice = this.#queue.next(
+        (partition) => this.#open.has(partition),
+        (source) => this.#linkTo(source).isAvoided(nowMs),
+      );
+      if (choice === undefined) return;
+      const stream = new Stream(this.#parts, choice.partition, choice.source);
+      const question = this.#questionTo(stream.source, nextNumber(), 0, nowMs);
+      this.#open.set(stream.partition, { stream, phase: { name: 'comparing', ...question } });
+      send(stream.source, stream.comparison(question.request));
+    }
+  }
+
+  #askForPages(nowMs: number): void {
+    const { config, nextNumber, rebuild, send } = this.#parts;
+    const paging = [...this.#open.values()].flatMap(({ stream, phase }) =>
+      phase.name === 'paging' ? [stream.source] : [],
+    );
+    this.#nextPageAtMs = Infinity;
+    for (const open of this.#open.values()) {
+      if (paging.length + this.#storing >= config.streams.windowPages) return;
+      const { partition, source } = open.stream;
+      if (open.phase.name !== 'ready') continue;
+      if (this.#pace.isHeldBack && paging.includes(source)) continue;
+      const atMs = this.#pace.nextPageAtMs(source, rebuild.isShortOfCopy(partition));
+      if (atMs > nowMs) {
+        this.#nextPageAtMs = Math.min(this.#nextPageAtMs, atMs);
+        continue;
+      }
+      paging.push(source);
+      const bytesMax = Math.ceil(
+        Math.min(pageBytesNow(this.#parts), this.#linkTo(source).pageBytes),
+      );
+      const request = nextNumber();
+      open.phase = { name: 'paging', ...this.#questionTo(source, request, bytesMax, nowMs) };
+      send(source, open.stream.pageQuestion(request, bytesMax));
+    }
+  }
+
+  #questionTo(source: NodeId, request: number, bytesMax: number, askedAtMs: number): Question {
+    const allowedMs = this.#parts.config.exchangeAnswerTimeoutMs + travelMs(bytesMax);
+    const dueAtMs = askedAtMs + allowedMs * this.#linkTo(source).timeoutFactor;
+    return { request, askedAtMs, dueAtMs, bytesMax };
+  }
+
+  #linkTo(source: NodeId): SourceLink {
+    let link = this.#links.get(source);
+    if (link === undefined) this.#links.set(source, (link = new SourceLink()));
+    return link;
+  }
+}
