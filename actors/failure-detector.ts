@@ -1,13 +1,19 @@
 /**
- * Local failure detection (paper § 4.8): on every tick it checks when each peer was last heard,
- * pings those that were silent or have not been measured for a while, and publishes the health of
- * all. It announces each peer that falls or recovers.
+ * Local failure detection (paper § 4.8): on every tick it checks how long each peer has owed an
+ * answer, pings those in use and a few neighbours in rotation, and publishes the health of all. It
+ * announces each peer that falls or recovers.
  *
- *   watching ──tick: look, ping, publish──▶ watching
+ *   watching ──tick: look, publish, ping──▶ watching
  */
 import { assign, setup } from 'xstate';
 import type { NodeId } from '../src/core/base/ids.ts';
-import { healthOf, lapsesAt, nearAmong, usualRoundTripMs } from '../src/core/ring/suspicion.ts';
+import {
+  healthOf,
+  lapsesAt,
+  nearAmong,
+  toPing,
+  usualRoundTripMs,
+} from '../src/core/ring/suspicion.ts';
 import type {
   Health,
   HealthTable,
@@ -35,11 +41,10 @@ export type FailureDetectorPorts = {
 export type FailureDetectorInput = {
   readonly ports: FailureDetectorPorts;
   readonly tickMs: number;
+  /** How often one of the neighbours that are not in use is pinged. */
+  readonly idlePingIntervalMs: number;
   readonly limits: SuspicionLimits;
 };
-
-/** The round trip to a peer is measured this often even if it is never silent, ms. */
-const MEASURE_MS = 1000;
 
 type FailureDetectorContext = FailureDetectorInput & {
   readonly table: HealthTable;
@@ -48,6 +53,7 @@ type FailureDetectorContext = FailureDetectorInput & {
   readonly upBefore: ReadonlySet<NodeId>;
   readonly signs: readonly PeerSigns[];
   readonly lookedAtMs: number;
+  readonly ticks: number;
   /** When this node's own event loop was late, as of the last look. */
   readonly lapses: readonly Lapse[];
 };
@@ -76,11 +82,10 @@ export const failureDetectorMachine = setup({
       const upNow = new Set([...table.keys()].filter(isUp));
       return { signs, lookedAtMs: nowMs, lapses, table, up: upNow, upBefore: up };
     }),
-    pingSome: ({ context }) => {
-      for (const { node, linked, silentMs, pingedMs } of context.signs) {
-        const isDue = silentMs >= context.tickMs || pingedMs >= MEASURE_MS;
-        if (linked && isDue) context.ports.ping(node);
-      }
+    countTick: assign({ ticks: ({ context }) => context.ticks + 1 }),
+    pingSome: ({ context: { ports, signs, table, ticks, tickMs, idlePingIntervalMs } }) => {
+      const budget = ticks % Math.ceil(idlePingIntervalMs / tickMs) === 0 ? 1 : 0;
+      for (const node of toPing(signs, table, tickMs, budget)) ports.ping(node);
     },
     publish: ({ context }) => {
       const { ports, table, up, upBefore, signs, limits } = context;
@@ -101,13 +106,14 @@ export const failureDetectorMachine = setup({
     signs: [],
     lookedAtMs: input.ports.monotonicMs(),
     lapses: [],
+    ticks: 0,
   }),
   initial: 'watching',
   states: {
     watching: {
-      entry: ['look', 'pingSome', 'publish'],
-      on: { 'links.changed': { target: 'watching', reenter: true } },
-      after: { tick: { target: 'watching', reenter: true } },
+      entry: ['look', 'publish', 'pingSome'],
+      on: { 'links.changed': { actions: ['look', 'publish'] } },
+      after: { tick: { target: 'watching', reenter: true, actions: 'countTick' } },
     },
   },
 });

@@ -1,6 +1,6 @@
 /**
  * Housekeeping runs the periodic duties that need no actor of their own, once each gossip round:
- * it compares partition ownership with a peer, advances a decommission, and enables features.
+ * it closes idle links, advances a decommission, and enables features.
  *
  *   waiting ──interval: run the duties──▶ waiting
  */

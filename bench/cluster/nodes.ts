@@ -32,6 +32,10 @@ export type NodeOptions = {
   readonly delayMs?: number;
   /** `off`: no node has an inspector. */
   readonly inspector?: 'off';
+  /** Each node is given the first so many as seeds; default: all. */
+  readonly seeds?: number;
+  /** So many nodes are starting at any time; default: all. */
+  readonly atOnce?: number;
 };
 
 /** It listens on `port`, and others reach it through `door`. */
@@ -66,8 +70,13 @@ export class Nodes {
     const ports = await freePorts(options.nodes);
     const doors = options.delayMs === undefined ? ports : await freePorts(options.nodes);
     if (options.delayMs !== undefined) nodes.#delay = await slowed(options.delayMs, doors, ports);
-    nodes.#founders.forEach((id, i) => nodes.#spawn(id, ports[i]!, doors[i]!, doors));
     try {
+      const listening: Promise<void>[] = [];
+      for (const [i, id] of nodes.#founders.entries()) {
+        if (options.atOnce !== undefined) await listening[i - options.atOnce];
+        nodes.#spawn(id, ports[i]!, doors[i]!, doors);
+        if (options.atOnce !== undefined) listening.push(nodes.listening(i));
+      }
       await nodes.healthy();
     } catch (error) {
       await nodes.stop();
@@ -190,7 +199,8 @@ export class Nodes {
     if (this.#founders.includes(id) && !this.#wiped.has(id))
       args.push('--bootstrap', this.#founding);
     if (door !== port) args.push('--advertise', `ws://${HOST}:${door}`);
-    for (const seed of doors) if (seed !== door) args.push('--seed', `ws://${HOST}:${seed}`);
+    for (const seed of doors.slice(0, this.#options.seeds))
+      if (seed !== door) args.push('--seed', `ws://${HOST}:${seed}`);
     const { profileDir, settings } = this.#options;
     const child = fork(this.#options.program ?? CLI, args, {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -206,10 +216,10 @@ export class Nodes {
     return child;
   }
 
-  /** Waits until every node sees all of them serving, healthy and complete. */
-  async healthy(): Promise<void> {
-    const deadlineMs = performance.now() + READY_MS;
-    for (const address of this.addresses) {
+  /** Waits until every node, or those at `addresses`, sees all serving, healthy and complete. */
+  async healthy(addresses = this.addresses): Promise<void> {
+    const deadlineMs = performance.now() + READY_MS * Math.max(1, this.#running.length / 20);
+    for (const address of addresses) {
       const client = connect(address);
       try {
         while (!serves(await statusOf(client), this.#running.length)) {

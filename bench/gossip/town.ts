@@ -5,6 +5,8 @@ import { nodeId } from '../../src/core/base/ids.ts';
 import type { NodeId } from '../../src/core/base/ids.ts';
 import { creationEvent } from '../../src/core/ring/members.ts';
 import type { MembershipEvent } from '../../src/core/ring/members.ts';
+import { neighboursOf } from '../../src/core/ring/neighbours.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Random } from '../../src/ports/random.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
 import { encodePeerFrame } from '../../src/wire/peer-codec.ts';
@@ -14,6 +16,8 @@ export type RoundCost = { readonly messages: number; readonly bytes: number };
 export class GossipTown {
   readonly books: Book[];
   readonly #random: Random;
+  /** For each node, the indexes of its neighbours: an idle node has few other links. */
+  readonly #neighbours: readonly (readonly number[])[];
 
   /** `size` nodes that know each other and agree. */
   constructor(size: number, seed: number) {
@@ -26,10 +30,16 @@ export class GossipTown {
       incarnation: 1,
       address: `ws://10.0.${i >> 8}.${i & 255}:7400`,
     }));
+    const sorted = ids.toSorted();
+    this.#neighbours = ids.map((id) =>
+      [...neighboursOf(id, sorted, DEFAULT_CONFIG.neighbours, () => false)].map((each) =>
+        ids.indexOf(each),
+      ),
+    );
     this.books = ids.map(() => ({ history, announcements }));
   }
 
-  /** Each node sends its digest to one other, and all replies follow at once. */
+  /** Each node sends its digest to one neighbour, and all replies follow at once. */
   round(): RoundCost {
     let messages = 0;
     let bytes = 0;
@@ -41,9 +51,9 @@ export class GossipTown {
       for (const reply of heard.replies) say(to, from, reply);
     };
     for (const from of this.books.keys()) {
-      const other = this.#random.integer(this.books.length - 1);
+      const others = this.#neighbours[from]!;
       const digest = digestOf(this.books[from]!);
-      say(from, other < from ? other : other + 1, { type: 'gossip.digest', digest });
+      say(from, others[this.#random.integer(others.length)]!, { type: 'gossip.digest', digest });
     }
     return { messages, bytes };
   }

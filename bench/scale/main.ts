@@ -17,9 +17,11 @@ import { filled } from './directories.ts';
 import type { Filled } from './directories.ts';
 import { frameRows, framesOf } from './frames.ts';
 import type { Frames } from './frames.ts';
+import { idleMessages } from './idle-messages.ts';
+import { manyProcesses } from './many-processes.ts';
 import { startRows, starts } from './starts.ts';
 
-const PARTS = ['frames', 'nodes', 'hosts', 'values', 'keys', 'start'] as const;
+const PARTS = ['frames', 'nodes', 'hosts', 'values', 'keys', 'start', 'idle', 'many'] as const;
 type Part = (typeof PARTS)[number];
 const NODES = ['3', '5', '7', '9'];
 
@@ -34,6 +36,10 @@ const options = wakefulCommand('bench:scale')
   .option('--warm <operations>', 'of each kind before, for three nodes', integer, 40_000)
   .option('--rounds <count>', 'nodes, hosts, values, keys: each measurement so often', integer, 5)
   .option('--alone', 'nodes: one size after the other, not all of them alive at once')
+  .option('--simulated <count>', 'idle: nodes of the large cluster', integer, 300)
+  .option('--processes <count>', 'many: nodes, each in its own process', integer, 100)
+  .option('--kills <count>', 'many: nodes killed and restarted, one by one', integer, 10)
+  .option('--slower <factor>', 'many: periodic work is this much rarer', integer, 1)
   .option('--json <file>', 'the result, to be kept')
   .parse()
   .opts<{
@@ -45,6 +51,10 @@ const options = wakefulCommand('bench:scale')
     readonly warm: number;
     readonly rounds: number;
     readonly alone?: true;
+    readonly simulated: number;
+    readonly processes: number;
+    readonly kills: number;
+    readonly slower: number;
     readonly json?: string;
   }>();
 
@@ -118,6 +128,16 @@ const hostsPart = async (): Promise<void> => {
 try {
   process.stdout.write(`${JSON.stringify({ ...settingNow(), loadAverage: loadAverage() })}\n`);
   if (isWanted('frames')) await framesPart();
+  if (isWanted('idle')) {
+    const found = [10, options.simulated].map((size) => idleMessages(size));
+    console.table(found);
+    result['idle'] = found;
+  }
+  if (isWanted('many')) {
+    const found = await manyProcesses(options, tell);
+    console.table([found]);
+    result['many'] = found;
+  }
   if (isWanted('nodes')) await nodesPart();
   if (isWanted('hosts')) await hostsPart();
   if (isWanted('values')) await valuesPart();

@@ -128,6 +128,8 @@ export const composeComponents = (
     trace,
     map,
     linked: () => peers.linked,
+    isInReach: (node) => peers.isInReach(node),
+    probe: (node) => peers.probe(node),
     disconnect: (node, reason) => peers.refuseForFeature(node, reason),
     issue: hooks.issue,
     failed: hooks.failed,
@@ -232,6 +234,7 @@ export const composeComponents = (
       witness.met(node);
       completeness.met(node);
     },
+    idled: (node) => completeness.unlinked(node),
     firstWords: (node) => [rounds.firstWord, ...witness.greetingOf(node)],
     digests: () => [
       clocks.question(),

@@ -246,6 +246,8 @@ const message = variants<PeerMessage>({
   },
   page: { request: uint, round: uint, restMs: finite, rows: bytes, next: optional(bytes) },
   'stream.refused': { request: uint },
+  'link.idle': { agreed: flag },
+  'peer.down': { node },
 });
 
 /**

@@ -381,6 +381,12 @@ export type Heartbeat =
   | { readonly type: 'ping'; readonly sentAtMs?: number }
   | { readonly type: 'pong'; readonly sentAtMs?: number; readonly wallMs?: number };
 
+/** An offer to close a link that the sender does not need; `agreed`: its last message on the link. */
+export type LinkIdle = { readonly type: 'link.idle'; readonly agreed: boolean };
+
+/** The sender has just found `node` down. The receiver checks that for itself. */
+export type PeerDown = { readonly type: 'peer.down'; readonly node: NodeId };
+
 /** How far a node's disk has come, and what its peers remember of that (RULES C7). */
 export type DiskAgeGossip =
   | (DiskAge & {
@@ -417,4 +423,6 @@ export type PeerMessage =
   | DiskAgeGossip
   | Scanning
   | Reaping
+  | LinkIdle
+  | PeerDown
   | Heartbeat;

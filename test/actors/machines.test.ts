@@ -13,6 +13,7 @@ import { knownOf } from '../../src/core/ring/members.ts';
 import type { PeerSigns } from '../../src/core/ring/suspicion.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { xstateClock } from '../../src/host/xstate-clock.ts';
+import { unlinked } from '../../src/node/peers/peer-link.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 
@@ -189,8 +190,8 @@ machines('restarted after a crash it commits what was left in memory', () => {
 
 machines('a peer that was down has recovered once it is healthy, suspect before or not', () => {
   const log: string[] = [];
-  const peer = { node: nodeId('n2'), linked: false, silentMs: 0, askedMs: 0, pingedMs: 0 };
-  let sign: PeerSigns = { ...peer, roundTripMs: undefined };
+  const peer = unlinked(nodeId('n2'));
+  let sign: PeerSigns = peer;
   const actor = createActor(failureDetectorMachine, {
     clock: xstateClock(new LifeClock(new WorldClock())),
     input: {
@@ -203,13 +204,14 @@ machines('a peer that was down has recovered once it is healthy, suspect before 
         fell: (node) => log.push(`${node} fell`),
       },
       tickMs: 100,
+      idlePingIntervalMs: 100,
       limits: DEFAULT_CONFIG.suspicion,
     },
   });
   actor.start();
   const { suspectAfterMs } = DEFAULT_CONFIG.suspicion;
   const seen = (linked: boolean, silentMs = 0): void => {
-    sign = { ...sign, linked, silentMs };
+    sign = { ...sign, link: linked ? 'open' : 'none', silentMs };
     actor.send({ type: 'links.changed' });
   };
   seen(true);
@@ -224,15 +226,21 @@ machines('a peer that was down has recovered once it is healthy, suspect before 
   assert.deepEqual(log, ['down', 'n2 fell', 'down', ...back]);
 });
 
-machines('a linked peer that says nothing is pinged at every tick, any other once a second', () => {
+machines('a peer in use that says nothing is pinged at every tick, any other once a second', () => {
   const world = new WorldClock();
   const log: string[] = [];
-  const of = { linked: true, silentMs: 0, askedMs: 0, roundTripMs: undefined, pingedMs: 0 };
+  const of = {
+    ...unlinked(nodeId('n2')),
+    link: 'open',
+    interest: 'in-use',
+    silentMs: 0,
+    heardMs: 0,
+  } as const;
   const signs: readonly PeerSigns[] = [
-    { ...of, node: nodeId('silent'), silentMs: 100 },
+    { ...of, node: nodeId('silent'), heardMs: 100 },
     { ...of, node: nodeId('talking') },
     { ...of, node: nodeId('unmeasured'), pingedMs: 1000 },
-    { ...of, node: nodeId('gone'), linked: false, silentMs: Infinity },
+    unlinked(nodeId('gone')),
   ];
   const actor = createActor(failureDetectorMachine, {
     clock: xstateClock(new LifeClock(world)),
@@ -241,7 +249,7 @@ machines('a linked peer that says nothing is pinged at every tick, any other onc
         ...{ signs: () => signs, monotonicMs: () => 0, ping: (node) => log.push(node) },
         ...{ publish: () => undefined, recovered: () => undefined, fell: () => undefined },
       },
-      ...{ tickMs: 100, limits: DEFAULT_CONFIG.suspicion },
+      ...{ tickMs: 100, idlePingIntervalMs: 100, limits: DEFAULT_CONFIG.suspicion },
     },
   });
   actor.start();

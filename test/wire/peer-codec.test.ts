@@ -128,6 +128,8 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'fetched', request: 8, round: 3, looked: 3, entries: [] },
   { type: 'inspect.tell', viewer: 'v', tell: { a: [1, 'b', { c: true }] } },
   { type: 'admin.ask', request: 1, command: 'hints', args: { a: 1 }, timeoutMs: 5000 },
+  { type: 'link.idle', agreed: true },
+  { type: 'peer.down', node: nodeId('n2') },
   { type: 'admin.answered', request: 1, answer: { type: 'result', result: bytes } },
   { type: 'proof', proof: bytes },
   { type: 'registers.digest', digest: bytes },

@@ -1,7 +1,7 @@
 /**
  * What one node believes of its peers (paper § 4.8: failure detection is local). Pure. It judges by
- * when a peer was last heard, how long it has left a question unanswered, how slow it is compared
- * with the others, and how late this node's own event loop was: doubt yourself before your peers.
+ * how long a peer has left a question unanswered, how slow it is compared with the others, and how
+ * late this node's own event loop was: doubt yourself before your peers.
  */
 import type { NodeId } from '../base/ids.ts';
 
@@ -10,11 +10,16 @@ export type Health = 'healthy' | 'suspect' | 'down';
 
 export type PeerSigns = {
   readonly node: NodeId;
-  readonly linked: boolean;
-  /** Milliseconds since the last frame from this peer. */
+  /** `idle`: closed because neither side needed it. `none`: broken, refused or not made yet. */
+  readonly link: 'open' | 'idle' | 'none';
+  /** `in-use`: it owes an answer, or was sent something since its last ping. */
+  readonly interest: 'in-use' | 'neighbour' | 'none';
+  /** Milliseconds since the first question or dial that was followed by silence; 0 if there is none. */
   readonly silentMs: number;
-  /** Milliseconds since the first question that was followed by silence; 0 if there is none. */
+  /** The same for questions alone: a dial takes several round trips. */
   readonly askedMs: number;
+  /** Milliseconds since the last frame from this peer. */
+  readonly heardMs: number;
   /** The fastest of its last few answers to a ping, ms; undefined if not measured yet. */
   readonly roundTripMs: number | undefined;
   /** Milliseconds since it was last pinged. */
@@ -59,7 +64,7 @@ const attentiveMs = (ms: number, lapses: readonly Lapse[]): number =>
 const clamp = (ms: number, most: number): number => Math.min(most, Math.max(0, ms));
 
 /**
- * A peer without a link is down at once: its host refused or closed it. Otherwise silence decides,
+ * A peer out of reach is down at once: its host refused or closed the link. Otherwise silence decides,
  * and then slowness. A question and its answer take a few turns of the event loop, and each may be
  * late, so all lapses within the silence are subtracted. A dead peer is then down after the same
  * number of ticks, however late they are.
@@ -70,7 +75,7 @@ export const healthOf = (
   limits: SuspicionLimits,
   usualRoundTripMs: number | undefined,
 ): Health => {
-  if (!signs.linked) return 'down';
+  if (signs.link === 'none') return 'down';
   const silentMs = attentiveMs(signs.silentMs, ownLapses);
   if (silentMs >= limits.downAfterMs) return 'down';
   if (silentMs >= limits.suspectAfterMs) return 'suspect';
@@ -96,8 +101,35 @@ export const nearAmong = (
 ): ReadonlySet<NodeId> =>
   new Set(
     signs
-      .filter(({ linked, roundTripMs = Infinity }) => linked && roundTripMs <= slowAtLeastMs)
+      .filter(({ link, roundTripMs = Infinity }) => link === 'open' && roundTripMs <= slowAtLeastMs)
       .map(({ node }) => node),
   );
+
+/** The round trip to a peer is measured at most this often while it answers, ms. */
+const MEASURE_MS = 1000;
+
+/**
+ * Whom to ping on a tick. A peer that is in use or suspect is pinged as soon as it is quiet. Of the
+ * other neighbours only `budget` are, in rotation, so that an idle node's pings do not grow with the
+ * cluster.
+ */
+export const toPing = (
+  signs: readonly PeerSigns[],
+  table: HealthTable,
+  tickMs: number,
+  budget: number,
+): readonly NodeId[] => {
+  const open = signs.filter(({ link }) => link === 'open');
+  const urgent = open.filter(({ node, interest, heardMs, pingedMs }) =>
+    interest === 'in-use'
+      ? heardMs >= tickMs || pingedMs >= MEASURE_MS
+      : table.get(node) === 'suspect' && pingedMs >= MEASURE_MS,
+  );
+  const inTurn = open
+    .filter((each) => each.interest === 'neighbour' && each.pingedMs >= MEASURE_MS)
+    .filter((each) => !urgent.includes(each))
+    .sort((a, b) => b.pingedMs - a.pingedMs);
+  return [...urgent, ...inTurn.slice(0, budget)].map(({ node }) => node);
+};
 
 export type HealthTable = ReadonlyMap<NodeId, Health>;

@@ -26,7 +26,7 @@ export const admin = (dependencies: Dependencies): Capability => {
   const { self, config, incidents, status, commands, peers, watch } = dependencies;
   const relay = new AdminRelay({
     ...dependencies,
-    isInReach: (node) => peers.signsOf([node])[0]!.linked,
+    isInReach: (node) => peers.isInReach(node),
   });
   relay.serve({ status, admin: (request, reply) => runAdminCommand(commands(), request, reply) });
   return {

@@ -354,6 +354,21 @@ export const LIMITS = {
     [10, 60_000],
     'How often a node checks whether other nodes have stopped answering.',
   ),
+  neighbours: count(
+    10,
+    [2, 1000],
+    'How many other nodes a node always stays connected to, pings and gossips with. Connections to the rest are opened when they are needed.',
+  ),
+  idlePingIntervalMs: ms(
+    1000,
+    [10, 600_000],
+    'How often a node pings one of the neighbours that no request uses, in rotation. Lower values notice a dead node sooner in an idle cluster, and cost more CPU.',
+  ),
+  linkIdleMs: ms(
+    60_000,
+    [100, 24 * HOUR_MS],
+    'How long a connection to a node that is no neighbour stays open without use. The next request to that node waits for a new connection.',
+  ),
   suspicion: {
     unansweredMs: ms(
       200,
@@ -363,12 +378,12 @@ export const LIMITS = {
     suspectAfterMs: ms(
       750,
       [10, 600_000],
-      'How long a node may be silent before it is suspect and other replicas are preferred. Lower values cause false alarms when a process pauses.',
+      'How long a node may be silent after a request, a ping or a new connection before it is suspect and other replicas are preferred. Lower values cause false alarms when a process pauses.',
     ),
     downAfterMs: ms(
       1500,
       [20, 600_000],
-      'How long a node may be silent before it counts as down and fallback nodes take its writes. Lower values cause more hints; higher values slow failover.',
+      'How long a node may be silent after a request, a ping or a new connection before it counts as down and fallback nodes take its writes. Lower values cause more hints; higher values slow failover.',
     ),
     slowFactor: count(
       5,
@@ -386,7 +401,11 @@ export const LIMITS = {
     [1, 60_000],
     'Delay before the first attempt to reconnect to a node, with random jitter.',
   ),
-  redialMaxMs: ms(1000, [1, 600_000], 'Longest delay between attempts to reconnect to a node.'),
+  redialMaxMs: ms(
+    1000,
+    [1, 600_000],
+    'Longest delay between attempts to reconnect to a node. It grows in proportion while more than `neighbours` nodes are unreachable.',
+  ),
   helloTimeoutMs: ms(
     5000,
     [100, 60_000],

@@ -1,9 +1,14 @@
-/** Judges each peer healthy, suspect or down, by this node's own links (paper § 4.8). */
+/**
+ * Judges each peer healthy, suspect or down, by this node's own links (paper § 4.8). Only its
+ * neighbours watch a node that nobody uses. So a node that finds a peer down tells its own
+ * neighbours, and each of them pings the peer and judges for itself.
+ */
 import type { NodeId } from '../../core/base/ids.ts';
+import { neighboursOf } from '../../core/ring/neighbours.ts';
 import type { Health } from '../../core/ring/suspicion.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { RingView } from '../ring/ring-view.ts';
+import type { Ring, RingView } from '../ring/ring-view.ts';
 import { gauge } from '../telemetry/metric-kinds.ts';
 
 type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'trace' | 'tell' | 'events'> & {
@@ -11,19 +16,41 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'trace' | 'te
   readonly ring: RingView;
 };
 
+/** Lists that are kept until the ring changes. `circle`: this node and the judged ones, sorted. */
+type Lists = {
+  readonly of: Ring;
+  readonly judged: readonly NodeId[];
+  readonly circle: readonly NodeId[];
+};
+
 const UP: Readonly<Record<Health, number>> = { healthy: 1, suspect: 0.5, down: 0 };
 
 export const failureDetector = (dependencies: Dependencies): Capability => {
   const { self, config, clock, trace, tell, events, peers, ring } = dependencies;
   const others = (): readonly NodeId[] => ring.nodes().filter((id) => id !== self);
+  const listsNow = (): Lists => {
+    // A removed node answers only pings, so it counts as down.
+    const judged = others().filter((id) => !ring.isRemoved(id));
+    return { of: ring.inForce, judged, circle: [self, ...judged].sort() };
+  };
+  let kept = listsNow();
+  const lists = (): Lists => (kept.of === ring.inForce ? kept : (kept = listsNow()));
+  const isDown = (node: NodeId): boolean => ring.healthOf(node) === 'down';
+  const neighbours = (): ReadonlySet<NodeId> =>
+    neighboursOf(self, lists().circle, config.neighbours, isDown);
+  const watchNeighbours = (): void => {
+    peers.watch(neighbours());
+    // The members do not dial a node that is not in their ring.
+    if (!ring.isListed()) peers.keepOpen(lists().judged);
+  };
   return {
     actors: {
       failureDetector: {
         tickMs: config.detectorTickMs,
+        idlePingIntervalMs: config.idlePingIntervalMs,
         limits: config.suspicion,
         ports: {
-          // A removed node answers only pings, so it counts as down.
-          signs: () => peers.signsOf(others().filter((id) => !ring.isRemoved(id))),
+          signs: () => peers.signsOf(lists().judged),
           monotonicMs: () => clock.monotonicMs(),
           ping: (node) => peers.send(node, { type: 'ping' }),
           publish: (table, near) => {
@@ -34,11 +61,27 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
             trace.log('info', 'peer.recovered', { peer: node });
             events.peerRecovered(node);
           },
-          fell: (node) => trace.log('warn', 'peer.down', { peer: node }),
+          fell: (node) => {
+            trace.log('warn', 'peer.down', { peer: node });
+            for (const peer of neighbours()) {
+              if (!isDown(peer)) peers.send(peer, { type: 'peer.down', node });
+            }
+          },
         },
       },
     },
-    on: { linksChanged: () => tell('failureDetector', { type: 'links.changed' }) },
+    messages: {
+      'peer.down': (_, { node }) => {
+        if (node !== self && ring.healthOf(node) === 'healthy') peers.probe(node);
+      },
+    },
+    on: {
+      linksChanged: () => tell('failureDetector', { type: 'links.changed' }),
+      housekeeping: () => {
+        watchNeighbours();
+        peers.closeIdle();
+      },
+    },
     metrics: () => [
       gauge(
         'coterie_peer_up',

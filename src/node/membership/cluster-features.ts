@@ -1,7 +1,7 @@
 /**
  * Enables cluster features, and tells requests whether they may use one (RULES B6).
  *
- *   supported here ──every node announces it──▶ event issued ──event on this disk──▶ enabled
+ *   supported here ──all announce it, then answer a ping──▶ event issued ──event on this disk──▶ enabled
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import { behindOn, enabledIn, pendingText, unsupported } from '../../core/ring/features.ts';
@@ -22,6 +22,10 @@ export type ClusterFeaturesDependencies = {
   readonly trace: Trace;
   readonly map: Pick<ClusterMap, 'book' | 'ring' | 'mayReturn' | 'nextEvent' | 'isIssuing'>;
   readonly linked: () => readonly NodeId[];
+  /** Whether the link to `node` is open or idle. */
+  readonly isInReach: (node: NodeId) => boolean;
+  /** Pings `node`, over a new link if need be. */
+  readonly probe: (node: NodeId) => void;
   /** Closes the link to a node that lacks an enabled feature, and tells it `reason`. */
   readonly disconnect: (node: NodeId, reason: string) => void;
   readonly issue: (event: MembershipEvent) => void;
@@ -31,10 +35,15 @@ export type ClusterFeaturesDependencies = {
 /** Called once: without an argument if the feature may be used, otherwise with the refusal. */
 export type FeatureCallback = (refusal?: CoterieError) => void;
 
+const isHeld = ({ why }: Behind): boolean => why === 'held';
+
 type Waiter = { readonly feature: string; readonly done: FeatureCallback; readonly timer: Timer };
 
 /** A request waits this share of its time, so that the refusal reaches its client in time. */
 const WAIT_SHARE = 0.9;
+
+/** Gossip rounds for which an operator's command waits for every node to answer. */
+const RELEASE_ROUNDS = 5;
 
 export class ClusterFeatures {
   readonly #dependencies: ClusterFeaturesDependencies;
@@ -42,6 +51,10 @@ export class ClusterFeatures {
   #enabled: readonly string[];
   /** Gossip rounds in a row in which some feature could have been enabled. */
   #readyRounds = 0;
+  /** Gossip rounds that are left of an operator's command to enable held features. */
+  #releaseRounds = 0;
+  /** While this node is about to issue an event: the nodes that have not answered since. */
+  #unconfirmed: Set<NodeId> | undefined;
 
   constructor(dependencies: ClusterFeaturesDependencies) {
     this.#dependencies = dependencies;
@@ -85,13 +98,22 @@ export class ClusterFeatures {
 
   /** Enables the features that every node supports, including those that are held back. */
   enableHeld(): void {
-    this.#issue(this.#pendingWith((behind) => behind.why === 'held'));
+    if (this.#pendingWith(isHeld).length === 0) return;
+    this.#releaseRounds = RELEASE_ROUNDS;
+    this.update();
+  }
+
+  /** Call when `node` has answered a ping. */
+  answered(node: NodeId): void {
+    if (this.#unconfirmed?.delete(node) === true && this.#unconfirmed.size === 0) this.update();
   }
 
   /** Call after each gossip round. */
   round(): void {
     const isReady = this.#pendingWith(() => false).length > 0;
     this.#readyRounds = isReady ? this.#readyRounds + 1 : 0;
+    this.#releaseRounds = Math.max(0, this.#releaseRounds - 1);
+    for (const node of this.#unconfirmed ?? []) this.#dependencies.probe(node);
     this.update();
   }
 
@@ -101,7 +123,9 @@ export class ClusterFeatures {
     this.#adopt(enabledIn(map.book.history));
     // Each member waits one round longer than the one before it, so that one event is the rule.
     const rank = map.ring.inForce.members.findIndex(({ id }) => id === self);
-    if (rank >= 0 && this.#readyRounds >= rank) this.#issue(this.#pendingWith(() => false));
+    const isTurn = rank >= 0 && this.#readyRounds >= rank;
+    if (this.#releaseRounds > 0) this.#issue(this.#pendingWith(isHeld));
+    else this.#issue(isTurn ? this.#pendingWith(() => false) : []);
     for (const waiter of this.#waiters) {
       const isEnabled = this.#enabled.includes(waiter.feature);
       if (!isEnabled && this.#mayFollow(waiter.feature)) continue;
@@ -137,9 +161,19 @@ export class ClusterFeatures {
     }
   }
 
+  /** A node may have stopped unnoticed since its hello, so all of them have to answer first. */
   #issue(features: readonly string[]): void {
-    const { map, issue } = this.#dependencies;
-    if (features.length === 0 || map.isIssuing('enable')) return;
+    const { self, map, issue, probe } = this.#dependencies;
+    if (features.length === 0 || map.isIssuing('enable')) {
+      this.#unconfirmed = undefined;
+      return;
+    }
+    const others = this.#members().filter((node) => node !== self);
+    if (this.#unconfirmed === undefined) for (const node of others) probe(node);
+    this.#unconfirmed ??= new Set(others);
+    if (others.some((node) => this.#unconfirmed?.has(node))) return;
+    this.#unconfirmed = undefined;
+    this.#releaseRounds = 0;
     issue(map.nextEvent({ type: 'enable', features }));
   }
 
@@ -157,21 +191,27 @@ export class ClusterFeatures {
   #mayFollow(feature: string): boolean {
     return (
       this.#dependencies.map.isIssuing('enable') ||
-      this.#behind(feature).every(({ why }) => why === 'unreachable')
+      this.#behind(feature).every(
+        (behind) => behind.why === 'unreachable' || (isHeld(behind) && this.#releaseRounds > 0),
+      )
     );
   }
 
   #behind(feature: string): readonly Behind[] {
-    const { self, support, announced, map, linked } = this.#dependencies;
+    const { self, support, announced, map, isInReach } = this.#dependencies;
     const removed = map.mayReturn();
-    const members = map.ring.inForce.members.map(({ id }) => id);
-    const nodes = new Set([self, ...members, ...map.ring.leavers(), ...removed]);
-    // A member that is down may come back with an older release, so it counts only while linked.
-    const counted = new Set([...linked(), ...removed]);
+    const nodes = new Set([self, ...this.#members(), ...removed]);
     return behindOn(feature, [...nodes].sort(), (node) => {
       if (node === self) return support;
-      return counted.has(node) ? announced.of(node) : undefined;
+      // A member that is down may come back with an older release, so it counts only while in reach.
+      return isInReach(node) || removed.includes(node) ? announced.of(node) : undefined;
     });
+  }
+
+  /** With the leavers. */
+  #members(): readonly NodeId[] {
+    const { ring } = this.#dependencies.map;
+    return [...ring.inForce.members.map(({ id }) => id), ...ring.leavers()];
   }
 
   #refusal(feature: string): CoterieError {

@@ -30,13 +30,16 @@ export const membership = (dependencies: Dependencies): Capability => {
   const returnWindows = new ReturnWindows(dependencies);
   return {
     actors: { membership: actorInputOf(dependencies) },
-    messages: handling(['gossip.digest', 'gossip.known', 'gossip.events'], (from, message) => {
-      // The merge ignores such announcements, so they are only counted here.
-      if (message.type === 'gossip.known' && !message.announcements.every(isCredible)) {
-        meters.ignored('incarnation');
-      }
-      tell('membership', { type: 'gossip.heard', from, message });
-    }),
+    messages: {
+      pong: (from) => features.answered(from),
+      ...handling(['gossip.digest', 'gossip.known', 'gossip.events'], (from, message) => {
+        // The merge ignores such announcements, so they are only counted here.
+        if (message.type === 'gossip.known' && !message.announcements.every(isCredible)) {
+          meters.ignored('incarnation');
+        }
+        tell('membership', { type: 'gossip.heard', from, message });
+      }),
+    },
     on: {
       ringChanged: () => features.update(),
       linksChanged: () => features.update(),
@@ -70,6 +73,8 @@ const actorInputOf = ({
     send: (to, message) => {
       if (message.type === 'gossip.digest') peers.send(to, clocks.question());
       peers.send(to, message);
+      // In the same frame, since each frame wakes the peer.
+      if (message.type === 'gossip.digest') peers.send(to, map.registers.comparison());
     },
     persist: (book) => saveBook(book, () => tell('membership', { type: 'book.persisted', book })),
     publish: (book) => {

@@ -58,7 +58,7 @@ export const membershipCommands = (parts: MembershipParts): AdminCommands => ({
 const isUpFor =
   ({ self, peers }: MembershipParts) =>
   (node: NodeId): boolean =>
-    node === self || peers.linked.includes(node);
+    node === self || peers.isInReach(node);
 
 const planOf = (parts: MembershipParts, change: MembershipChange): MembershipPlan => {
   const { map, ring, digest, config, store } = parts;

@@ -21,6 +21,13 @@ const QUESTIONS: ReadonlySet<PeerMessage['type']> = new Set([
   'ping',
 ]);
 
+/** Messages that go over whichever links are open, and so are no reason to keep one open. */
+const INCIDENTAL: ReadonlySet<PeerMessage['type']> = new Set([
+  ...(['ping', 'pong', 'peer.down', 'link.idle', 'round.at'] as const),
+  ...(['gossip.digest', 'gossip.known', 'gossip.events'] as const),
+  ...(['registers.digest', 'registers.known', 'progress', 'remembered', 'lacking'] as const),
+]);
+
 /** Remembered round trips, of which the quickest counts. */
 const ROUND_TRIPS = 3;
 
@@ -50,6 +57,14 @@ export class PeerLink {
   readonly outbox: PeerMessage[] = [];
   /** Closes the connection a while after another one was preferred. */
   leaving: Timer | undefined;
+  /** When this node last asked to keep the link open, and last offered to close it. */
+  neededAtMs = -Infinity;
+  offeredAtMs = -Infinity;
+  /** When the link, being idle, was dialled again. */
+  reopenedAtMs: number | undefined;
+  /** When a message that is not incidental was last sent, and whether no ping has followed it. */
+  #usedAtMs: number;
+  #isInUse = true;
   #heardAtMs: number;
   /** The first question since the peer was last heard. */
   #askedAtMs: number | undefined;
@@ -72,7 +87,7 @@ export class PeerLink {
     this.dialledBy = ends.dialledBy;
     const { earlier } = ends;
     this.#words = earlier === undefined ? { newest: undefined, isCutOff: false } : earlier.#words;
-    this.#heardAtMs = this.#pingedAtMs = nowMs;
+    this.#heardAtMs = this.#pingedAtMs = this.#usedAtMs = nowMs;
   }
 
   /**
@@ -92,17 +107,32 @@ export class PeerLink {
    * sides decide alike, unless this one broke and only the peer has noticed: then it is silent.
    */
   outranks(dialledBy: NodeId, nowMs: number, silentMsMax: number): boolean {
-    return this.dialledBy < dialledBy && this.signs(nowMs).askedMs < silentMsMax;
+    return this.dialledBy < dialledBy && msSince(this.#askedAtMs, nowMs) < silentMsMax;
   }
 
   /** Queues `message` for the next flush. */
   queue(message: PeerMessage, nowMs: number): void {
     this.outbox.push(message);
+    if (!INCIDENTAL.has(message.type)) {
+      this.#usedAtMs = nowMs;
+      this.#isInUse = true;
+    }
     if (!QUESTIONS.has(message.type)) return;
     this.#askedAtMs ??= nowMs;
     if (message.type !== 'ping') return;
     this.#pingAtMs ??= nowMs;
     this.#pingedAtMs = nowMs;
+    this.#isInUse = false;
+  }
+
+  /** Whether it was not used for `forMs`, and both sides have had the other's first words. */
+  isUnused(nowMs: number, forMs: number): boolean {
+    return nowMs - this.#usedAtMs >= forMs && this.#isIntroduced && this.#wordsKnown !== undefined;
+  }
+
+  /** From now on its queue waits for the next link. */
+  becomeIdle(): void {
+    this.#askedAtMs = undefined;
   }
 
   /** Ignores all further messages: the life at the other end is over. */
@@ -144,17 +174,30 @@ export class PeerLink {
     return 0;
   }
 
-  signs(nowMs: number): PeerSigns {
+  signs(nowMs: number, isNeighbour: boolean): PeerSigns {
+    const askedMs = msSince(this.#askedAtMs, nowMs);
+    // A ping carries the first words, until a pong confirms them.
+    const isInUse = this.#isInUse || askedMs > 0 || this.#wordsKnown === undefined;
     return {
       node: this.node,
-      linked: true,
-      silentMs: nowMs - this.#heardAtMs,
-      askedMs: this.#askedAtMs === undefined ? 0 : nowMs - this.#askedAtMs,
+      link: 'open',
+      interest: isInUse ? 'in-use' : isNeighbour ? 'neighbour' : 'none',
+      silentMs: askedMs,
+      askedMs,
+      heardMs: nowMs - this.#heardAtMs,
       roundTripMs: this.#roundTrips.length === 0 ? undefined : Math.min(...this.#roundTrips),
       pingedMs: nowMs - this.#pingedAtMs,
     };
   }
+
+  /** A dial is a question, too. */
+  signsWhileIdle(nowMs: number): PeerSigns {
+    const silentMs = msSince(this.reopenedAtMs, nowMs);
+    return withoutLink(this.node, 'idle', silentMs, msSince(this.#askedAtMs, nowMs));
+  }
 }
+
+const msSince = (atMs: number | undefined, nowMs: number): number => nowMs - (atMs ?? nowMs);
 
 /** Within one life none of these numbers ever goes down. An equal word is not older. */
 const isOlder = (word: FirstWord, newest: FirstWord | undefined): boolean =>
@@ -164,10 +207,23 @@ const isOlder = (word: FirstWord, newest: FirstWord | undefined): boolean =>
 
 const NUMBERS = ['round', 'floor', 'entered', 'forgotten'] as const;
 
-/** The signs of a node without a link. */
-export const unlinked = (node: NodeId): PeerSigns => ({
-  ...{ node, linked: false, silentMs: Infinity, askedMs: 0 },
-  ...{ roundTripMs: undefined, pingedMs: 0 },
+/** The signs of a node that is out of reach. */
+export const unlinked = (node: NodeId): PeerSigns => withoutLink(node, 'none', Infinity, 0);
+
+const withoutLink = (
+  node: NodeId,
+  link: PeerSigns['link'],
+  silentMs: number,
+  askedMs: number,
+): PeerSigns => ({
+  node,
+  link,
+  interest: 'none',
+  silentMs,
+  askedMs,
+  heardMs: Infinity,
+  roundTripMs: undefined,
+  pingedMs: 0,
 });
 
 /** Sends one message at once, ahead of the queue. */

@@ -1,6 +1,7 @@
 /** An address to keep connected, of a seed or a member, and why it leads to no link. */
 import type { NodeId } from '../../core/base/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
+import type { Connection } from '../../ports/links.ts';
 import type { Trace } from '../../ports/trace.ts';
 
 export type Route = {
@@ -9,6 +10,8 @@ export type Route = {
   attempts: number;
   state: 'idle' | 'dialling' | 'linked' | 'own';
   timer: Timer | undefined;
+  /** The connection that was dialled last, until it closes. */
+  connection?: Connection | undefined;
   /** Why the last dial failed, as the system says it. */
   failure: string | undefined;
   /** How often in a row it failed for that reason. */

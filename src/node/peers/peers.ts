@@ -1,8 +1,15 @@
 /**
- * Keeps one link to each other node: greets it, sends the messages of one turn in one frame, bounds
- * what is queued, and dials again with jitter. Messages may be lost.
+ * Keeps at most one link to each other node: greets it, sends the messages of one turn in one frame,
+ * and bounds what is queued. Messages may be lost.
  *
- *   address ──dial──▶ connection ──hello──▶ link to a node ──closed──▶ (pause) ──dial──▶ …
+ *   out of reach ──dial, hello──▶ open ──neither side needs it──▶ idle
+ *        ▲                        │  ▲                            │  │
+ *        ├─────────it breaks──────┘  └───a message: dial, hello───┘  │
+ *        └─────────────────────────────the dial fails────────────────┘
+ *
+ * A node greets every member when it starts. A link becomes idle by agreement: one side offers it,
+ * and the other's consent is its last message, so that nothing under way is lost. An older node
+ * skips the offer, and its link stays open.
  *
  * Both sides may dial at once; of two connections between one pair the one that the smaller id
  * dialled stays, so both sides leave the same one. The peer may learn later that there are two, so
@@ -16,18 +23,20 @@ import type { Connection, ConnectionEvents, Links } from '../../ports/links.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
-import type { Hello, PeerMessage } from '../../wire/peer-messages.ts';
+import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
 import type { Config } from '../config/config.ts';
+import { Dialler } from './dialler.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
 import type { PeerTrust } from './peer-greeting.ts';
 import { PeerLink, say, unlinked } from './peer-link.ts';
-import { dialFailed, dialLed, routeTo } from './peer-route.ts';
+import { dialFailed, dialLed } from './peer-route.ts';
 import type { Route } from './peer-route.ts';
 
 export const PEER_PROTOCOL = 1;
 
 const PEER_CLOSE = {
   duplicate: 4000,
+  idle: 4001,
   silent: 4408,
   wrongCluster: 4409,
   /** To one that was removed too long ago to come back (RULES C8): it stops. */
@@ -42,6 +51,8 @@ const PEER_CLOSE = {
 const UNPROVED = 'not admitted';
 /** Largest frame before the greeting is done. */
 const GREETING_BYTES_MAX = 4096;
+/** Messages that may wait for an idle link to open again. */
+const WAITING_MAX = 8192;
 
 export type PeersParts = {
   readonly self: NodeId;
@@ -57,6 +68,8 @@ export type PeersParts = {
   readonly featureRefusal: (hello: Hello) => string | undefined;
   /** Called for each new link, before its first words are made. */
   readonly met: (node: NodeId) => void;
+  /** The link to `node` is idle: what changes there is not heard until it opens again. */
+  readonly idled: (node: NodeId) => void;
   /** The first messages on a new link, repeated with pings until they are known to have arrived. */
   readonly firstWords: (node: NodeId) => readonly PeerMessage[];
   /** Sent on each new link, so that a node that was away learns the present ring at once. */
@@ -82,10 +95,12 @@ export type Reply = (message: PeerMessage) => void;
 export class Peers {
   readonly #parts: PeersParts;
   readonly #links = new Map<NodeId, PeerLink>();
-  readonly #routes = new Map<string, Route>();
+  /** The last link to each node that is in reach without one. Its outbox waits for the next. */
+  readonly #idle = new Map<NodeId, PeerLink>();
+  readonly #dialler: Dialler;
+  #neighbours: ReadonlySet<NodeId> = new Set();
   /** With the node at the other end, once it is known. */
   readonly #connections = new Map<Connection, NodeId | undefined>();
-  #closed = false;
   readonly #met = new Set<NodeId>();
   #dropped = 0;
   #outdated: string | undefined;
@@ -94,6 +109,12 @@ export class Peers {
 
   constructor(parts: PeersParts) {
     this.#parts = parts;
+    this.#dialler = new Dialler({
+      ...parts,
+      isInReach: (node) => this.isInReach(node),
+      hasLinks: () => this.#links.size > 0,
+      dial: (route) => this.#dial(route),
+    });
   }
 
   /** Messages lost because a link was absent or full. */
@@ -101,13 +122,19 @@ export class Peers {
     return this.#dropped;
   }
 
+  /** The nodes whose links are open. */
   get linked(): readonly NodeId[] {
     return [...this.#links.keys()];
   }
 
-  /** The addresses it keeps connected, and whom it found there. */
+  /** Whether the link to `node` is open, or idle and not known to be broken. */
+  isInReach(node: NodeId): boolean {
+    return this.#links.has(node) || this.#idle.has(node);
+  }
+
+  /** The addresses it knows, and whom it found there. */
   get routes(): readonly Route[] {
-    return [...this.#routes.values()];
+    return this.#dialler.routes;
   }
 
   /** Whether this node has had a link to `node` since its start. */
@@ -120,28 +147,51 @@ export class Peers {
     return this.#met.size === 0 && this.routes.some(({ isUnproved }) => isUnproved);
   }
 
-  /** Keeps a connection to `address`, where `node` lives, if that is known. */
+  /** Greets whoever is at `address`, where `node` lives if that is known, and keeps it in reach. */
   keepConnected(address: string, node?: NodeId): void {
-    const known = this.#routes.get(address);
-    if (known !== undefined) {
-      if (node !== undefined) known.node = node;
-      return;
-    }
-    // Its former addresses: a member that has moved is not dialled there any more.
-    if (node !== undefined) this.forget(node);
-    const route = routeTo(address, node);
-    this.#routes.set(address, route);
-    // The larger id of a pair waits a little, so that usually only one connection is made.
-    const polite = node !== undefined && node < this.#parts.self;
-    this.#dialLater(route, polite ? this.#parts.config.redialMaxMs / 2 : 0);
+    this.#dialler.add(address, node);
   }
 
-  /** Stops dialling `node`; an existing link stays until it breaks. */
+  /** Stops dialling `node`; an open link stays until it breaks. */
   forget(node: NodeId): void {
-    for (const route of this.#routes.values()) {
-      if (route.node !== node) continue;
-      this.#clearTimer(route);
-      this.#routes.delete(route.address);
+    this.#dialler.forget(node);
+    this.#giveUp(node);
+  }
+
+  /** Opens the links to `nodes` if they are idle, and keeps them open for this gossip round. */
+  keepOpen(nodes: Iterable<NodeId>): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const node of nodes) {
+      const link = this.#links.get(node);
+      if (link === undefined) this.#reopen(node);
+      else link.neededAtMs = nowMs;
+    }
+  }
+
+  /** Names the peers that are pinged although nothing is asked of them, and keeps their links open. */
+  watch(neighbours: ReadonlySet<NodeId>): void {
+    this.#neighbours = neighbours;
+    this.keepOpen(neighbours);
+  }
+
+  /** Asks `node` for a sign of life: a ping, or a dial if its link is idle. */
+  probe(node: NodeId): void {
+    if (this.#links.has(node)) this.send(node, { type: 'ping' });
+    else this.#reopen(node);
+  }
+
+  /** Offers to close the links that this node does not need. Call it once each gossip round. */
+  closeIdle(): void {
+    const { clock, config } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    for (const link of this.#links.values()) {
+      if (nowMs - link.offeredAtMs < config.linkIdleMs || !this.#mayIdle(link)) continue;
+      link.offeredAtMs = nowMs;
+      this.send(link.node, { type: 'link.idle', agreed: false });
+    }
+    // Another node may have answered at the address.
+    for (const { node, reopenedAtMs = nowMs } of this.#idle.values()) {
+      if (nowMs - reopenedAtMs > config.helloTimeoutMs) this.#giveUp(node);
     }
   }
 
@@ -163,21 +213,19 @@ export class Peers {
     return this.linked[this.#parts.random.integer(Math.max(1, this.#links.size))];
   }
 
+  /** Tells every node in reach, which opens all idle links. */
   broadcast(message: PeerMessage): void {
-    for (const node of this.#links.keys()) this.send(node, message);
+    for (const node of [...this.#links.keys(), ...this.#idle.keys()]) this.send(node, message);
   }
 
   accept(connection: Connection): ConnectionEvents {
     return this.#eventsOf(connection, undefined);
   }
 
-  /** Queues `message` for the frame that leaves at the end of this turn; drops it without a link. */
+  /** Queues `message` for the frame that leaves at the end of this turn; drops it if `to` is out of reach. */
   send(to: NodeId, message: PeerMessage): void {
     const link = this.#links.get(to);
-    if (link === undefined) {
-      this.#dropped += 1;
-      return;
-    }
+    if (link === undefined) return this.#sendOnceOpen(to, message);
     const isFirst = link.outbox.length === 0;
     if (REPEATING.has(message.type)) link.repeat(this.#parts.firstWords(to), message);
     link.queue(message, this.#parts.clock.monotonicMs());
@@ -187,42 +235,83 @@ export class Peers {
   /** Signs of life of each of `nodes`, for the failure detector. */
   signsOf(nodes: readonly NodeId[]): readonly PeerSigns[] {
     const nowMs = this.#parts.clock.monotonicMs();
-    return nodes.map((node) => this.#links.get(node)?.signs(nowMs) ?? unlinked(node));
+    return nodes.map(
+      (node) =>
+        this.#links.get(node)?.signs(nowMs, this.#neighbours.has(node)) ??
+        this.#idle.get(node)?.signsWhileIdle(nowMs) ??
+        unlinked(node),
+    );
   }
 
   close(): void {
-    this.#closed = true;
-    for (const route of this.#routes.values()) this.#clearTimer(route);
+    this.#dialler.close();
     for (const link of this.#links.values()) this.#flush(link);
     this.#links.clear();
+    this.#idle.clear();
     for (const connection of this.#connections.keys()) connection.close(1001, 'going away');
   }
 
   #flush(link: PeerLink): void {
+    if (this.#idle.get(link.node) === link) return;
     const besides = this.#parts.besides(link.node, link.outbox);
     if (besides.length > 0) link.outbox.unshift(...besides);
     this.#dropped += link.flush(this.#parts.config.peerBufferBytesMax);
   }
 
-  #dialLater(route: Route, pauseMs: number): void {
-    this.#clearTimer(route);
-    if (this.#closed) return; // The last commit of a node may still bring news of a member.
-    route.timer = this.#parts.clock.setTimeout(() => this.#dial(route), pauseMs);
+  #sendOnceOpen(to: NodeId, message: PeerMessage): void {
+    const idle = this.#idle.get(to);
+    if (idle === undefined || idle.outbox.length >= WAITING_MAX) this.#dropped += 1;
+    else idle.queue(message, this.#parts.clock.monotonicMs());
+    this.#reopen(to);
   }
 
-  #dial(route: Route): void {
-    route.timer = undefined;
-    if (route.state === 'dialling' || route.state === 'linked') return;
-    // An address that led to this node may be shared: it is needed while there is no link.
-    const isNeedless =
-      route.state === 'own'
-        ? this.#links.size > 0
-        : route.node !== undefined && this.#links.has(route.node);
-    if (isNeedless) {
-      route.isUnproved = false;
-      return this.#redial(route);
+  #reopen(node: NodeId): void {
+    const idle = this.#idle.get(node);
+    if (idle === undefined || idle.reopenedAtMs !== undefined) return;
+    idle.reopenedAtMs = this.#parts.clock.monotonicMs();
+    this.#dialler.dialNow(node);
+  }
+
+  #mayIdle(link: PeerLink): boolean {
+    const { clock, config } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const isNeeded = nowMs - link.neededAtMs < 2 * config.gossipIntervalMs;
+    return !isNeeded && this.#dialler.knows(link.node) && link.isUnused(nowMs, config.linkIdleMs);
+  }
+
+  #heardIdle(via: PeerLink, { agreed }: LinkIdle): void {
+    const isCurrent = this.#links.get(via.node) === via;
+    if (!agreed && (!isCurrent || !this.#mayIdle(via))) return;
+    if (!agreed) this.send(via.node, { type: 'link.idle', agreed: true });
+    if (isCurrent) this.#makeIdle(via);
+    if (agreed) via.connection.close(PEER_CLOSE.idle, 'idle');
+    else this.#leave(via, 'idle', PEER_CLOSE.idle);
+  }
+
+  /** Sends nothing more on `link`, and closes the connections that were left for it. */
+  #makeIdle(link: PeerLink): void {
+    const { node } = link;
+    this.#flush(link);
+    this.#links.delete(node);
+    link.becomeIdle();
+    if (this.#dialler.knows(node)) this.#idle.set(node, link);
+    for (const [connection, to] of this.#connections) {
+      if (to === node && connection !== link.connection) connection.close(PEER_CLOSE.idle, 'idle');
     }
-    route.state = 'dialling';
+    this.#parts.trace.log('debug', 'peer.idle', { peer: node });
+    this.#parts.idled(node);
+  }
+
+  /** Takes a node whose link is idle for out of reach. */
+  #giveUp(node: NodeId): void {
+    const idle = this.#idle.get(node);
+    if (idle === undefined) return;
+    this.#idle.delete(node);
+    this.#dropped += idle.outbox.splice(0).length;
+    this.#unlink(idle, { reason: 'its idle link did not open again' });
+  }
+
+  #dial(route: Route): Connection {
     // No event comes before `dial` has returned.
     const connection: Connection = this.#parts.links.dial(route.address, 'peer', {
       opened: () => handlers.opened(),
@@ -230,16 +319,7 @@ export class Peers {
       closed: (code, reason) => handlers.closed(code, reason),
     });
     const handlers = this.#eventsOf(connection, route);
-  }
-
-  /** Looks at the route again after a growing, jittered pause. */
-  #redial(route: Route): void {
-    // The route was forgotten before its connection broke.
-    if (this.#routes.get(route.address) !== route) return;
-    const { redialMinMs, redialMaxMs } = this.#parts.config;
-    const ceiling = Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(route.attempts++, 10));
-    if (route.state !== 'own') route.state = 'idle';
-    this.#dialLater(route, ceiling * (0.5 + this.#parts.random.fraction() / 2));
+    return connection;
   }
 
   #eventsOf(connection: Connection, route: Route | undefined): ConnectionEvents {
@@ -254,7 +334,8 @@ export class Peers {
       random,
     });
     const replyOn = (via: PeerLink) => (message: PeerMessage) => {
-      if (this.#links.get(via.node)?.start === via.start) this.send(via.node, message);
+      const last = this.#links.get(via.node) ?? this.#idle.get(via.node);
+      if (last?.start === via.start) this.send(via.node, message);
     };
     this.#connections.set(connection, undefined);
     const silent = clock.setTimeout(
@@ -280,7 +361,9 @@ export class Peers {
         for (const message of messages) {
           if (link !== undefined) {
             if (!this.#mayHear(link)) return;
-            if (link.heard(message, nowMs) === 'hand-on') this.#handOn(link, message, reply);
+            if (link.heard(message, nowMs) === 'pass-over') continue;
+            if (message.type === 'link.idle') this.#heardIdle(link, message);
+            else this.#handOn(link, message, reply);
             continue;
           }
           const step = greeting.take(message);
@@ -303,7 +386,7 @@ export class Peers {
         if (link?.leaving !== undefined) clock.clearTimeout(link.leaving);
         this.#connections.delete(connection);
         if (link !== undefined && this.#links.get(link.node) === link)
-          this.#unlink(link, { code, reason });
+          this.#ended(link, code, reason);
         // Believed only from a peer that was met.
         if (code === PEER_CLOSE.retired && link !== undefined) this.#parts.retired(link.node);
         if (code === PEER_CLOSE.lacksFeature && link !== undefined && !this.#outdated) {
@@ -313,9 +396,19 @@ export class Peers {
         if (route === undefined) return;
         if (code === PEER_CLOSE.unproved) route.isUnproved = true;
         if (link === undefined && code === 1006) dialFailed(route, reason, trace);
-        this.#redial(route);
+        const idle = route.node === undefined ? undefined : this.#idle.get(route.node);
+        const isInVain = link === undefined && route.connection === connection;
+        this.#dialler.closed(route, connection);
+        if (isInVain && idle?.reopenedAtMs !== undefined) this.#giveUp(idle.node);
       },
     };
+  }
+
+  #ended(link: PeerLink, code: number, reason: string): void {
+    if (code !== PEER_CLOSE.idle) return this.#unlink(link, { code, reason });
+    // The peer's consent was lost, and so is what was sent since.
+    this.#makeIdle(link);
+    this.#parts.lost(link.node);
   }
 
   /** Whether `link` leads into the cluster heard first. Closes all links into others. */
@@ -402,17 +495,19 @@ export class Peers {
     }
     const dialledBy = route === undefined ? hello.node : self;
     // A link to a former life is dead, even if no close has come: its machine may have lost power.
-    const held = this.#links.get(hello.node);
+    const held = this.#links.get(hello.node) ?? this.#idle.get(hello.node);
     if (held !== undefined && held.start !== hello.start) {
       held.cutOff();
+      this.#idle.delete(held.node);
       this.#unlink(held, { reason: 'it restarted' });
     }
     const { node, start, cluster } = hello;
-    const earlier = this.#links.get(node);
+    const [open, idle] = [this.#links.get(node), this.#idle.get(node)];
+    const earlier = open ?? idle;
     const nowMs = clock.monotonicMs();
     const link = new PeerLink({ node, start, cluster, connection, dialledBy, earlier }, nowMs);
     this.#connections.set(connection, node);
-    if (earlier?.outranks(dialledBy, nowMs, config.helloTimeoutMs) === true) {
+    if (open?.outranks(dialledBy, nowMs, config.helloTimeoutMs) === true) {
       this.#leave(link, 'already linked');
       return link;
     }
@@ -421,19 +516,20 @@ export class Peers {
     for (const word of this.#parts.firstWords(node)) say(connection, word);
     for (const digest of this.#parts.digests()) say(connection, digest);
     this.#links.set(node, link);
-    if (earlier !== undefined) link.outbox.push(...earlier.outbox.splice(0));
+    this.#idle.delete(node);
+    for (const message of earlier?.outbox.splice(0) ?? []) link.queue(message, nowMs);
     this.#flush(link);
-    if (earlier === undefined) {
-      trace.log('info', 'peer.linked', { peer: node });
+    if (open === undefined) {
+      trace.log(idle === undefined ? 'info' : 'debug', 'peer.linked', { peer: node });
       this.#parts.linksChanged();
-    } else this.#leave(earlier, 'reconnected');
+    } else this.#leave(open, 'reconnected');
     return link;
   }
 
   /** Closes `link` later: the peer may send on it until it knows of the other. */
-  #leave(link: PeerLink, reason: string): void {
+  #leave(link: PeerLink, reason: string, code: number = PEER_CLOSE.duplicate): void {
     const { clock, config } = this.#parts;
-    const close = () => link.connection.close(PEER_CLOSE.duplicate, reason);
+    const close = () => link.connection.close(code, reason);
     link.leaving = clock.setTimeout(close, config.helloTimeoutMs);
   }
 
@@ -443,13 +539,9 @@ export class Peers {
     // Also links that were left: the peer may know no other, and dials again only without any.
     for (const [connection, to] of this.#connections)
       if (to === node) connection.close(PEER_CLOSE.duplicate, 'not linked any more');
+    this.#dialler.lost(node);
     this.#parts.linksChanged();
     this.#parts.lost(node);
-  }
-
-  #clearTimer(route: Route): void {
-    if (route.timer !== undefined) this.#parts.clock.clearTimeout(route.timer);
-    route.timer = undefined;
   }
 }
 

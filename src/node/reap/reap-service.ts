@@ -101,10 +101,16 @@ export class ReapService implements ReapPorts {
   }
 
   openRound(highestRound: number): void {
-    const { self, rounds, map, send, tell } = this.#dependencies;
+    const { self, ring, rounds, map, send, tell } = this.#dependencies;
     const [returning] = map.mayReturn();
     if (returning !== undefined) {
       this.reportBlocked(`${returning} was removed and may still return`);
+      return tell({ type: 'round.refused' });
+    }
+    // A round costs every member a link and a commit, and cannot end without all of them.
+    const down = ring.nodes().filter((id) => ring.healthOf(id) === 'down' && !ring.isRemoved(id));
+    if (down.length > 0) {
+      this.reportBlocked(`no answer from ${down.join(', ')}`);
       return tell({ type: 'round.refused' });
     }
     const round = Math.max(rounds.current, highestRound) + 1;

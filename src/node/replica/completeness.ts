@@ -40,8 +40,9 @@ export class Completeness {
   readonly #informed = new Set<PartitionId>();
   /** What other owners say they are refilling. */
   readonly #lackedBy = new Map<NodeId, Uint8Array>();
-  /** Rounds of gossip in which peers will still hear what is lacking here. */
-  #toTell = 0;
+  /** Rounds of gossip in which each peer will still hear what is lacking here. */
+  readonly #toTell = new Map<NodeId, number>();
+  #missingBefore: ReadonlySet<PartitionId> = new Set();
   #losses = 0;
   #generation: string;
   /** Registers and membership may be lost as well, until every other node was found to know no more. */
@@ -94,13 +95,27 @@ export class Completeness {
     return this.#parts.ring.owned().filter((partition) => !this.#complete.has(partition));
   }
 
-  /** What to tell all peers in this round of gossip; for a while also that nothing is lacking. */
-  news(): readonly Lacking[] {
-    const missing = this.missing();
-    if (missing.length > 0) this.#toTell = TOLD_AGAIN;
-    if (this.#toTell === 0) return [];
-    this.#toTell -= 1;
-    return [{ type: 'lacking', partitions: toBits(new Set(missing)) }];
+  /**
+   * What to tell the co-owners among `linked` in this round of gossip. A loss and the end of the
+   * refill are told at once. News is repeated only while partitions move: then peers wait for it.
+   */
+  news(linked: readonly NodeId[]): readonly (readonly [NodeId, Lacking])[] {
+    const { ring } = this.#parts;
+    const missing = new Set(this.missing());
+    const hasGrown = [...missing].some((partition) => !this.#missingBefore.has(partition));
+    const isNews = hasGrown || missing.size === 0;
+    if (missing.size > 0 || this.#missingBefore.size > 0) {
+      for (const [peer, left] of this.#toTell) {
+        this.#toTell.set(peer, isNews ? TOLD_AGAIN : Math.max(left, TOLD_AGAIN - 1));
+      }
+    }
+    this.#missingBefore = missing;
+    const least = ring.moving().length > 0 ? 1 : TOLD_AGAIN;
+    const told = linked.filter(
+      (peer) => (this.#toTell.get(peer) ?? 0) >= least && ring.coOwners().includes(peer),
+    );
+    for (const peer of told) this.#toTell.set(peer, this.#toTell.get(peer)! - 1);
+    return told.map((peer) => [peer, { type: 'lacking', partitions: toBits(missing) }]);
   }
 
   heard(from: NodeId, { partitions }: Lacking): void {
@@ -110,7 +125,26 @@ export class Completeness {
   /** On a new link both sides say again what they lack, even if that is nothing. */
   met(peer: NodeId): void {
     this.#lackedBy.delete(peer);
-    this.#toTell = TOLD_AGAIN;
+    this.#toTell.set(peer, TOLD_AGAIN);
+  }
+
+  /** What `peer` has said may change unheard while its link is idle. */
+  unlinked(peer: NodeId): void {
+    this.#lackedBy.delete(peer);
+  }
+
+  /**
+   * The nodes that this one has to hear from: the holders of its moving partitions, which say what
+   * they lack (C5), and after a loss all that were not yet found to know the same (C7).
+   */
+  awaited(): readonly NodeId[] {
+    const { ring } = this.#parts;
+    const { history, registers } = this.#equals;
+    const moving = ring.moving().filter((partition) => ring.isHolder(partition));
+    const unequal = (this.#hasLost ? ring.nodes() : []).filter(
+      (node) => !history.has(node) || !registers.has(node),
+    );
+    return [...moving.flatMap((partition) => ring.holdersOf(partition)), ...unequal];
   }
 
   /** Whether another owner may be refilling the partition: it has said so, or has said nothing yet. */

@@ -56,11 +56,12 @@ export const replication = (dependencies: Dependencies): Capability => {
     },
     on: {
       housekeeping: () => {
-        const [peer, news] = [peers.anyLinked, completeness.news()];
-        if (peer !== undefined) peers.send(peer, map.registers.comparison());
-        for (const each of peers.linked) {
-          for (const message of [...witness.progressFor(each), ...news]) peers.send(each, message);
+        const { linked } = peers;
+        for (const each of linked) {
+          for (const message of witness.progressFor(each)) peers.send(each, message);
         }
+        for (const [each, news] of completeness.news(linked)) peers.send(each, news);
+        peers.keepOpen(completeness.awaited());
       },
     },
     status: () => ({ incomplete: completeness.missing().length }),

@@ -15,7 +15,7 @@ import type { TransferService } from './transfer-service.ts';
 type Sources = {
   readonly self: NodeId;
   readonly ring: RingView;
-  readonly peers: Pick<Peers, 'linked'>;
+  readonly peers: Pick<Peers, 'isInReach'>;
   readonly store: Pick<RecordStore, 'hints'>;
   readonly completeness: Pick<Completeness, 'missing' | 'refillingPeers'>;
   readonly movePause: MovePause;
@@ -135,7 +135,7 @@ const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
     .filter((node) => node !== self)
     .map((node) => {
       const owned = ring.partitionsOf(node);
-      if (!peers.linked.includes(node)) {
+      if (!peers.isInReach(node)) {
         return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node)}`;
       }
       return owned > 0

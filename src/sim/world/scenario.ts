@@ -282,6 +282,7 @@ const configOf = (
     patienceMs: rarely(200, 20, 600),
     lingerMs: rarely(1000, 0, 200),
     hintBatchMax: rarely(256, 1),
+    ...linksOf(seed, calm),
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
     streams: streamsOf(seed),
@@ -297,6 +298,13 @@ const streamsOf = (seed: number): Config['streams'] => {
     windowPages: pick(random, [1, 2, 4]),
     bytesPerSecondMax: pick(random, [0, 0, 4000]),
   };
+};
+
+/** Half of the clusters behave like large ones: most of their links close soon, and open again. */
+const linksOf = (seed: number, calm: boolean): Partial<Config> => {
+  const random = randomStream(seed, 'links');
+  if (calm || random.fraction() < 0.5) return {};
+  return { neighbours: 2, linkIdleMs: pick(random, [100, 100, 2000]) };
 };
 
 /** Faults after which hints alone still bring every write to every owner. */

@@ -39,6 +39,8 @@ export type WorldOptions = {
   /** N as the cluster is founded with. Default: 3. */
   readonly n?: number;
   readonly partitions?: number;
+  /** Every node is given the addresses of the first so many. Default: of all. */
+  readonly seeds?: number;
   readonly config?: Partial<Config>;
   readonly prefixDefaults?: PrefixDefaults;
   readonly digest: Digest;
@@ -205,7 +207,7 @@ export class World {
       },
       advertise: host.address,
       featureSupport: host.featureSupport,
-      seeds: this.hosts.map(({ address }) => address),
+      seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),
       founding: as === 'newcomer' ? undefined : this.#founding(partitions),
       failed: (reason) => {
         this.say(`${host.id} fails: ${reason}`);

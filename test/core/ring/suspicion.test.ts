@@ -5,6 +5,7 @@ import {
   healthOf,
   lapsesAt,
   nearAmong,
+  toPing,
   usualRoundTripMs,
 } from '../../../src/core/ring/suspicion.ts';
 import type { Health, Lapse, PeerSigns } from '../../../src/core/ring/suspicion.ts';
@@ -21,14 +22,16 @@ const LIMITS = {
 };
 
 const signs = (change: Partial<PeerSigns>): PeerSigns => ({
-  ...{ node: nodeId('n2'), linked: true, silentMs: 5, askedMs: 0 },
+  ...{ node: nodeId('n2'), link: 'open', interest: 'in-use', heardMs: 5, silentMs: 5, askedMs: 0 },
   ...{ roundTripMs: 1, pingedMs: 100 },
   ...change,
 });
 
 const TABLE: readonly (readonly [string, Partial<PeerSigns>, number, Health])[] = [
   ['heard just now', {}, 0, 'healthy'],
-  ['no link', { linked: false }, 0, 'down'],
+  ['no link', { link: 'none' }, 0, 'down'],
+  ['an idle link', { link: 'idle', heardMs: Infinity }, 0, 'healthy'],
+  ['dialled, and silent for long', { link: 'idle', silentMs: 1600 }, 0, 'down'],
   ['silent for a while', { silentMs: 800 }, 0, 'suspect'],
   ['silent for long', { silentMs: 1600 }, 0, 'down'],
   ['silent while we were late ourselves', { silentMs: 1600 }, 1500, 'healthy'],
@@ -87,7 +90,22 @@ beliefs('near is who has a link and answers pings at once', () => {
   assert.ok(isNear({ roundTripMs: 20 }));
   assert.ok(!isNear({ roundTripMs: 21 }));
   assert.ok(!isNear({ roundTripMs: undefined }));
-  assert.ok(!isNear({ linked: false }));
+  assert.ok(!isNear({ link: 'none' }));
+});
+
+beliefs('peers in use are always pinged, neighbours within the budget, and others never', () => {
+  const quiet = (name: string, interest: PeerSigns['interest'], pingedMs: number) =>
+    signs({ node: nodeId(name), interest, pingedMs, heardMs: 5000 });
+  const peers = [
+    ...[quiet('used1', 'in-use', 10), quiet('used2', 'in-use', 10)],
+    ...[quiet('later', 'neighbour', 2000), quiet('first', 'neighbour', 3000)],
+    ...[quiet('recent', 'neighbour', 900), quiet('other', 'none', 9000)],
+    quiet('slow', 'none', 1000),
+  ];
+  const pinged = (budget: number) =>
+    toPing(peers, new Map([[nodeId('slow'), 'suspect']]), 250, budget).join();
+  assert.equal(pinged(1), 'used1,used2,slow,first');
+  assert.equal(pinged(9), 'used1,used2,slow,first,later');
 });
 
 beliefs.run();

@@ -17,6 +17,7 @@ const leader = () => {
   const sent = [];
   const postponed = [];
   const removed = [];
+  const down = [];
   const rounds = {
     current: 1,
     floor: 0,
@@ -42,6 +43,8 @@ const leader = () => {
         ring: {
           nodes: () => [SELF, 'n2'],
           leavers: () => ['n3'],
+          healthOf: (node) => (down.includes(node) ? 'down' : 'healthy'),
+          isRemoved: () => false,
           ownersIn: () => [SELF, 'n2'],
           leads: () => true,
           isOwner: () => true,
@@ -71,6 +74,7 @@ const leader = () => {
     sent,
     postponed,
     removed,
+    down,
     rounds,
     open,
     enter,
@@ -175,6 +179,16 @@ leaders('purges nothing on an answer that comes after the time is up', () => {
   world.advance(SETTINGS.answerTimeoutMs + 1);
   answer('n3', 1, [0]);
   assert.deepEqual([purges(), service.report().blockedBy], [[], 'no answer from n3']);
+});
+
+leaders('asks nobody while a member is down', () => {
+  const { open, down, sent, state, service } = leader();
+  down.push('n2');
+  open();
+  assert.deepEqual(
+    [state(), sent, service.report().blockedBy],
+    ['resting', [], 'no answer from n2'],
+  );
 });
 
 leaders('names a silent member, and once that is removed, names it as removed', () => {
