@@ -99,12 +99,14 @@ const withThree = async (
 backups('waits once for a node that falls silent, as long as the others are enough', () =>
   withThree(PAGE, async (url, client, way) => {
     for (const key of KEYS) await client.put(key, 'v', { w: 3 });
+    await client.admin('features.require', { features: ['streams'] });
     const { code, stdout, stderr } = await cli(['backup', folder], url);
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^40 records/);
     assert.equal(way.lost, 1);
     const text = readFileSync(join(folder, 'manifest.json'), 'utf8');
-    const { files } = JSON.parse(text) as BackupManifest;
+    const { files, format, features } = JSON.parse(text) as BackupManifest;
+    assert.deepEqual([format, features], [1, undefined], 'streams change no record');
     const withAll = files.filter(({ sources }) => sources.length === 3);
     assert.deepEqual([files.length, withAll.length], [PARTITIONS, ANSWERED]);
   }),

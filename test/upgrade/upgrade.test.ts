@@ -1,6 +1,7 @@
 /**
  * Today's code beside each release, built from the git history: its client against today's nodes,
- * a rolling upgrade and rollback under load, and what it says once a cluster feature is enabled.
+ * a rolling upgrade and rollback under load, a join beside it, and what it says once a cluster
+ * feature is enabled.
  */
 import * as assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -39,7 +40,7 @@ const buildRelease = (commit) => {
   return buildAt(cwd);
 };
 
-/** A copy of today's build that supports one more cluster feature. */
+/** A copy of today's build that supports one more cluster feature, which backups need. */
 const buildWithProbe = () => {
   const root = join(scratch, 'probe');
   for (const path of ['package.json', 'dist/src', 'dist/actors']) {
@@ -65,10 +66,11 @@ const withCluster = async (build, body) => {
     running.set(at, await of.start([...args, `--listen=${urls[at].slice(5)}`, ...seeds, ...flags]));
     return running.get(at);
   };
-  const settled = async () => {
-    for (const url of urls.slice(0, 3)) {
+  /** Waits until the status of each of the first `count` nodes satisfies `met`. */
+  const settled = async (met = isSettled, count = 3) => {
+    for (const url of urls.slice(0, count)) {
       const db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
-      await eventually(`${url} is settled`, async () => isSettled(await db.status())).finally(() =>
+      await eventually(`${url} is settled`, async () => met(await db.status())).finally(() =>
         db.close(),
       );
     }
@@ -83,7 +85,7 @@ const withCluster = async (build, body) => {
   try {
     await Promise.all([0, 1, 2].map((at) => start(at, build)));
     await settled();
-    await body({ dir, urls: urls.slice(0, 3), start, roll, running });
+    await body({ dir, urls: urls.slice(0, 3), start, roll, settled, running });
   } finally {
     await Promise.all([...running.values()].map((node) => node.end('SIGKILL')));
   }
@@ -142,7 +144,7 @@ for (const commit of RELEASES) {
   });
 
   upgrade(`${commit}: an upgrade, a rollback and an upgrade under load fail no request`, () =>
-    withCluster(release, async ({ urls, roll }) => {
+    withCluster(release, async ({ urls, roll, settled }) => {
       const [old, current] = [await release.load('./client'), await today.load('./client')];
       const first = old.connect(urls);
       await writeSample(first, old).finally(() => first.close());
@@ -152,6 +154,7 @@ for (const commit of RELEASES) {
         await roll(today, ['--hold-features']);
         await roll(release);
         await roll(today);
+        await settled(({ features }) => features.enabled.includes('streams'));
       } finally {
         ends = await Promise.all(loads.map((stop) => stop()));
       }
@@ -164,6 +167,55 @@ for (const commit of RELEASES) {
     }),
   );
 
+  upgrade(`${commit}: today's node joins beside it without streams, and its backup fits`, () =>
+    withCluster(release, async ({ dir, urls, start, settled, running }) => {
+      const library = await today.load('./client');
+      const run = async (build, url, ...args) => {
+        const { code, stdout, stderr } = await build.cli([...args, '--url', url]);
+        assert.equal(code, 0, stderr);
+        return stdout;
+      };
+      const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
+      running.set('alone', alone);
+      await using writer = library.connect(alone.url);
+      await writer.admin('features.require', { features: ['streams'] });
+      await writeSample(writer, library);
+      await run(today, alone.url, 'backup', join(dir, 'backup'));
+      await run(release, urls[0], 'restore', join(dir, 'backup'));
+
+      // So that the newcomer has sources of both kinds.
+      await running.get(0).end();
+      await start(0, today);
+      const joiner = await start(3, today);
+      await settled();
+      await run(today, urls[0], 'node', 'join', 'n4', '--yes');
+      const hasMoved = ({ nodes, transfers }) =>
+        nodes.length === 4 && transfers.moving === 0 && transfers.departing === 0;
+      await settled((status) => isSettled(status) && hasMoved(status), 4);
+      await using reader = library.connect(joiner.url);
+      const { features, streams } = await reader.status();
+      assert.deepEqual([features.enabled, streams.records], [[], 0]);
+      assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2, n3/);
+
+      // Before any read, which would repair what is missing.
+      const copies = new Map();
+      for (const url of [...urls, joiner.url]) {
+        await using db = library.connect(url, { addresses: 'given' });
+        for (const partition of (await db.admin('backup.plan')).owned) {
+          const { rows } = await db.admin('backup.read', { partition });
+          const keys = rows.map(([key]) => `${Buffer.from(key)}`);
+          for (const key of keys) copies.set(key, (copies.get(key) ?? 0) + 1);
+        }
+      }
+      const plain = [...copies].filter(([key]) => key.startsWith('plain:'));
+      assert.deepEqual(
+        plain.map(([, count]) => count),
+        Array(40).fill(3),
+      );
+      await checkSample(reader, library, { r: 3 });
+    }),
+  );
+
   upgrade(`${commit}: once a feature is enabled it refuses data and backups, and cannot join`, () =>
     withCluster(release, async ({ dir, urls, start, roll, running }) => {
       const run = (build, ...args) => build.cli([...args, '--url', urls[0]]);
@@ -173,7 +225,7 @@ for (const commit of RELEASES) {
       assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
       await run(probe, 'backup', join(dir, 'before'));
       assert.equal(formatOf('before'), 1);
-      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe/);
+      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: probe, streams/);
       await run(probe, 'backup', join(dir, 'after'));
       assert.match(
         (await run(release, 'restore', join(dir, 'after'))).stderr,

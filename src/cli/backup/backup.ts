@@ -57,7 +57,7 @@ type Page = {
   readonly standing: Standing;
   readonly rows: readonly (readonly [Uint8Array, Uint8Array])[];
   readonly next?: Uint8Array;
-  /** The cluster features enabled at the node. An earlier release does not say. */
+  /** The cluster features that the rows may need. An earlier release does not say. */
   readonly features?: readonly string[];
 };
 
@@ -185,7 +185,7 @@ const sourcesOf = async (client: Client, flags: BackupFlags): Promise<readonly S
 type PartitionRead = {
   readonly file: BackupFile;
   readonly hasMoved: boolean;
-  /** The cluster features under which any of its pages was read. */
+  /** The cluster features that any of its pages may need. */
   readonly features: ReadonlySet<string>;
   /** Nodes that did not answer to the end. */
   readonly silent: readonly Source[];

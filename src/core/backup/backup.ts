@@ -44,7 +44,7 @@ export type BackupFile = {
 
 export type BackupManifest = {
   readonly format: number;
-  /** The features that the cluster had enabled; absent in format 1. */
+  /** The cluster features that its records may need; absent in format 1. */
   readonly features?: readonly string[];
   readonly cluster: string;
   readonly n: number;

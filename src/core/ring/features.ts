@@ -15,6 +15,13 @@ export const STREAMS = 'streams';
  */
 export const FEATURES: readonly string[] = [STREAMS];
 
+/** The features that leave records as they are. */
+const SAME_RECORDS: readonly string[] = [STREAMS];
+
+/** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
+export const neededForRecords = (enabled: readonly string[]): readonly string[] =>
+  enabled.filter((feature) => !SAME_RECORDS.includes(feature));
+
 export const isFeatureName = (name: unknown): name is string =>
   typeof name === 'string' && /^[a-z][a-z0-9-]{0,31}$/.test(name);
 

@@ -7,6 +7,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { bytesOfKey, partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
+import { neededForRecords } from '../../core/ring/features.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { badArgument, checkedKey } from '../../wire/fields.ts';
 import type { KeyedRecord } from '../../wire/peer-messages.ts';
@@ -80,7 +81,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         owners: ring.ownersIn(id).length,
         isComplete: ring.isOwner(id) && completeness.isComplete(id),
       };
-      answer({ node: self, standing, features: parts.features.enabled, ...page });
+      answer({ node: self, standing, features: neededForRecords(parts.features.enabled), ...page });
     },
     /** A piece of a record that no frame of a client can hold. */
     'restore.part': (args, answer) => {
