@@ -11,6 +11,9 @@ export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The commits that count as released. Each has a folder beside this file's source. */
 export const RELEASES = ['f69e112'];
 
+/** Commits that raised the data format and are no release. Only data directories are kept of them. */
+export const FORMAT_COMMITS = ['3fd167ed'];
+
 export const keptOf = (release) => join(ROOT, 'test/release', release);
 
 export const buildAt = (root) => {

@@ -2,6 +2,9 @@
  * Keeps what a release offers and stores, for release.test.ts. Run it once for each release:
  *
  *   node dist/test/release/keep.js <a built checkout of the release> <its commit>
+ *
+ * With `--data-only` behind these, it keeps only data directories: for a commit that raises the
+ * data format and is no release.
  */
 import * as assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +16,8 @@ import { buildAt, eventually, isSettled, keptOf } from './build.ts';
 import { writeSample } from './sample.ts';
 import { surfaceOf } from './surface.ts';
 
-const [root, release] = process.argv.slice(2);
+const [root, release, flag] = process.argv.slice(2);
+const isDataOnly = flag === '--data-only';
 const build = buildAt(root);
 const library = await build.load('./client');
 const kept = keptOf(release);
@@ -28,23 +32,27 @@ const run = async (...args) => {
 /** Keeps a data directory before anything else opens it, and returns what the release finds in it. */
 const keepDirectory = async (dir, name) => {
   writeFileSync(join(kept, `${name}.mdb.gz`), gzipSync(readFileSync(join(dir, 'coterie.mdb'))));
-  const { records, siblings, tombstones, hints, end } = JSON.parse(
+  const { format, records, siblings, tombstones, hints, end } = JSON.parse(
     await run('verify', dir, '--json'),
   );
-  return { records, siblings, tombstones, hints, end };
+  return { format, found: { records, siblings, tombstones, hints, end } };
 };
+
+const featuresAreEnabled = (db) =>
+  eventually('features are enabled', async () => !(await db.status()).features?.pending.length);
 
 const keepStopped = async () => {
   const dir = join(scratch, 'stopped');
   const flags = ['--id', 'n1', '--data', dir, '--listen', '127.0.0.1:0', '--partitions', '4'];
   const node = await build.start(flags);
   const db = library.connect(node.url);
+  await featuresAreEnabled(db);
   await writeSample(db, library);
   const context = Buffer.from((await db.get('siblings')).context).toString('base64');
   await db.close();
-  await run('backup', join(kept, 'backup'), '--url', node.url);
+  if (!isDataOnly) await run('backup', join(kept, 'backup'), '--url', node.url);
   await node.end();
-  return { found: await keepDirectory(dir, 'stopped'), context };
+  return { ...(await keepDirectory(dir, 'stopped')), context };
 };
 
 /** One of three nodes, killed while it keeps hints for another. */
@@ -77,7 +85,37 @@ const keepCrashed = async () => {
   });
   await db.close();
   await Promise.all(nodes.slice(0, 2).map((node) => node.end('SIGKILL')));
-  return { found: await keepDirectory(join(scratch, 'n1'), 'crashed') };
+  return keepDirectory(join(scratch, 'n1'), 'crashed');
+};
+
+/** A node that is killed while streams fill it, and their source. */
+const keepStreaming = async () => {
+  const start = (id, at, flags) =>
+    build.start([
+      ...`--id ${id} --partitions 4 --listen 127.0.0.1:0 ${flags}`.split(' '),
+      `--advertise=ws://127.0.0.${at}:0`,
+      `--data=${join(scratch, id)}`,
+    ]);
+  const source = await start('source', 1, '--bootstrap source');
+  const slowly = '--streams-page-bytes 128 --streams-bytes-per-second-max 128';
+  const receiver = await start('receiver', 2, `--seed ${source.url} ${slowly}`);
+  const [db, other] = [source, receiver].map(({ url }) =>
+    library.connect(url, { addresses: 'given', coordination: 'server' }),
+  );
+  await featuresAreEnabled(db);
+  await writeSample(db, library);
+  await run('node', 'join', 'receiver', '--yes', '--url', source.url);
+  await eventually('some pages are on disk', async () => {
+    const { streams, buffered } = await other.status();
+    return streams.records >= 8 && buffered === 0;
+  });
+  await Promise.all([db.close(), other.close()]);
+  await receiver.end('SIGKILL');
+  await source.end();
+  return {
+    source: await keepDirectory(join(scratch, 'source'), 'source'),
+    receiver: await keepDirectory(join(scratch, 'receiver'), 'receiver'),
+  };
 };
 
 const keepTokens = async () => {
@@ -96,11 +134,13 @@ const keepTokens = async () => {
 
 rmSync(kept, { recursive: true, force: true });
 mkdirSync(kept);
-writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
-const facts = {
-  stopped: await keepStopped(),
-  crashed: await keepCrashed(),
-  tokens: await keepTokens(),
-};
+const facts = { stopped: await keepStopped() };
+// Streams came with format 3.
+if (facts.stopped.format >= 3) facts.streaming = await keepStreaming();
+if (!isDataOnly) {
+  writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
+  facts.crashed = await keepCrashed();
+  facts.tokens = await keepTokens();
+}
 writeFileSync(join(kept, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);
 rmSync(scratch, { recursive: true });

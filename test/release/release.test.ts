@@ -5,10 +5,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { open } from 'lmdb';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import * as library from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { DATA_FORMAT } from '../../src/node/storage/book-store.ts';
+import { META } from '../../src/node/storage/meta-rows.ts';
+import { decodeCursors } from '../../src/node/streaming/cursors.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
-import { RELEASES, ROOT, buildAt, eventually, isSettled, keptOf } from './build.ts';
+import { FORMAT_COMMITS, RELEASES, ROOT, buildAt, eventually, isSettled, keptOf } from './build.ts';
 import { checkSample } from './sample.ts';
 import { surfaceOf } from './surface.ts';
 
@@ -38,26 +43,26 @@ const countsIn = async (dir) => {
   return { records, siblings, tombstones, hints, end };
 };
 
-for (const release of RELEASES) {
-  const kept = keptOf(release);
+const keptBy = (commit) => {
+  const kept = keptOf(commit);
   const facts = JSON.parse(readFileSync(join(kept, 'facts.json'), 'utf8'));
   const unpack = (name, dir) => {
     mkdirSync(dir);
     writeFileSync(join(dir, 'coterie.mdb'), gunzipSync(readFileSync(join(kept, `${name}.mdb.gz`))));
     return dir;
   };
+  return { kept, facts, unpack };
+};
 
-  promises(`${release}: no export, command, flag, setting, metric or route has gone`, async () => {
-    const offered = new Set(await surfaceOf(today));
-    const promised = readFileSync(join(kept, 'surface.txt'), 'utf8').trim().split('\n');
-    assert.ok(promised.length > 500);
-    assert.deepEqual(
-      promised.filter((line) => !offered.has(line)),
-      [],
-    );
-  });
+promises('a directory of the newest data format is kept', () => {
+  const formats = [...RELEASES, ...FORMAT_COMMITS].map((each) => keptBy(each).facts.stopped.format);
+  assert.ok(formats.includes(DATA_FORMAT));
+});
 
-  promises(`${release}: a stopped node's directory opens whole, and takes its contexts`, () =>
+for (const commit of [...RELEASES, ...FORMAT_COMMITS]) {
+  const { facts, unpack } = keptBy(commit);
+
+  promises(`${commit}: a stopped node's directory opens whole, and takes its contexts`, () =>
     inScratch(async (dir, start) => {
       assert.deepEqual(await countsIn(unpack('stopped', join(dir, 'v'))), facts.stopped.found);
       unpack('stopped', join(dir, 'n1'));
@@ -71,6 +76,45 @@ for (const release of RELEASES) {
       );
     }),
   );
+
+  if (facts.streaming === undefined) continue;
+
+  promises(`${commit}: a node that was killed in mid-stream has its cursors, and is filled`, () =>
+    inScratch(async (dir, start) => {
+      for (const name of ['source', 'receiver']) {
+        const copy = unpack(name, join(dir, `verified-${name}`));
+        assert.deepEqual(await countsIn(copy), facts.streaming[name].found);
+        unpack(name, join(dir, name));
+      }
+      const storage = openStorage(join(dir, 'verified-receiver'));
+      const cursors = decodeCursors(nodeDigest, storage.get('meta', META.cursors));
+      await new Promise((resolve) => storage.close(resolve));
+      assert.deepEqual([...new Set(cursors.map(({ source }) => source))], ['source']);
+
+      const source = await start('source');
+      const receiver = await start('receiver', { seeds: [source.url] });
+      const isFilled = (status) => isSettled(status) && status.transfers.moving === 0;
+      await eventually('the move ends', () =>
+        [source, receiver].every((each) => isFilled(each.status())),
+      );
+      await source.stop();
+      await checkSample(receiver.client(), library, { r: 1 });
+    }),
+  );
+}
+
+for (const release of RELEASES) {
+  const { kept, facts, unpack } = keptBy(release);
+
+  promises(`${release}: no export, command, flag, setting, metric or route has gone`, async () => {
+    const offered = new Set(await surfaceOf(today));
+    const promised = readFileSync(join(kept, 'surface.txt'), 'utf8').trim().split('\n');
+    assert.ok(promised.length > 500);
+    assert.deepEqual(
+      promised.filter((line) => !offered.has(line)),
+      [],
+    );
+  });
 
   promises(`${release}: a crashed node's directory refills a cluster from its log and hints`, () =>
     inScratch(async (dir, start) => {
