@@ -6,6 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
+import type { StreamReport } from '../../src/core/load/stream-report.ts';
 import { assertEqualOnDisk } from '../live/disks.ts';
 import { LiveCluster, cli } from '../live/harness.ts';
 import { suite } from '../suite.ts';
@@ -128,7 +129,11 @@ heal(
       const given = await Promise.all(
         others.map(async (url) => pushedTo('n3', await repairOf(url))),
       );
-      const refills = given.reduce((sum, count) => sum + count, pulled);
+      await using wiped = connect(cluster.urlOf('n3'));
+      const streamed = (await wiped.admin('streams.status')) as unknown as StreamReport;
+      await wiped.close();
+      assert.ok(streamed.records > 0, 'streams refill it');
+      const refills = given.reduce((sum, count) => sum + count, streamed.records + pulled);
       // What was written again meanwhile came as a write, or as a hint.
       assert.ok(
         refills + rewritten >= KEYS,

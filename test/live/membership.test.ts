@@ -53,6 +53,12 @@ const settled = (members: number): Promise<void> =>
       incomplete === 0,
   );
 
+const limitStreamsTo = async (bytesPerSecond) => {
+  const args = ['config', 'set', 'streams.bytesPerSecondMax', bytesPerSecond];
+  const { code, stderr } = await cli(args, cluster.urlOf('n4'));
+  assert.equal(code, 0, stderr);
+};
+
 membership('a change asks for its plan, and is made once', async () => {
   await cluster.startStranger('n4');
   const asked = await cli(['node', 'join', 'n4'], cluster.urlOf('n1'));
@@ -68,13 +74,48 @@ membership('a change asks for its plan, and is made once', async () => {
   );
   const wrong = await cli(['node', 'join', 'n4', '--plan', '000', '--yes'], cluster.urlOf('n1'));
   assert.equal(wrong.code, 3, 'a digest counts, whatever else is said');
+  await using client = connect(cluster.urlOf('n1'));
+  await Promise.all(Array.from({ length: 500 }, (_, i) => client.put(`k${i}`, 'v'.repeat(500))));
+  // Slow enough for the next test to see the move.
+  await limitStreamsTo('4KiB');
   const joined = await cli(['node', 'join', 'n4', '--plan', plan.digest], cluster.urlOf('n1'));
   assert.equal(joined.code, 0, joined.stderr);
   assert.match(joined.stdout, /follow the moves/);
   const again = await cli(['node', 'join', 'n4', '--yes'], cluster.urlOf('n1'));
   assert.match(again.stdout, /nothing to change/);
-  await settled(4);
 });
+
+membership(
+  'transfers tells bytes, rate and time left of the node that is being filled',
+  async () => {
+    try {
+      await cluster.until(
+        ({ node, streams }) => node !== 'n4' || streams.secondsLeft !== undefined,
+      );
+      const { stdout } = await cli(['transfers'], cluster.urlOf('n1'));
+      assert.match(
+        stdout,
+        /^n4 fills \d+ partitions: [\d.]+ \w+ received at [\d.]+ \w+\/s, about [\d.]+ KiB and \d+ (s|min) left$/m,
+      );
+      const json = await cli(['transfers', '--json'], cluster.urlOf('n2'));
+      const [{ node, ...figures }, ...others] = JSON.parse(json.stdout).streams;
+      assert.deepEqual([node, others], ['n4', []]);
+      for (const name of [
+        'partitions',
+        'bytes',
+        'records',
+        'bytesPerSecond',
+        'bytesLeft',
+        'secondsLeft',
+      ]) {
+        assert.ok(figures[name] > 0, `${name} in ${json.stdout}`);
+      }
+    } finally {
+      await limitStreamsTo('0');
+    }
+    await settled(4);
+  },
+);
 
 membership('3 → 4 → 5 → 4 → 3 under load: nothing acknowledged is lost', async () => {
   await using running = load(cluster.urls.slice(0, 1));
