@@ -254,7 +254,7 @@ const merkle: Scene = {
       },
       {
         say: () =>
-          `${wiped} compared its empty trees with its co-owners': roots first, then only the branches that differ, then the records. “Hints and repair” below says how many it pulled.`,
+          `${wiped} compared its empty trees with its co-owners': roots first, then the leaves. Where they differed, it fetched the records as a stream of pages: ${statusOf(wiped)?.streams?.records ?? 0} in all.`,
       },
     ];
   },
