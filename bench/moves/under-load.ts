@@ -30,7 +30,7 @@ type Received = Pick<Status, 'repair'> & { readonly streams?: { readonly records
 type Progress = Pick<LoadedJoin, 'seconds' | 'megabytesPerSecond' | 'isCutOff'>;
 
 const SHARE = 0.25;
-const SECONDS = { warm: 3, saturated: 2, before: 4, run: 1 };
+const SECONDS = { warm: 10, saturated: 2, before: 5, run: 1 };
 const SATURATING = { type: 'closed', inFlight: 64 } as const;
 
 /** Every put follows a get, and so replaces the value: blind puts would make the rows grow. */

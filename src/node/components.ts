@@ -186,6 +186,7 @@ export const composeComponents = (
   const rebuild: Rebuild = new Rebuild({
     self,
     clock,
+    admission,
     ring,
     store,
     completeness,

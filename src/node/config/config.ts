@@ -289,7 +289,7 @@ export const LIMITS = {
     pageBytes: live.bytes(
       MiB,
       [1, 16 * MiB],
-      'Largest page of records in a stream that fills a partition. Pages are an eighth of this while clients are active, and smaller on a slow link.',
+      'Largest page of records in a stream that fills a partition. Pages are a quarter of this while clients are active, and smaller on a slow link.',
     ),
     windowPages: live.count(
       4,

@@ -6,6 +6,7 @@
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Admission } from '../background/admission-desk.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
@@ -15,6 +16,7 @@ import type { SourcePartition } from './snapshot.ts';
 export type RebuildDependencies = {
   readonly self: NodeId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly admission: Pick<Admission, 'isAlone'>;
   readonly ring: RingView;
   readonly store: RecordStore;
   readonly completeness: Completeness;
@@ -35,16 +37,17 @@ const NO_SNAPSHOTS: ReadonlyMap<NodeId, boolean> = new Map();
 
 /**
  * Each step of ownership makes a new ring in every node and client. So while streams go on, filled
- * partitions wait at least this long for others, ms.
+ * partitions wait for others, ms: long if clients would feel the step and no copy is missing.
  */
-const STEP_INTERVAL_MS = 500;
+const STEP_WAIT_MS = { short: 1000, long: 30_000 } as const;
 
 export class Rebuild {
   readonly #dependencies: RebuildDependencies;
   readonly #snapshots = new Map<PartitionId, Snapshots>();
   /** Partitions that this node has filled as a pending replica and is about to own. */
   readonly #awaitingOwnership = new Set<PartitionId>();
-  #steppedAtMs = -Infinity;
+  /** Since when a filled partition has been waiting for others. */
+  #waitingSinceMs: number | undefined;
 
   constructor(dependencies: RebuildDependencies) {
     this.#dependencies = dependencies;
@@ -251,25 +254,30 @@ export class Rebuild {
     const owned = filled.filter((each) => ring.isOwner(each));
     for (const partition of owned) this.#snapshots.delete(partition);
     if (owned.length > 0) completeness.markComplete(owned);
-    if (filled.some((each) => this.#mayStepIn(each))) this.#stepIn();
+    const arrived = filled.filter((each) => this.#mayStepIn(each));
+    if (arrived.length > 0 && !(this.usesStreams && this.#waitForOthers(arrived))) this.#stepIn();
   }
 
   #mayStepIn(partition: PartitionId): boolean {
     return this.#dependencies.ring.isNext(partition) && !this.#awaitingOwnership.has(partition);
   }
 
-  /** Takes over all filled partitions. If it is too early, a later review does. */
+  /** Takes over all filled partitions, also those that have been waiting. */
   #stepIn(): void {
-    const { clock, ring, filled } = this.#dependencies;
-    if (this.usesStreams) {
-      const isEarly = clock.monotonicMs() - this.#steppedAtMs < STEP_INTERVAL_MS;
-      const isToCome = (each: PartitionId): boolean => this.sourcesToAsk(each).length > 0;
-      if (isEarly && ring.arriving().findLast(isToCome) !== undefined) return;
-      this.#steppedAtMs = clock.monotonicMs();
-    }
+    const { ring, filled } = this.#dependencies;
     const arrived = ring.arriving().filter((each) => this.#mayStepIn(each) && this.#isFilled(each));
+    this.#waitingSinceMs = undefined;
     for (const partition of arrived) this.#awaitingOwnership.add(partition);
     filled(arrived);
+  }
+
+  #waitForOthers(arrived: readonly PartitionId[]): boolean {
+    const { admission, clock, ring } = this.#dependencies;
+    const waitedMs = clock.monotonicMs() - (this.#waitingSinceMs ??= clock.monotonicMs());
+    const isUrgent = admission.isAlone || arrived.some((each) => this.isShortOfCopy(each));
+    if (waitedMs >= STEP_WAIT_MS[isUrgent ? 'short' : 'long']) return false;
+    // From the end, since streams begin at the start.
+    return ring.arriving().findLast((each) => this.sourcesToAsk(each).length > 0) !== undefined;
   }
 
   /** C4: a snapshot of N - W + 1 complete owners is enough, or one of all sources, complete or not. */

@@ -19,7 +19,7 @@ export type PagePaced = PageSize & {
 };
 
 /** A request may wait for one page to be read or stored, so pages are smaller among clients. */
-const SHARE_AMONG_CLIENTS = 1 / 8;
+const SHARE_AMONG_CLIENTS = 1 / 4;
 /** `repairPaceMs` is a pause after this many rows. */
 const ROWS_PER_PAUSE = 128;
 
