@@ -123,7 +123,7 @@ export const LIMITS = {
     oneKeyMax: live.count(
       8,
       [1, 1_000_000],
-      'Requests for one key that may wait while this node is overloaded, or was in the last second; further ones fail with `OVERLOADED`. This keeps one hot key from blocking the others. The limit doubles each second while the key needs more.',
+      'Requests for one key that may wait while this node is overloaded, or was in the last second; further ones fail with `OVERLOADED`. Gets and puts in batches may instead fill half of the places for waiting requests. This keeps one hot key from blocking the others. The limit doubles each second while the key needs more.',
     ),
     lateMs: live.ms(
       25,

@@ -50,6 +50,16 @@ export const coordinator = (dependencies: Dependencies): Capability => {
           router.room,
         ),
         total(
+          'coterie_batches_total',
+          'Batches in which requests for a hot key shared a read or a replication.',
+          router.batchCounts.batches,
+        ),
+        total(
+          'coterie_batched_requests_total',
+          'Gets and puts that shared a read or a replication in a batch.',
+          router.batchCounts.requests,
+        ),
+        total(
           'coterie_read_repairs_total',
           'Records sent to replicas that a read found out of date.',
           sent,

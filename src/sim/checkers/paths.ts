@@ -22,6 +22,7 @@ export const PATHS = [
   'degraded read',
   'update on a degraded read',
   'last-write-wins put',
+  'put in a batch',
   'strict put refused',
   'overload answered',
   'storage refused',
