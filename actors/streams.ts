@@ -3,10 +3,10 @@
  * has happened, it opens streams and spends credits on pages as far as it may. The streams and their
  * cursors are kept outside the actor, so after a restart it goes on where it was.
  *
- *   idle ◀──nothing to fill── asking ──questions are out──▶ awaiting ──an answer, a page durable,
- *     └──streams wanted──────▶ │ ▲ ▲                                   or a timeout──┐
- *                  ahead of its pace ▼ │ └───────────────────────────────────────────┘
- *                             pausing ─┘ pace
+ *   idle ──streams wanted──▶ asking ──questions are out──▶ awaiting ──an answer, a page durable,
+ *     ▲                       │ │ ▲                                    or a timeout──▶ asking
+ *     └───nothing to fill─────┘ │ └──pace── pausing
+ *                               └──ahead of its pace──▲
  */
 import { assign, setup } from 'xstate';
 import type { NodeId, PartitionId } from '../src/core/base/ids.ts';

@@ -6,9 +6,8 @@
  * new number. Where streams are enabled, it first compares the leaves of a partition's Merkle tree
  * with all owners, deletes the equal ones page by page, and offers only the rest.
  *
- *                       comparing ──answered by all──▶ choosing ──equal leaves deleted──▶ pausing
- *                         ▲
- *                         │ a new partition
+ *   choosing ──a new partition──▶ comparing ──all answered──▶ choosing ──leaves deleted──▶ pausing
+ *
  *   resting ──round──▶ choosing ──a batch──▶ offering ──confirmed by all: delete──▶ pausing
  *      ▲                  │  ▲                   │                                     │
  *      │                  │  └───────────────────┼───────────────pace──────────────────┘

@@ -36,6 +36,10 @@ const LINES: readonly Line[] = [
   { title: 'writes not yet on disk', of: ({ status }) => status.buffered },
   { title: 'requests in progress', of: ({ status }) => status.coordinators },
   { title: 'records repaired by anti-entropy', of: (gauges) => repaired(gauges) },
+  {
+    title: 'streams received, MiB/s',
+    of: ({ status }) => scaled(status.streams?.bytesPerSecond, 2 ** 20),
+  },
   { title: 'partitions moving', of: ({ status: { transfers } }) => transfers.moving },
   {
     title: 'time allowed for background work, %',
