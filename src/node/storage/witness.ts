@@ -191,6 +191,7 @@ const DURABLE: ReadonlySet<PeerMessage['type']> = new Set([
   'delivered',
   'surrendered',
   'offer.answered',
+  'compared',
   'fence.up',
 ]);
 

@@ -147,6 +147,7 @@ witnesses('what says that something is durable carries how far the disk is, in i
     { type: 'delivered', batch: 1 } as const,
     { type: 'surrendered', batch: 1 } as const,
     { type: 'offer.answered', batch: 1, wanted: [] } as const,
+    { type: 'compared', request: 1, complete: true, generation: '', root: 1n } as const,
     { type: 'fence.up', batch: 1, agreed: [] } as const,
   ]) {
     assert.equal(node.witness.besides(B, [{ type: 'ping' }, claim])[0]?.commits, 5, claim.type);
