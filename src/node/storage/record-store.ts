@@ -286,11 +286,12 @@ export class RecordStore {
       make();
     } finally {
       this.#isChanging = false;
-    }
-    const after = this.#memtable.openSize;
-    if (before === 0 && after > 0) this.#tellBuffer('buffer.filled');
-    if (before < limits.bufferedObjectsMax && after >= limits.bufferedObjectsMax) {
-      this.#tellBuffer('buffer.full');
+      // Also after a failed read: no later change would be the first.
+      const after = this.#memtable.openSize;
+      if (before === 0 && after > 0) this.#tellBuffer('buffer.filled');
+      if (before < limits.bufferedObjectsMax && after >= limits.bufferedObjectsMax) {
+        this.#tellBuffer('buffer.full');
+      }
     }
   }
 

@@ -462,4 +462,14 @@ stores('nothing of a failed commit is ever called durable', () => {
   bench.store.releaseDurable();
 });
 
+stores('the write buffer hears of a change that ended in an error halfway', () => {
+  const bench = new StoreBench();
+  const halfway = () => {
+    bench.put(names[0], recordOf(1));
+    throw new Error('MDB_CORRUPTED');
+  };
+  assert.throws(() => bench.store.change(halfway), /MDB_CORRUPTED/);
+  assert.deepEqual(bench.told, ['buffer.filled']);
+});
+
 stores.run();
