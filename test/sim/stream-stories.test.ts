@@ -5,11 +5,12 @@ import { keyOfText } from '../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodeLogRow } from '../../src/node/storage/log-rows.ts';
 import { Row, keyOfRecordKey } from '../../src/node/storage/stored.ts';
+import { decodePage } from '../../src/node/streaming/page.ts';
 import { checkTrees } from '../../src/sim/checkers/checks.ts';
 import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { NO_LOG, clusterOf, codeOf, until } from './cluster.ts';
+import { NO_LOG, REAPING, clusterOf, codeOf, until } from './cluster.ts';
 
 const stories = suite('streams');
 
@@ -299,6 +300,142 @@ for (const part of ['value', 'key']) {
   });
 }
 
+/** One snapshot fills a partition, and no scrub finds damage first. */
+const UNSCRUBBED = { defaultW: 3, scrubPaceMs: 60_000 };
+
+stories('a source that has lost rows unnoticed does not count as complete', () => {
+  const c = filled({ nodes: 3, writeLog: NO_LOG, config: UNSCRUBBED });
+  const [first, second, wiped] = c.world.hosts;
+  first.disk.damage('records', (name) => keyOfRecordKey(name).endsWith('1'), 'lose');
+  second.disk.damage('records', (name) => keyOfRecordKey(name).endsWith('2'), 'lose');
+  wipe(c, wiped);
+  until(c.world, 'the first page', () => streamed(wiped) > 0, 60_000, 1);
+  until(c.world, 'refilled', () => wiped.node.status().incomplete === 0, 60_000, 1);
+  assertHolds(wiped, 'old', KEYS);
+});
+
+stories('a source that cannot read a page is passed over', () => {
+  const c = filled({ nodes: 3, config: UNSCRUBBED });
+  const [damaged, , wiped] = c.world.hosts;
+  const open = damaged.disk.open.bind(damaged.disk);
+  let isUnreadable = false;
+  damaged.disk.open = (...parts) => {
+    const storage = open(...parts);
+    const range = (table, bounds) => {
+      if (isUnreadable && table === 'records') throw new Error('MDB_CORRUPTED');
+      return storage.range(table, bounds);
+    };
+    return { ...storage, range };
+  };
+  c.world.crash(damaged);
+  c.world.start(damaged);
+  c.world.clock.advance(3000);
+  isUnreadable = true;
+  wipe(c, wiped);
+  until(c.world, 'refilled', () => streamed(wiped) === KEYS.length, 20_000);
+  assertHolds(wiped, 'old', KEYS);
+  assert.ok(c.world.transcript.some((line) => /peer\.message\.failed.*page\.ask/.test(line)));
+});
+
+stories('who gives a partition up deletes no key that a damaged name spells', () => {
+  const c = filled({ nodes: 2, n: 2, writeLog: NO_LOG, config: { scrubPaceMs: 60_000 } });
+  // The bit that is flipped makes the first into the second.
+  const [given, kept] = KEYS.map((key) => ['a0', 'a1'].map((at) => (at + key).padEnd(20))).find(
+    ([a, b]) => c.world.partitionOf(a) !== c.world.partitionOf(b),
+  );
+  putAll(c, 'old', [given, kept]);
+  change(c, { type: 'set-n', n: 1 });
+  until(c.world, 'it is known', () => c.world.hosts[0].node.ringView.inForce.n === 1, 1000, 0.1);
+  const [keeper] = c.world.hosts[0].node.ringView
+    .targetOf(c.world.partitionOf(kept))
+    .map((id) => c.world.hostOf(id));
+  keeper.disk.damage('records', (name) => keyOfRecordKey(name) === keyOfText(given), 'flip-key');
+  keeper.disk.faults.commitMs = [20, 20];
+  for (let ms = 0; ms < 10_000; ms += 5) {
+    c.world.clock.advance(5);
+    assert.equal(textOf(keeper, kept), 'old');
+  }
+  assert.equal(keeper.node.status().transfers.recordsGiven, KEYS.length - ownedBy(keeper).length);
+});
+
+stories('a page that was read before a fence is dropped', () => {
+  const c = filled({
+    nodes: 3,
+    partitions: 1,
+    config: { ...REAPING, exchangeAnswerTimeoutMs: 60_000 },
+  });
+  const { network, hosts, clock } = c.world;
+  const wiped = hosts[2];
+  wipe(c, wiped);
+  until(c.world, 'it asks', () => c.sent('page.ask').length > 0, 60_000, 0.05);
+  const source = c.world.hostOf(c.sent('page.ask')[0].to);
+  network.cut(source.name, wiped.name);
+  clock.advance(10);
+  network.heal();
+  const [late] = c.sent('page');
+  const key = keyOfRecordKey(decodePage(late.rows)[0].key);
+  const contexts = [c.get(0, 2, key, 300).context];
+  assert.equal(codeOf(c.put(0, '', { key, value: 'tombstone', contexts }, 300)), 'applied');
+  until(c.world, 'it is purged', () => hosts.every(({ node }) => node.recordOf(key) === undefined));
+  source.node.sendTo(wiped.id, late);
+  clock.advance(100);
+  assert.deepEqual([streamed(wiped), textOf(wiped, key)], [0, undefined]);
+  source.node.sendTo(wiped.id, { ...late, round: source.node.status().reaping.round });
+  clock.advance(100);
+  assert.equal(textOf(wiped, key), 'old', 'the fence was what kept it out');
+});
+
+const tellAll = (c, command) => {
+  for (const at of c.world.hosts.keys()) {
+    assert.equal(
+      c.ask(at, { type: 'admin', command, args: {}, timeoutMs: 1000 }, 5).type,
+      'admin-is',
+    );
+  }
+};
+
+const FLOOR_BYTES = 400_000;
+
+/** How each begins and ends. */
+const HOLDUPS = {
+  'a pause': [(c) => tellAll(c, 'transfers.pause'), (c) => tellAll(c, 'transfers.resume')],
+  'a full disk': [
+    ({ world }) => world.hosts[1].disk.fillUp(FLOOR_BYTES / 2),
+    ({ world }) => world.hosts[1].disk.fillUp(100 * FLOOR_BYTES),
+  ],
+};
+
+for (const [cause, [begin, end]] of Object.entries(HOLDUPS)) {
+  stories(`${cause} holds up the stream of a newcomer, which then goes on at its cursor`, () => {
+    const config = { replica: { ...DEFAULT_CONFIG.replica, freeBytesMin: FLOOR_BYTES } };
+    const c = filled({ nodes: 2, founders: 1, n: 2, config, streams: { bytesPerSecondMax: 2000 } });
+    const receiver = c.world.hosts[1];
+    join(c, 'n2');
+    until(c.world, 'some has come', () => streamed(receiver) > KEYS.length / 3, 60_000, 1);
+    begin(c);
+    c.world.clock.advance(1000);
+    const asked = c.sent('page.ask').length;
+    c.world.clock.advance(15_000);
+    assert.equal(c.sent('page.ask').length, asked);
+    assert.deepEqual(ownedBy(receiver), []);
+    end(c);
+    untilSettled(c);
+    assertHolds(receiver, 'old', KEYS);
+    checkTrees(c.world);
+    assert.equal(resumptions(c).length, 2);
+  });
+}
+
+stories('an owner is refilled although moves are paused', () => {
+  const c = filled({ nodes: 3, streams: { bytesPerSecondMax: 4000 } });
+  const wiped = c.world.hosts[2];
+  wipe(c, wiped);
+  until(c.world, 'the first page', () => streamed(wiped) > 0);
+  tellAll(c, 'transfers.pause');
+  untilSettled(c);
+  assert.equal(streamed(wiped), KEYS.length);
+});
+
 stories('a wiped founder streams too, although it starts out knowing of no feature', () => {
   const c = filled({ nodes: 3, partitions: 8 });
   const wiped = c.world.hosts[2];
@@ -386,6 +523,21 @@ stories('on a thin link pages stay small, so that nobody takes the source for de
     return streamed(receiver) === KEYS.length;
   });
   assert.ok(c.world.clock.nowMs - sinceMs < (1.3 * KEYS.length * 20_000) / 250);
+});
+
+stories('rows that are far larger than a page cross a thin link', () => {
+  const c = clusterOf({ seed: 1, nodes: 2, founders: 1, n: 2, partitions: 4 });
+  const [keys, bytes] = [KEYS.slice(0, 8), 400_000];
+  for (const key of keys) {
+    c.put(0, '', { key: keyOfText(key), value: new Uint8Array(bytes), w: 1 }, 20);
+  }
+  c.world.clock.advance(15_000);
+  // One row takes four seconds, in which the source seems down and its answer is overdue.
+  c.world.network.bytesPerMs = 100;
+  join(c, 'n2');
+  const receiver = c.world.hosts[1];
+  until(c.world, 'all has come', () => receiver.node.ringView.owned().length === 4, 60_000, 100);
+  assert.ok(streamed(receiver) > keys.length / 2, `${streamed(receiver)} were streamed`);
 });
 
 stories.run();

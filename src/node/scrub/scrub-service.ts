@@ -68,7 +68,7 @@ export class ScrubService implements ScrubPorts {
     tell({ type: 'scrub.wanted', partitions: ring.inForce.partitions });
   }
 
-  /** Looks at these leaves at once, because an exchange found their tree to be wrong. */
+  /** Looks at these leaves at once, because an exchange or a stream found that their tree may be wrong. */
   suspect(partition: PartitionId, leaves: readonly number[]): void {
     let next = 0;
     for (const leaf of leaves) {

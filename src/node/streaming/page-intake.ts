@@ -65,8 +65,8 @@ export const takeRows = (
 };
 
 /** Whether this is the name in storage of a key of the partition. */
-const isNameIn = (
-  { digest, ring }: IntakeParts,
+export const isNameIn = (
+  { digest, ring }: Pick<DeskParts, 'digest' | 'ring'>,
   partition: PartitionId,
   name: Uint8Array,
 ): boolean => {

@@ -35,8 +35,9 @@ export class SourceLink {
 
   /** A page of `weight` bytes has come, of `bytesMax` that were allowed. */
   paged(tookMs: number, weight: number, bytesMax: number): void {
-    this.#timeoutFactor = 1;
     const transferMs = tookMs - this.#roundTripMs;
+    // After a slow page the next may be as slow, and would be sent in vain.
+    if (transferMs <= SHRINK_ABOVE_MS) this.#timeoutFactor = 1;
     if (transferMs > SHRINK_ABOVE_MS) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
     else if (transferMs < GROW_BELOW_MS) this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
   }

@@ -6,18 +6,23 @@ import { partitionId } from '../../core/base/ids.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
 import { areRuns } from '../../core/merkle/leaf-runs.ts';
-import { NO_HASH, decodeHashes } from '../../core/merkle/merkle.ts';
+import { LEAVES, NO_HASH, decodeHashes } from '../../core/merkle/merkle.ts';
 import type { StorageEntry } from '../../ports/storage.ts';
 import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { RowRange, SortedRows } from '../storage/sorted-rows.ts';
+import { placeOf } from '../storage/stored.ts';
 import { encodePage } from './page.ts';
 import { pageBytesNow } from './stream-pace.ts';
+
+export type SourceParts = DeskParts & Pick<NodeBasics, 'events'>;
 
 type Question<Type> = Extract<StreamQuestion, { readonly type: Type }>;
 type Reply = (answer: StreamAnswer) => void;
 
 export const answerStreamQuestion = (
-  parts: DeskParts,
+  parts: SourceParts,
   question: StreamQuestion,
   reply: Reply,
 ): void => {
@@ -48,8 +53,8 @@ const answerComparison = (parts: DeskParts, question: Question<'compare'>, reply
   });
 };
 
-const pageFor = (parts: DeskParts, question: Question<'page.ask'>): StreamAnswer => {
-  const { admission, completeness, replica, rounds, store } = parts;
+const pageFor = (parts: SourceParts, question: Question<'page.ask'>): StreamAnswer => {
+  const { admission, completeness, events, replica, rounds, store } = parts;
   const { request, runs, after, until } = question;
   const refusal = { type: 'stream.refused', request } as const;
   if (question.generation !== completeness.generation || !areRuns(runs)) return refusal;
@@ -64,7 +69,9 @@ const pageFor = (parts: DeskParts, question: Question<'page.ask'>): StreamAnswer
       rows.push({ key: place.name, value: held.bytes });
     }
   }
-  // A damaged row was given up, so this node is no longer the source that was compared with.
+  const unaccounted = unaccountedLeaves(parts, range, { slots, last });
+  if (unaccounted.length > 0) events.leavesSuspected(range.partition, unaccounted);
+  // Rows were damaged or lost, so this node is no longer the source that was compared with.
   if (question.generation !== completeness.generation) return refusal;
   return {
     type: 'page',
@@ -74,4 +81,28 @@ const pageFor = (parts: DeskParts, question: Question<'page.ask'>): StreamAnswer
     next: last ?? until,
     restMs: admission.charge('transfer', { ...NOTHING_CARRIED, bytes: weight }, 0),
   };
+};
+
+/**
+ * The leaves that end in this page, and whose hashes in the tree are not those of its rows. Mostly
+ * the other rows were in the page before or are only buffered; but the disk may have lost them.
+ */
+const unaccountedLeaves = (
+  { ring, store }: DeskParts,
+  { partition, runs, after, until }: RowRange,
+  { slots, last = until }: Omit<SortedRows, 'weight'>,
+): readonly number[] => {
+  const { partitions } = ring.inForce;
+  const from = after === undefined ? 0 : placeOf(after, partitions).leaf;
+  const to = last === undefined ? LEAVES : placeOf(last, partitions).leaf;
+  const read = new BigUint64Array(LEAVES);
+  for (const slot of slots) read[slot.place.leaf]! ^= store.hashOf(slot);
+  const tree = store.forest.tree(partition);
+  const leaves: number[] = [];
+  for (const { first, count } of runs) {
+    for (let leaf = Math.max(from, first); leaf < Math.min(to, first + count); leaf++) {
+      if (read[leaf] !== tree.leafAt(leaf)) leaves.push(leaf);
+    }
+  }
+  return leaves;
 };

@@ -15,7 +15,7 @@ import { Streams } from './streams.ts';
 import type { StreamsParts } from './streams.ts';
 
 type Dependencies = Omit<StreamsParts, 'cursors' | 'tell'> &
-  Pick<NodeBasics, 'tell'> & { readonly map: ClusterMap; readonly storage: Storage };
+  Pick<NodeBasics, 'events' | 'tell'> & { readonly map: ClusterMap; readonly storage: Storage };
 
 export const streaming = (dependencies: Dependencies): Capability => {
   const { map, rebuild, takesPart, tell } = dependencies;

@@ -178,9 +178,11 @@ export class Streams implements StreamsPorts {
     this.#parts.tell({ type: 'page.stored' });
   }
 
+  /** The source's health does not count: it seems down while a large row crosses a thin link. */
   #mayGoOn({ isVoid, partition, source }: Stream): boolean {
     const { rebuild, takesPart } = this.#parts;
-    return !isVoid && takesPart() && rebuild.sourcesToAsk(partition).includes(source);
+    const isWanted = rebuild.lacks(partition, source) && !rebuild.isPaused(partition, source);
+    return !isVoid && takesPart() && isWanted;
   }
 
   /** Their cursors stay, and their partitions come up again with the next list. */

@@ -8,8 +8,9 @@ import { runsOf } from '../../core/merkle/leaf-runs.ts';
 import { NO_HASH, decodeLeaves } from '../../core/merkle/merkle.ts';
 import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
+import { isNameIn } from '../streaming/page-intake.ts';
 
-type ComparisonParts = Pick<DeskParts, 'ring' | 'store'>;
+type ComparisonParts = Pick<DeskParts, 'digest' | 'ring' | 'store'>;
 
 /** One step of deleting. `weight` is its size for pacing. */
 export type Deleted = { readonly rows: number; readonly weight: number };
@@ -85,6 +86,8 @@ export class LeafComparison {
         const { key, place, held } = slot;
         // The offers that follow find a damaged row, and give it up.
         if (typeof held === 'string' || !unchanged[place.leaf]) continue;
+        // A damaged name may spell another key, which must not go. The scrub removes such a row.
+        if (!isNameIn(this.#parts, partition, place.name)) continue;
         this.#confirmed[place.leaf]! ^= held.hash;
         store.put(slot, 'removed', 'placed');
         // Every owner has this record: no hint has to deliver it.
