@@ -62,6 +62,15 @@ const change = ({ world }, what) =>
   assert.equal(world.hosts[0].node.changeMembership(what), undefined);
 const join = (c, node) => change(c, { type: 'join', node, zone: 'default', weight: 1 });
 
+const tellAll = (c, command) => {
+  for (const at of c.world.hosts.keys()) {
+    assert.equal(
+      c.ask(at, { type: 'admin', command, args: {}, timeoutMs: 1000 }, 5).type,
+      'admin-is',
+    );
+  }
+};
+
 const untilSettled = ({ world }) => {
   until(world, 'all has moved', () =>
     world.hosts.every(({ node }) => {
@@ -256,17 +265,22 @@ stories('who gives a partition up deletes no row that changed after the comparis
   const givenBy = ({ node }) => node.status().transfers.recordsGiven;
   until(c.world, 'it deletes', () => c.world.hosts.some((host) => givenBy(host) > 0));
   const [giver, owner] = c.world.hosts.toSorted((a, b) => givenBy(b) - givenBy(a));
+  // A pause keeps the comparison, which would otherwise be dropped while the owner seems dead.
+  tellAll(c, 'transfers.pause');
   const rows = giver.disk.platter.range('records', { limit: Infinity });
-  const key = keyOfRecordKey(rows.at(-1).key);
+  const key = keyOfRecordKey(rows[10].key);
   // The owner seems dead although its link stays, so the giver takes a write in its place.
   c.world.network.clog(giver.name, owner.name);
   c.world.network.clog(owner.name, giver.name);
   c.world.clock.advance(2500);
+  assert.equal(textOf(giver, key), 'old', 'its leaf is yet to be deleted');
   const at = c.world.hosts.indexOf(giver);
   const put = c.putOf(at, 'late', { key, mode: 'last-write-wins', w: 1 });
   assert.equal(codeOf(c.ask(at, put, 100)), 'applied');
   owner.disk.faults.commitMs = [8000, 8000];
   c.world.network.heal();
+  c.world.clock.advance(1000);
+  tellAll(c, 'transfers.resume');
   until(c.world, 'it has let go', () => textOf(giver, key) === undefined);
   c.world.crash(owner, 'power-loss');
   owner.disk.faults.commitMs = [1, 1];
@@ -384,15 +398,6 @@ stories('a page that was read before a fence is dropped', () => {
   clock.advance(100);
   assert.equal(textOf(wiped, key), 'old', 'the fence was what kept it out');
 });
-
-const tellAll = (c, command) => {
-  for (const at of c.world.hosts.keys()) {
-    assert.equal(
-      c.ask(at, { type: 'admin', command, args: {}, timeoutMs: 1000 }, 5).type,
-      'admin-is',
-    );
-  }
-};
 
 const FLOOR_BYTES = 400_000;
 
