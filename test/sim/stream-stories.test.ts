@@ -260,32 +260,48 @@ stories('a partition that leaves and comes back has its new rows, also after a r
 });
 
 stories('who gives a partition up deletes no row that changed after the comparison', () => {
-  const c = filled({ nodes: 2, n: 2, partitions: 1, config: { repairPaceMs: 50 } });
-  change(c, { type: 'set-n', n: 1 });
+  const c = filled({ nodes: 3, partitions: 1, config: { repairPaceMs: 50 } });
+  change(c, { type: 'set-n', n: 2 });
   const givenBy = ({ node }) => node.status().transfers.recordsGiven;
   until(c.world, 'it deletes', () => c.world.hosts.some((host) => givenBy(host) > 0));
-  const [giver, owner] = c.world.hosts.toSorted((a, b) => givenBy(b) - givenBy(a));
+  const [giver, ...owners] = c.world.hosts.toSorted((a, b) => givenBy(b) - givenBy(a));
   // A pause keeps the comparison, which would otherwise be dropped while the owner seems dead.
   tellAll(c, 'transfers.pause');
   const rows = giver.disk.platter.range('records', { limit: Infinity });
   const key = keyOfRecordKey(rows[10].key);
-  // The owner seems dead although its link stays, so the giver takes a write in its place.
-  c.world.network.clog(giver.name, owner.name);
-  c.world.network.clog(owner.name, giver.name);
-  c.world.clock.advance(2500);
+  // The owners seem dead although their links stay, so the giver takes a write in their place.
+  for (const owner of owners) {
+    c.world.network.clog(giver.name, owner.name);
+    c.world.network.clog(owner.name, giver.name);
+  }
+  c.world.clock.advance(3500);
   assert.equal(textOf(giver, key), 'old', 'its leaf is yet to be deleted');
   const at = c.world.hosts.indexOf(giver);
   const put = c.putOf(at, 'late', { key, mode: 'last-write-wins', w: 1 });
   assert.equal(codeOf(c.ask(at, put, 100)), 'applied');
-  owner.disk.faults.commitMs = [8000, 8000];
+  for (const { disk } of owners) disk.faults.commitMs = [8000, 8000];
   c.world.network.heal();
   c.world.clock.advance(1000);
   tellAll(c, 'transfers.resume');
   until(c.world, 'it has let go', () => textOf(giver, key) === undefined);
-  c.world.crash(owner, 'power-loss');
-  owner.disk.faults.commitMs = [1, 1];
-  c.world.start(owner);
-  assert.equal(textOf(owner, key), 'late');
+  for (const owner of owners) c.world.crash(owner, 'power-loss');
+  for (const owner of owners) {
+    owner.disk.faults.commitMs = [1, 1];
+    c.world.start(owner);
+    assert.equal(textOf(owner, key), 'late');
+  }
+});
+
+stories('the last sound copy of a row is not deleted because the only owner has its hash', () => {
+  const c = filled({ nodes: 2, n: 2, partitions: 1, writeLog: NO_LOG });
+  tellAll(c, 'transfers.pause');
+  change(c, { type: 'set-n', n: 1 });
+  c.world.clock.advance(3000);
+  const owner = c.world.hostOf(c.world.hosts[0].node.ringView.targetOf(0)[0]);
+  owner.disk.damage('records', (name) => keyOfRecordKey(name) === 'k1');
+  tellAll(c, 'transfers.resume');
+  untilSettled(c);
+  assertHolds(owner, 'old', KEYS);
 });
 
 for (const part of ['value', 'key']) {
@@ -352,17 +368,17 @@ stories('a source that cannot read a page is passed over', () => {
 });
 
 stories('who gives a partition up deletes no key that a damaged name spells', () => {
-  const c = filled({ nodes: 2, n: 2, writeLog: NO_LOG, config: { scrubPaceMs: 60_000 } });
+  const c = filled({ nodes: 3, writeLog: NO_LOG, config: { scrubPaceMs: 60_000 } });
   // The bit that is flipped makes the first into the second.
   const [given, kept] = KEYS.map((key) => ['a0', 'a1'].map((at) => (at + key).padEnd(20))).find(
     ([a, b]) => c.world.partitionOf(a) !== c.world.partitionOf(b),
   );
   putAll(c, 'old', [given, kept]);
-  change(c, { type: 'set-n', n: 1 });
-  until(c.world, 'it is known', () => c.world.hosts[0].node.ringView.inForce.n === 1, 1000, 0.1);
-  const [keeper] = c.world.hosts[0].node.ringView
-    .targetOf(c.world.partitionOf(kept))
-    .map((id) => c.world.hostOf(id));
+  change(c, { type: 'set-n', n: 2 });
+  const { ringView } = c.world.hosts[0].node;
+  until(c.world, 'it is known', () => ringView.inForce.n === 2, 1000, 0.1);
+  const targetOf = (key) => ringView.targetOf(c.world.partitionOf(key));
+  const keeper = c.world.hostOf(targetOf(kept).find((id) => !targetOf(given).includes(id)));
   keeper.disk.damage('records', (name) => keyOfRecordKey(name) === keyOfText(given), 'flip-key');
   keeper.disk.faults.commitMs = [20, 20];
   for (let ms = 0; ms < 10_000; ms += 5) {

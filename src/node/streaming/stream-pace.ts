@@ -70,7 +70,8 @@ export class StreamPace {
     const nowMs = clock.monotonicMs();
     const carried = { ...NOTHING_CARRIED, bytes: weight };
     this.#restedAtMs = nowMs + admission.charge('transfer', carried, nowMs - askedAtMs);
-    this.#sourceRestedAtMs.set(source, nowMs + page.sourceRestMs);
+    const sourceRestMs = Math.min(page.sourceRestMs, config.admission.restMaxMs);
+    this.#sourceRestedAtMs.set(source, nowMs + sourceRestMs);
     const atFloorMs = msFor(bytes, bytesPerSecondMin);
     // Of what came faster than the floor, no more than a window is made up for by rest.
     const aheadMsMax = config.streams.windowPages * atFloorMs;

@@ -18,6 +18,9 @@ import { pageBytesNow } from './stream-pace.ts';
 
 export type SourceParts = DeskParts & Pick<NodeBasics, 'events'>;
 
+/** Reading a page costs about this share of what storing it does. */
+const READING_SHARE = 1 / 3;
+
 type Question<Type> = Extract<StreamQuestion, { readonly type: Type }>;
 type Reply = (answer: StreamAnswer) => void;
 
@@ -79,7 +82,7 @@ const pageFor = (parts: SourceParts, question: Question<'page.ask'>): StreamAnsw
     round: rounds.current,
     rows: encodePage(rows),
     next: last ?? until,
-    restMs: admission.charge('transfer', { ...NOTHING_CARRIED, bytes: weight }, 0),
+    restMs: admission.charge('transfer', { ...NOTHING_CARRIED, bytes: weight * READING_SHARE }, 0),
   };
 };
 

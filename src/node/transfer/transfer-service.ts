@@ -194,6 +194,8 @@ export class TransferService implements TransferPorts {
   #compareLeaves(partition: PartitionId): boolean {
     const { nextNumber, ring, send, streamsAreEnabled, tell } = this.#dependencies;
     if (!streamsAreEnabled() || this.#confirmedFor(partition) !== undefined) return false;
+    // A tree does not show a damaged row, so the only owner reads each row that it confirms.
+    if (ring.ownersIn(partition).length < 2) return false;
     const comparison = new LeafComparison(this.#dependencies, partition, nextNumber());
     this.#comparison = comparison;
     const { number, owners, question } = comparison;
