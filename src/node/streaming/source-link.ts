@@ -5,9 +5,11 @@
 
 const FIRST_PAGE_BYTES = 64 * 1024;
 const PAGE_BYTES_MIN = 4 * 1024;
-/** What a page may take beyond the quickest round trip, ms, for the next to be larger or smaller. */
-const GROW_BELOW_MS = 100;
-const SHRINK_ABOVE_MS = 200;
+/**
+ * What a page may take beyond the quickest round trip, ms: less than a request is waited for, or
+ * without clients a ping. After a slower page the next is smaller; after half of it, larger.
+ */
+const TRANSFER_MS_MAX = { amongClients: 200, alone: 600 } as const;
 /** A single row may be large, so the time allowed doubles with each silence, up to this factor. */
 const TIMEOUT_FACTOR_MAX = 32;
 
@@ -34,12 +36,14 @@ export class SourceLink {
   }
 
   /** A page of `weight` bytes has come, of `bytesMax` that were allowed. */
-  paged(tookMs: number, weight: number, bytesMax: number): void {
+  paged(tookMs: number, weight: number, bytesMax: number, isAlone: boolean): void {
     const transferMs = tookMs - this.#roundTripMs;
+    const transferMsMax = TRANSFER_MS_MAX[isAlone ? 'alone' : 'amongClients'];
     // After a slow page the next may be as slow, and would be sent in vain.
-    if (transferMs <= SHRINK_ABOVE_MS) this.#timeoutFactor = 1;
-    if (transferMs > SHRINK_ABOVE_MS) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
-    else if (transferMs < GROW_BELOW_MS) this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
+    if (transferMs <= transferMsMax) this.#timeoutFactor = 1;
+    if (transferMs > transferMsMax) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
+    else if (transferMs < transferMsMax / 2)
+      this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
   }
 
   /** The source has not answered in time, so others are preferred until `untilMs`. */

@@ -145,7 +145,7 @@ export class Streams implements StreamsPorts {
   }
 
   #take(stream: Stream, phase: Phase & Question, answer: StreamAnswer): boolean {
-    const { clock, rebuild, ring, store, tell } = this.#parts;
+    const { admission, clock, rebuild, ring, store, tell } = this.#parts;
     const { partition, source, after } = stream;
     const { askedAtMs } = phase;
     const tookMs = clock.monotonicMs() - askedAtMs;
@@ -157,7 +157,7 @@ export class Streams implements StreamsPorts {
     if (phase.name !== 'paging' || answer.type !== 'page') return false;
     const size = stream.take(answer);
     if (size === undefined) return false;
-    this.#linkTo(source).paged(tookMs, size.weight, phase.bytesMax);
+    this.#linkTo(source).paged(tookMs, size.weight, phase.bytesMax, admission.isAlone);
     const isShortOfCopy = rebuild.isShortOfCopy(partition);
     this.#pace.charge({ ...size, source, askedAtMs, sourceRestMs: answer.restMs, isShortOfCopy });
     const { partitions } = ring.inForce;

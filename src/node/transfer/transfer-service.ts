@@ -34,6 +34,7 @@ export class TransferService implements TransferPorts {
   /** Of the partition that is being given up. */
   #comparison: LeafComparison | undefined;
   #given = 0;
+  #givenBeforeScan = 0;
   #sent = { records: 0, bytes: 0 };
 
   constructor(dependencies: TransferDependencies) {
@@ -84,7 +85,11 @@ export class TransferService implements TransferPorts {
       return;
     }
     this.#comparison = undefined;
+    const hasGiven = this.#given > this.#givenBeforeScan;
+    this.#givenBeforeScan = this.#given;
     tell({ type: 'batch.none', isScanComplete: true });
+    // Owners that refused at first, since they had not heard of a step yet, may agree by now.
+    if (hasGiven && passedOver.size > 0) tell({ type: 'transfer.wanted' });
   }
 
   sendRecords(to: NodeId, batch: TransferBatch, wanted: readonly number[]): void {
