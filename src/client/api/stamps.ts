@@ -1,7 +1,7 @@
 /**
  * The times of a client's writes, by its own clock, or by the nodes' if that is far off. Each write
- * of a key gets a greater time than the one before, even within one millisecond; otherwise
- * last-write-wins might keep the earlier (A8).
+ * of a key comes after the one before, even within one millisecond; otherwise last-write-wins might
+ * keep the earlier (A8). It gets a greater time, or the same time and a greater put id.
  */
 import type { Key } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -13,6 +13,14 @@ const NEAR_MS = 5000;
 /** Ticks and a clock that is kept right drift apart by less, even in months. */
 const SET_BACK_MS = 300_000;
 
+/** Times that ran further ahead of the clock would beat the later writes of other clients. */
+const LEAD_MS_MAX = 20;
+/** A rank takes the first two bytes of a put id. */
+const RANK_MAX = 0xffff;
+
+/** `rank` orders the writes that share a time, from 1 on; it is 0 if the time is not shared. */
+export type Stamp = { readonly atMs: number; readonly rank: number };
+
 export class Stamps {
   readonly #clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   /** How far the nodes' clock is ahead of ours (0 if near), and what ours then showed at tick 0. */
@@ -20,7 +28,7 @@ export class Stamps {
   #originMs = 0;
   #nowMs = 0;
   /** The last times of keys written in this millisecond or ahead of it. */
-  readonly #last = new Map<Key, number>();
+  readonly #last = new Map<Key, Stamp>();
 
   constructor(clock: Pick<Clock, 'wallMs' | 'monotonicMs'>) {
     this.#clock = clock;
@@ -47,15 +55,22 @@ export class Stamps {
     return Math.floor(wallMs + aheadMs - (movedMs < -SET_BACK_MS ? movedMs : 0));
   }
 
-  next(key: Key): number {
+  next(key: Key): Stamp {
     const nowMs = this.nowMs();
     if (nowMs !== this.#nowMs) {
       this.#nowMs = nowMs;
-      for (const [each, atMs] of this.#last) if (atMs < nowMs) this.#last.delete(each);
+      for (const [each, { atMs }] of this.#last) if (atMs < nowMs) this.#last.delete(each);
     }
-    const last = this.#last.get(key) ?? 0;
-    const stamp = last < nowMs + AHEAD_MS_MAX ? Math.max(nowMs, 1 + last) : nowMs;
+    const stamp = stampAfter(this.#last.get(key), nowMs);
     this.#last.set(key, stamp);
     return stamp;
   }
 }
+
+const stampAfter = (last: Stamp | undefined, nowMs: number): Stamp => {
+  if (last === undefined || last.atMs >= nowMs + AHEAD_MS_MAX) return { atMs: nowMs, rank: 0 };
+  const { atMs, rank } = last;
+  const limitMs = nowMs + LEAD_MS_MAX;
+  if (atMs >= limitMs && rank > 0 && rank < RANK_MAX) return { atMs, rank: rank + 1 };
+  return { atMs: atMs + 1, rank: atMs + 1 >= limitMs ? 1 : 0 };
+};

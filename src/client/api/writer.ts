@@ -80,7 +80,11 @@ export class Writer {
   /** Makes one try of a put. Its time is set only now, when a node has told us what time it is. */
   tryOf(put: NewPut, timeoutMs: number, attempt: number): PutRequest {
     for (const [each, options] of this.#untimed) {
-      Object.assign(each, timesOf(options, this.#stamps.next(each.key)));
+      const { atMs, rank } = this.#stamps.next(each.key);
+      Object.assign(each, timesOf(options, atMs));
+      if (rank === 0) continue;
+      const ranked = rank.toString(16).padStart(4, '0') + each.putId.slice(4);
+      Object.assign(each, { putId: ranked });
     }
     // Not cleared, which would keep old puts alive (core/number-map.ts).
     this.#untimed = new Map();

@@ -86,6 +86,21 @@ client('writes by the time of the nodes where its own clock is far off', async (
   }
 });
 
+client('orders a burst of puts of one key by time and put id, close to its clock', async () => {
+  const w = world();
+  for (let i = 0; i < 24; i++) {
+    const writing = w.client.put('k', `${i}`);
+    await w.clock.advance(0);
+    w.dialled[0].say(w.dialled[0].heard.at(-1).id, APPLIED);
+    await writing;
+  }
+  const last = putsHeard(w).slice(-5);
+  assert.deepEqual(
+    last.map(({ writtenAt, putId }) => `${writtenAt - w.clock.wallMs()} ${putId.slice(0, 6)}`),
+    ['19 141414', '20 000115', '20 000216', '20 000317', '20 000418'],
+  );
+});
+
 client('dates a put anew if its own clock was set far ahead since it connected', async () => {
   const w = world();
   const ahead = failed('BAD_TIMESTAMP', { now: w.clock.wallMs() - 7_200_000 });

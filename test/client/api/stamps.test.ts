@@ -21,25 +21,37 @@ const by = (wallMs: number) => {
 
 stamps('two writes of one key never bear the same time, those of others do', () => {
   const { clock, times } = by(10);
-  assert.deepEqual([times.next(a), times.next(a), times.next(b)], [10, 11, 10]);
+  assert.deepEqual([times.next(a).atMs, times.next(a).atMs, times.next(b).atMs], [10, 11, 10]);
   clock.nowMs = 11;
-  assert.deepEqual([times.next(a), times.next(b)], [12, 11]);
+  assert.deepEqual([times.next(a).atMs, times.next(b).atMs], [12, 11]);
   clock.nowMs = 20;
-  assert.deepEqual([times.next(a), times.next(b)], [20, 20]);
+  assert.deepEqual([times.next(a).atMs, times.next(b).atMs], [20, 20]);
+});
+
+stamps('many writes of one key stay in order without running ahead of the clock', () => {
+  const { clock, times, pass } = by(1000);
+  let last = times.next(a);
+  for (let i = 1; i < 5000; i++) {
+    if (i % 10 === 0) pass(1);
+    const next = times.next(a);
+    assert.ok(next.atMs > last.atMs || (last.rank > 0 && next.rank > last.rank));
+    assert.ok(next.atMs >= last.atMs && next.atMs <= clock.nowMs + 20);
+    last = next;
+  }
 });
 
 stamps('a clock that is set back does not bring later writes before earlier ones', () => {
   const { clock, times } = by(1000);
   times.next(a);
   clock.nowMs = 10;
-  assert.equal(times.next(a), 1001);
+  assert.equal(times.next(a).atMs, 1001);
 });
 
 stamps('a clock that was hours ahead for a moment does not hold up later writes', () => {
   const { clock, times } = by(1000 + 3 * HOUR_MS);
   times.next(a);
   clock.nowMs = 1000;
-  assert.deepEqual([times.next(a), times.next(a)], [1000, 1001]);
+  assert.deepEqual([times.next(a).atMs, times.next(a).atMs], [1000, 1001]);
 });
 
 stamps('where a clock is far off the nodes’ counts, where it is near its own', () => {
@@ -65,11 +77,11 @@ stamps(
     for (const offMs of [-HOUR_MS, -5001]) {
       const { times, pass } = by(10 * HOUR_MS + offMs);
       times.heard(10 * HOUR_MS);
-      const first = times.next(a);
+      const first = times.next(a).atMs;
       pass(1);
       times.next(b);
       times.heard(10 * HOUR_MS - 900);
-      assert.ok(times.next(a) > first);
+      assert.ok(times.next(a).atMs > first);
     }
   },
 );
