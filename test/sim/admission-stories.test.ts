@@ -245,8 +245,8 @@ stories('a move waits for disks and wires, and does not rest for having waited',
   const status = () => world.hosts.map((host) => host.node!.status());
   const isOver = (): boolean =>
     status().every(({ transfers }) => transfers.moving + transfers.departing === 0);
-  world.clock.advance(2000);
-  let seconds = 2;
+  world.clock.advance(1000);
+  let seconds = 1;
   for (; !isOver(); seconds++) {
     assert.ok(seconds < 60, 'it comes to an end');
     for (let i = 0; i < 5; i++) {

@@ -5,7 +5,7 @@ import { Empty, NodeName, Panel } from './bits.tsx';
 import { breakIt, nextId, operate, processOf, serving, trouble } from './hands.ts';
 import type { Written } from './hands.ts';
 import { openStory } from './story.tsx';
-import { isSilent, memberIds, nodes, recording, stories, welcome } from './store.ts';
+import { isSilent, memberIds, nodes, recording, stories, tick, welcome } from './store.ts';
 import { SceneList } from './tour.tsx';
 
 const DELAYS = [0, 20, 100, 500] as const;
@@ -276,6 +276,8 @@ const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
 
 const Answered = ({ written }: { readonly written: Written }) => {
   const { type, code, message, values, siblings, cause } = written;
+  // The story comes after the answer.
+  void tick.value;
   return (
     <output>
       <span class={`tag ${type === 'failed' ? 'failed' : 'ok'}`}>{code ?? type}</span>{' '}
