@@ -57,10 +57,10 @@ export const streaming = (dependencies: Dependencies): Capability => {
 
 const metricsOf = ({ bytes, records, bytesLeft = 0 }: StreamReport): readonly Metric[] => [
   total('coterie_streamed_bytes_total', 'Bytes received in streams that fill partitions.', bytes),
-  total('coterie_streamed_records_total', 'Records received in those streams.', records),
+  total('coterie_streamed_records_total', 'Records received in streams.', records),
   one(
     'coterie_stream_left_bytes',
-    'Estimated bytes that those streams have yet to bring.',
+    'Estimated bytes that this node has yet to receive in streams.',
     bytesLeft,
   ),
 ];
