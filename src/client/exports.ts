@@ -8,6 +8,7 @@ export type {
   ClientOptions,
   GetOptions,
   KeyInput,
+  KeyPart,
   Merge,
   OperationOptions,
   PutOptions,

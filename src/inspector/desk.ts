@@ -7,8 +7,9 @@
  * A lease lasts a few seconds and says how many records the viewer can take; further ones are
  * dropped here and counted. Without a lease nothing is observed, sampled or timed.
  */
-import { bytesOfHex, hexOf, keyOfBytes, keyOfText, nodeId, putId } from '../core/base/ids.ts';
+import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import { keyOfHex } from '../core/base/key-text.ts';
 import type { Node } from '../node/node.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
@@ -325,7 +326,7 @@ export class Desk {
 }
 
 const keyAsked = ({ key, hex }: Extract<Ask, { type: 'key' }>): Key =>
-  hex === undefined ? keyOfText(key) : keyOfBytes(bytesOfHex(hex));
+  hex === undefined ? keyOfText(key) : keyOfHex(hex);
 
 const shownReply = (reply: object, cause: string, values: 'shown' | 'hidden'): object => {
   const { type, code, message, context, acks, durable, state } = reply as Record<string, unknown>;

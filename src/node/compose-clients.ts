@@ -24,6 +24,7 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     runAdminCommand(commands(), request, reply);
   const inner = clientHandler({
     ...{ self, config, clocks, router, scans, replica, state, status, admin },
+    features: components.features,
     cluster: () => map.cluster,
     ring: () => ringReply(map, { ...config, prefixDefaults }),
     traced: watch?.traced.bind(watch),

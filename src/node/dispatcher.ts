@@ -3,10 +3,12 @@ import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { MessageHandler } from './capability/capability.ts';
 import type { Components } from './components.ts';
+import { GROUPS } from '../core/ring/features.ts';
+import { messageNeedsGroups } from './membership/group-messages.ts';
 
 type Dependencies = Pick<
   Components,
-  'map' | 'rounds' | 'admission' | 'replica' | 'coordinators' | 'takesPart'
+  'map' | 'rounds' | 'admission' | 'replica' | 'coordinators' | 'takesPart' | 'features' | 'config'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -21,12 +23,17 @@ const ALWAYS_ACCEPTED: ReadonlySet<PeerMessage['type']> = new Set([
   'round.at',
 ]);
 
-export const dispatcher =
-  (
-    { map, rounds, admission, replica, coordinators, takesPart }: Dependencies,
-    capabilities: CapabilitySet,
-  ): MessageHandler =>
-  (from, message, reply) => {
+export const dispatcher = (
+  { map, rounds, admission, replica, coordinators, takesPart, features, config }: Dependencies,
+  capabilities: CapabilitySet,
+): MessageHandler =>
+  function dispatch(from, message, reply) {
+    // The sender has the enabling event on its disk, and this node will in a moment (B6).
+    if (!features.enabled.includes(GROUPS) && messageNeedsGroups(message)) {
+      return features.whenEnabled(GROUPS, config.requestTimeoutMs, (refusal) => {
+        if (refusal === undefined) dispatch(from, message, reply);
+      });
+    }
     // Records of such a sender may have been deleted and purged since (RULES A9, C8).
     const isOutdated = map.isTooLate(from) || rounds.isImage(from);
     if (isOutdated && !ALWAYS_ACCEPTED.has(message.type)) return;

@@ -7,6 +7,13 @@ import type { ByteReader } from '../core/base/byte-reader.ts';
 import type { ByteWriter } from '../core/base/byte-writer.ts';
 import { KEY_BYTES_MAX, isNodeId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import {
+  PACKED_BYTES_MAX,
+  packedKey,
+  taggedLength,
+  unpackedRow,
+  untagged,
+} from '../core/base/row-keys.ts';
 
 export type Form<T> = {
   write(writer: ByteWriter, value: T): void;
@@ -94,15 +101,18 @@ export const textOf = <T extends string>(
 
 export const node: Form<NodeId> = textOf('a node id', isNodeId);
 
+/** The key of a row is packed, and its length tells so (row-keys.ts). */
 export const key: Form<Key> = {
   write: (writer, value) => {
-    writer.varint(value.length);
-    writer.byteString(value);
+    writer.varint(taggedLength(value));
+    writer.byteString(packedKey(value));
   },
   read: (reader) => {
-    const length = reader.varint();
-    if (length === 0 || length > KEY_BYTES_MAX) throw new RangeError(`a key of ${length} bytes`);
-    return reader.byteString(length) as Key;
+    const tagged = reader.varint();
+    if (tagged > 0 && tagged <= KEY_BYTES_MAX) return reader.byteString(tagged) as Key;
+    const { length, isRow } = untagged(tagged);
+    if (!isRow || length > PACKED_BYTES_MAX) throw new RangeError(`a key of ${tagged} bytes`);
+    return unpackedRow(reader.byteString(length));
   },
 };
 

@@ -3,8 +3,16 @@
  * the narrower code it names, that says what was expected and found, but never quotes bytes.
  */
 import { CoterieError } from '../core/base/errors.ts';
-import { KEY_BYTES_MAX, isNodeId, keyOfBytes } from '../core/base/ids.ts';
+import {
+  KEY_BYTES_MAX,
+  byteString,
+  bytesOfKey,
+  bytesOfString,
+  isNodeId,
+  keyOfBytes,
+} from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import { groupOf, isRowKey, rowKey, sortOf } from '../core/base/row-keys.ts';
 import { TIMEOUT_MS_MAX } from './client-messages.ts';
 
 export type Fields = readonly unknown[];
@@ -42,6 +50,33 @@ export const checkedKey = (bytes: Uint8Array): Key => {
     throw new CoterieError('KEY_TOO_LONG', message);
   }
   return keyOfBytes(bytes);
+};
+
+/** The name of a group; throws KEY_EMPTY or KEY_TOO_LONG. */
+export const checkedGroup = (bytes: Uint8Array): Key => {
+  if (bytes.length > 0 && bytes.length <= KEY_BYTES_MAX) return keyOfBytes(bytes);
+  const message = `a group is 1-${KEY_BYTES_MAX} bytes, found ${bytes.length || 'none'}`;
+  throw new CoterieError(bytes.length === 0 ? 'KEY_EMPTY' : 'KEY_TOO_LONG', message);
+};
+
+/** A key in a message: its bytes, or the group and the sort key of a row. */
+export type KeyItem = Uint8Array | readonly [group: Uint8Array, sort: Uint8Array];
+
+export const itemOfKey = (key: Key): KeyItem =>
+  isRowKey(key) ? [bytesOfKey(groupOf(key)), bytesOfString(sortOf(key))] : bytesOfKey(key);
+
+/** Reads a `KeyItem`; also throws KEY_EMPTY or KEY_TOO_LONG. */
+export const keyOfItem = (item: unknown, what = 'the key'): Key => {
+  if (item instanceof Uint8Array) return checkedKey(item);
+  if (!Array.isArray(item) || item.length !== 2) {
+    throw badArgument(what, 'a byte string or [group, sort]', item);
+  }
+  const group = checkedGroup(bytesAt(item, 0, 'the group'));
+  const sort = bytesAt(item, 1, 'the sort key');
+  if (group.length + sort.length <= KEY_BYTES_MAX) return rowKey(group, byteString(sort));
+  const found = `found ${group.length} and ${sort.length}`;
+  const message = `a group and a sort key are at most ${KEY_BYTES_MAX} bytes together, ${found}`;
+  throw new CoterieError('KEY_TOO_LONG', message);
 };
 
 /** A whole number of ms in 1 … 600,000; throws BAD_TIMEOUT. */

@@ -5,8 +5,9 @@
 import { kept, textIn } from '../core/base/bytes.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { CoterieError } from '../core/base/errors.ts';
-import { KEY_BYTES_MAX, hexOf } from '../core/base/ids.ts';
+import { hexOf } from '../core/base/ids.ts';
 import type { Key, PutId } from '../core/base/ids.ts';
+import { PACKED_BYTES_MAX } from '../core/base/row-keys.ts';
 import {
   CONTEXTS_MAX,
   MANY_MAX,
@@ -31,6 +32,7 @@ import {
   checkedKey,
   checkedTimeoutMs,
   flagOf,
+  keyOfItem,
   kindOf,
   mapAt,
   optionsAt,
@@ -79,7 +81,7 @@ const nameOrText = (bytes: Uint8Array, from: number, to: number): string | undef
 /** Version 00 has 55 characters; later ones may have more. */
 const TRACEPARENT_MAX = 128;
 /** A position and a key. */
-const CURSOR_BYTES_MAX = 16 + KEY_BYTES_MAX;
+const CURSOR_BYTES_MAX = 16 + PACKED_BYTES_MAX;
 
 const bad = (id: number, error: CoterieError): DecodedRequest => ({ type: 'bad', id, error });
 
@@ -285,7 +287,7 @@ const timeoutOf = (
   { requestTimeoutMs }: RequestLimits,
 ): number => (timeout === undefined ? requestTimeoutMs : checkedTimeoutMs(timeout));
 
-const keyAt = (fields: Fields, index: number): Key => checkedKey(bytesAt(fields, index, 'the key'));
+const keyAt = (fields: Fields, index: number): Key => keyOfItem(fields[index]);
 
 const valueAt = (fields: Fields, index: number, bytesMax: number): Uint8Array | 'tombstone' => {
   if (fields[index] === null) return 'tombstone';

@@ -1,11 +1,14 @@
 /** Encodes client requests, one CBOR array per binary message (PROTOCOL.md). */
 import { unreachable } from '../core/base/errors.ts';
 import { bytesOfHex, bytesOfKey } from '../core/base/ids.ts';
+import type { Key } from '../core/base/ids.ts';
+import { groupOf, isRowKey, sortOf } from '../core/base/row-keys.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
 import type { ClientRequest, GetRequest, PutRequest } from './client-messages.ts';
 import type { PutCommand } from './peer-messages.ts';
+import { itemOfKey } from './fields.ts';
 
 /** `id` is 1 … 2^32 - 1 and unique among this connection's requests in flight. */
 export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Array => {
@@ -19,7 +22,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'get': {
       setOptions(options, request);
       const writer = begun(OPS.get, id, 2);
-      writer.byteString(request.key);
+      writeKey(writer, request.key);
       writer.item(encodeCbor(options));
       return writer.take();
     }
@@ -30,7 +33,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     }
     case 'get-many': {
       setOptions(options, request.requests[0] ?? {});
-      const keys = request.requests.map(({ key }) => bytesOfKey(key));
+      const keys = request.requests.map(({ key }) => itemOfKey(key));
       return encodeCbor([OPS['get-many'], id, keys, options]);
     }
     case 'admin': {
@@ -56,10 +59,10 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     }
     case 'replica-get':
       if (request.want === 'header') options['header'] = true;
-      return encodeCbor([OPS['replica-get'], id, bytesOfKey(request.key), options]);
+      return encodeCbor([OPS['replica-get'], id, itemOfKey(request.key), options]);
     case 'repair':
       setOptions(options, request);
-      return encodeCbor([OPS.repair, id, bytesOfKey(request.key), options]);
+      return encodeCbor([OPS.repair, id, itemOfKey(request.key), options]);
     case 'ring':
     case 'status':
     case 'ping':
@@ -94,6 +97,13 @@ const begun = (op: number, id: number, fields: number): CborWriter => {
   return writer;
 };
 
+const writeKey = (writer: CborWriter, key: Key): void => {
+  if (!isRowKey(key)) return writer.byteString(key);
+  writer.array(2);
+  writer.byteString(groupOf(key));
+  writer.byteString(sortOf(key));
+};
+
 const PUT_FIELDS = 7;
 
 /** The fields of one put, from its key to its options. */
@@ -104,7 +114,7 @@ const writePut = (writer: CborWriter, request: PutRequest): void => {
   if (request.expiresAt !== undefined) {
     options['expires'] = request.expiresAt === 'never' ? 0 : BigInt(request.expiresAt);
   }
-  writer.byteString(request.key);
+  writeKey(writer, request.key);
   if (request.value === 'tombstone') writer.item(encodeCbor(null));
   else writer.bytes(request.value);
   writer.array(request.contexts.length);

@@ -522,7 +522,7 @@ const REFUSALS: readonly (readonly [string, unknown, number, ErrorCode, RegExp])
   ['a scan of no partition', [9, 8, -1, null, {}], 8, 'BAD_ARGUMENT', /the partition/],
   ['a scan of 1,001 keys', [9, 8, 0, null, { limit: 1001 }], 8, 'BAD_ARGUMENT', /1 to 1000/],
   ['a cursor that is text', [9, 8, 0, 'x', {}], 8, 'BAD_ARGUMENT', /the cursor/],
-  ['a cursor of 1,041 bytes', [9, 8, 0, new Uint8Array(1041), {}], 8, 'BAD_ARGUMENT', /cursor/],
+  ['a cursor of 1,043 bytes', [9, 8, 0, new Uint8Array(1043), {}], 8, 'BAD_ARGUMENT', /cursor/],
   ['a hello without versions', [1, 8], 8, 'BAD_ARGUMENT', /lowest version/],
   ['a hello without a name', [1, 8, 1, 1], 8, 'BAD_ARGUMENT', /client name/],
   ['a token that is bytes', [1, 8, 1, 1, 'c', { token: context }], 8, 'BAD_ARGUMENT', /token/],

@@ -23,7 +23,7 @@ import type {
   Standing,
 } from '../../core/backup/backup.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
-import { bytesOfKey, keyOfBytes, partitionId } from '../../core/base/ids.ts';
+import { partitionId } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
 import { merge } from '../../core/record/record.ts';
@@ -38,6 +38,10 @@ import { reachNode } from '../admin/node-clients.ts';
 import { ask, nodesIn, statusOf } from '../admin/operator.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { Progress } from '../shared/progress.ts';
+import { positionOf } from '../../core/ring/position.ts';
+import { FEATURES } from '../../core/ring/features.ts';
+import { keyOf } from '../../client/api/inputs.ts';
+import type { KeyInput } from '../../client/api/inputs.ts';
 
 type BackupFlags = ConnectionFlags & { readonly partition?: string; readonly partial?: boolean };
 
@@ -55,7 +59,7 @@ type Plan = {
 type Page = {
   readonly node: string;
   readonly standing: Standing;
-  readonly rows: readonly (readonly [Uint8Array, Uint8Array])[];
+  readonly rows: readonly (readonly [KeyInput, Uint8Array])[];
   readonly next?: Uint8Array;
   /** The cluster features that the rows may need. An earlier release does not say. */
   readonly features?: readonly string[];
@@ -250,7 +254,7 @@ async function* rowsOf(
   for (;;) {
     let page: Page;
     try {
-      const args = { partition, ...(after === undefined ? {} : { after }) };
+      const args = { partition, features: FEATURES, ...(after === undefined ? {} : { after }) };
       page = await ask<Page>(client, 'backup.read', args);
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
@@ -263,7 +267,7 @@ async function* rowsOf(
     const isSame = JSON.stringify(before) === JSON.stringify(page.standing);
     readings.set(plan.node, isSame ? page.standing : 'changed');
     for (const feature of page.features ?? []) features.add(feature);
-    for (const [name, record] of page.rows) yield { key: keyOfBytes(name), record };
+    for (const [name, record] of page.rows) yield { key: keyOf(name), record };
     after = page.next;
     if (after === undefined) return;
   }
@@ -277,7 +281,7 @@ async function* merged(
   partition: number,
 ): AsyncGenerator<BackupRow> {
   const nameOf = (key: Key) =>
-    recordKey(partitionId(partition), nodeDigest.md5(bytesOfKey(key)), key);
+    recordKey(partitionId(partition), positionOf(nodeDigest.md5, key), key);
   const next = async (stream: AsyncGenerator<BackupRow>): Promise<Head | undefined> => {
     const { value, done } = await stream.next();
     return done === true ? undefined : { row: value, name: nameOf(value.key), stream };

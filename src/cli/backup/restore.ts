@@ -5,8 +5,8 @@ import type { Command } from 'commander';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { BackupFile, BackupRow } from '../../core/backup/backup.ts';
-import { bytesOfKey } from '../../core/base/ids.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { positionOf } from '../../core/ring/position.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import type { RingOwners } from '../../node/admin/operator-commands.ts';
 import { manifestOf, partitionsIn, readRecordsFile } from './backup-files.ts';
@@ -17,6 +17,7 @@ import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import { Progress } from '../shared/progress.ts';
 import { ownersOf } from '../admin/ring.ts';
+import { itemOfKey } from '../../client/api/inputs.ts';
 
 type RestoreFlags = ConnectionFlags & { readonly partition?: string };
 
@@ -120,7 +121,7 @@ const restoreFile = async (
   try {
     for await (const row of readRecordsFile(join(dir, file))) {
       found += 1;
-      const partition = partitionOf(nodeDigest.md5(bytesOfKey(row.key)), ring.partitions);
+      const partition = partitionOf(positionOf(nodeDigest.md5, row.key), ring.partitions);
       const { owners } = ring.owners[partition]!;
       if (row.record.length > BATCH_BYTES) {
         await patiently(takers, owners, (to) => sendInParts(to, row));
@@ -169,7 +170,7 @@ const sendAll = async (
 ): Promise<void> => {
   await Promise.all(
     [...batches.values()].map(async ({ owners, rows, bytes }) => {
-      const args = { rows: rows.map(({ key, record }) => [bytesOfKey(key), record]) };
+      const args = { rows: rows.map(({ key, record }) => [itemOfKey(key), record]) };
       await patiently(takers, owners, (to) => ask(to, 'restore.write', args));
       progress.moved(bytes);
       progress.step(rows.length);
@@ -182,7 +183,7 @@ const sendInParts = async (client: Client, { key, record }: BackupRow): Promise<
   const of = record.length;
   for (let at = 0; at < of;) {
     const bytes = record.subarray(at, at + BATCH_BYTES);
-    const args = { key: bytesOfKey(key), of, at, bytes };
+    const args = { key: itemOfKey(key), of, at, bytes };
     // The node says where to go on: it may have forgotten a piece, or received one twice.
     at = (await ask<{ readonly have: number }>(client, 'restore.part', args)).have;
   }

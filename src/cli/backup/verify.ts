@@ -8,9 +8,10 @@ import type { Command } from 'commander';
 import { MANIFEST } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
-import { bytesOfKey, partitionId } from '../../core/base/ids.ts';
+import { partitionId } from '../../core/base/ids.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { positionOf } from '../../core/ring/position.ts';
 import { DataDirectoryError } from '../../adapters/data-lock.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { recordKey } from '../../node/storage/stored.ts';
@@ -186,7 +187,7 @@ const verifyFile = async (dir: string, file: BackupFile, partitions: number): Pr
   let records = 0;
   let before: Uint8Array = new Uint8Array(0);
   for await (const { key, record } of readRecordsFile(path, (bytes) => sha256.update(bytes))) {
-    const position = nodeDigest.md5(bytesOfKey(key));
+    const position = positionOf(nodeDigest.md5, key);
     const partition = partitionOf(position, partitions);
     if (partition !== file.partition) throw wrong(`a key of partition ${partition}`);
     const name = recordKey(partitionId(partition), position, key);

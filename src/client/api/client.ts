@@ -50,7 +50,7 @@ import type { Values } from './values.ts';
 import { Writer } from './writer.ts';
 
 export type { ClientParts } from './executor.ts';
-export type { KeyInput, ValueInput } from './inputs.ts';
+export type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
 export type * from './options.ts';
 
 const STATUS_EVERY_MS = 1000;

@@ -3,10 +3,14 @@ import { kept, utf8 } from '../../core/base/bytes.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { unbundled } from '../transport/context-bundle.ts';
-import { badArgument, checkedKey } from '../../wire/fields.ts';
+import { badArgument, checkedKey, keyOfItem } from '../../wire/fields.ts';
 
-/** Text is sent as UTF-8; a key is 1–1,024 bytes. */
-export type KeyInput = string | Uint8Array;
+export { itemOfKey } from '../../wire/fields.ts';
+
+/** A plain key, a group or a sort key. Text is sent as UTF-8. */
+export type KeyPart = string | Uint8Array;
+/** A key of 1–1,024 bytes, or the group and sort key of a row, with at most as many together. */
+export type KeyInput = KeyPart | readonly [group: KeyPart, sort: KeyPart];
 export type ValueInput = string | Uint8Array;
 
 const ASCII = /^[\0-\x7f]+$/;
@@ -15,12 +19,19 @@ const HALF_A_CHARACTER = /\p{Cs}/u;
 
 /** Throws CoterieError KEY_EMPTY, KEY_TOO_LONG, BAD_ARGUMENT. */
 export const keyOf = (key: KeyInput): Key => {
-  if (key instanceof Uint8Array) return checkedKey(key);
-  if (typeof key !== 'string') throw badArgument('a key', 'text or bytes', key);
-  // Not `key` itself: if it was cut out of a long text, it would keep all of that alive.
-  if (ASCII.test(key)) return checkedKey(bytesOfString(key));
-  if (HALF_A_CHARACTER.test(key)) throw badArgument('a key', 'text without lone surrogates', key);
-  return checkedKey(utf8.encode(key));
+  if (!Array.isArray(key)) return checkedKey(bytesOfPart(key, 'a key'));
+  if (key.length !== 2) throw badArgument('the key of a row', '[group, sort]', key);
+  return keyOfItem([bytesOfPart(key[0], 'a group'), bytesOfPart(key[1], 'a sort key')]);
+};
+
+/** The bytes of a plain key, a group or a sort key; `what` names it in errors. */
+export const bytesOfPart = (part: unknown, what: string): Uint8Array => {
+  if (part instanceof Uint8Array) return part;
+  if (typeof part !== 'string') throw badArgument(what, 'text or bytes', part);
+  // Not `part` itself: if it was cut out of a long text, it would keep all of that alive.
+  if (ASCII.test(part)) return bytesOfString(part);
+  if (HALF_A_CHARACTER.test(part)) throw badArgument(what, 'text without lone surrogates', part);
+  return utf8.encode(part);
 };
 
 /** Copies the value: a retry must send the same bytes, even if the caller changes its buffer. */

@@ -13,6 +13,7 @@
  */
 import { bytesOfKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { groupOf } from '../../core/base/row-keys.ts';
 import { Line } from '../../core/collections/line.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { Timers } from '../../host/timers.ts';
@@ -263,7 +264,7 @@ export class RingTransport implements Transport {
   #ownersOf(key: Key): readonly NodeId[] {
     if (this.#ring === undefined || (this.#peers.size === 0 && !this.#isLarge())) return [];
     const { partitions, owners, nodes } = this.#ring;
-    const partition = partitionOf(this.#options.md5(bytesOfKey(key)), partitions);
+    const partition = partitionOf(this.#options.md5(bytesOfKey(groupOf(key))), partitions);
     return (owners[partition] ?? []).map((place) => nodes[place]!.id);
   }
 

@@ -7,12 +7,15 @@
  *   manifest.json      cluster, nodes, times, and for each file its records, bytes and SHA-256
  *   p00042.records     "coterie records 1\n" │ entries, ascending by position, then key
  *   entry              length of the rest (4) │ key length (2) │ key │ record │ CRC-32 of both (4)
+ *
+ * The key of a row is packed, and the top bit of its length is set (row-keys.ts).
  */
 import { ByteWriter } from '../base/byte-writer.ts';
 import { uint32At } from '../base/bytes.ts';
 import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
-import { bytesOfKey, keyOfBytes } from '../base/ids.ts';
+import { byteString, keyOfBytes } from '../base/ids.ts';
 import type { Key } from '../base/ids.ts';
+import { isPackedRow, packedKey, taggedLength, unpackedRow, untagged } from '../base/row-keys.ts';
 import { parseJson } from '../input/json.ts';
 
 /** Format 2 is format 1 plus whatever the cluster features in its manifest add (RULES B6). */
@@ -63,11 +66,11 @@ export const encodeEntry = (
   { key, record }: BackupRow,
   crc32: (bytes: Uint8Array) => number,
 ): Uint8Array => {
-  const name = bytesOfKey(key);
+  const name = packedKey(key);
   const writer = new ByteWriter();
   writer.uint32(2 + name.length + record.length + CHECKSUM_BYTES);
-  writer.uint16(name.length);
-  writer.raw(name);
+  writer.uint16(taggedLength(key));
+  writer.byteString(name);
   writer.raw(record);
   writer.uint32(crc32(writer.view().subarray(LENGTH_BYTES)));
   return writer.take();
@@ -90,9 +93,15 @@ export const decodeEntry = (
   if (end < 3) return 'an entry too short to hold a key';
   const body = bytes.subarray(0, end);
   if (crc32(body) !== uint32At(bytes, end)) return 'an entry with a wrong checksum';
-  const keyEnd = 2 + ((body[0]! << 8) | body[1]!);
+  const { length, isRow } = untagged((body[0]! << 8) | body[1]!);
+  const keyEnd = 2 + length;
   if (keyEnd > end || keyEnd === 2) return 'an entry without a key';
-  return { key: keyOfBytes(body.slice(2, keyEnd)), record: body.slice(keyEnd) };
+  const name = body.slice(2, keyEnd);
+  if (isRow && !isPackedRow(name, 0)) return 'an entry without a group';
+  return {
+    key: isRow ? unpackedRow(byteString(name)) : keyOfBytes(name),
+    record: body.slice(keyEnd),
+  };
 };
 
 /** Parses a manifest. Throws RangeError that names what is wrong. */

@@ -13,7 +13,8 @@ type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 export type NodeId = Branded<string, 'NodeId'>;
 /**
  * A key of the store: 1–1,024 arbitrary bytes, held as a byte string (one char 0–255 per byte) so
- * that it can index a Map. Convert with {@link keyOfBytes} and {@link bytesOfKey}.
+ * that it can index a Map. Convert with {@link keyOfBytes} and {@link bytesOfKey}. Or else the key
+ * of a row, which is two such strings (row-keys.ts).
  */
 export type Key = Branded<string, 'Key'>;
 /** Who mints dots: 64 random bits of a process start, a 48-bit birth number; 28 hex digits (A4). */
@@ -26,6 +27,8 @@ export type PutId = Branded<string, 'PutId'>;
 export type PartitionId = Branded<number, 'PartitionId'>;
 
 export const KEY_BYTES_MAX = 1024;
+/** Stands between the group and the sort key of a row. No byte has its code. */
+export const ROW_SEPARATOR = '\u0100';
 
 const nodeIdShape = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/;
 const hex16 = /^[0-9a-f]{16}$/;
@@ -89,10 +92,17 @@ export const keyOfBytes = (bytes: Uint8Array): Key => {
 /** The key whose bytes are the UTF-8 of `text`. */
 export const keyOfText = (text: string): Key => keyOfBytes(new TextEncoder().encode(text));
 
+/** The bytes of a plain key, or of a group. */
 export const bytesOfKey = (key: Key): Uint8Array => bytesOfString(key);
 
-/** A key as text for people, which `unescapeKey` reads back. */
-export const showKey = (key: Key): string => showByteString(key);
+/**
+ * A key as text for people, which `unescapeKey` reads back. A row is `["group", "sort"]`: in a
+ * plain key the quotes would be escaped.
+ */
+export const showKey = (key: Key): string => {
+  const parts = key.split(ROW_SEPARATOR).map(showByteString);
+  return parts.length === 1 ? parts[0]! : `["${parts.join('", "')}"]`;
+};
 
 /** Bytes on one line: unprintable characters are escaped, and what is not UTF-8 is `\xff`. */
 export const showBytes = (bytes: Uint8Array): string =>

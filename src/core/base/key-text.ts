@@ -1,5 +1,21 @@
-/** Reads a key back from the escaped text that `showKey` makes of it. */
-import { bytesOfString, byteString } from './ids.ts';
+/** Reads a key back from the escaped text that `showKey` makes of it, or from hex digits. */
+import { ROW_SEPARATOR, bytesOfHex, bytesOfString, byteString, hexOf, keyOfBytes } from './ids.ts';
+import type { Key } from './ids.ts';
+import { rowKey } from './row-keys.ts';
+
+/** The bytes of a key in hex; those of a row's group and sort key are joined by a dot. */
+export const hexOfKey = (key: Key): string =>
+  key
+    .split(ROW_SEPARATOR)
+    .map((part) => hexOf(bytesOfString(part)))
+    .join('.');
+
+/** Throws RangeError on what `hexOfKey` did not make. */
+export const keyOfHex = (hex: string): Key => {
+  const [group, sort] = hex.split('.').map(bytesOfHex);
+  const key = keyOfBytes(group!);
+  return sort === undefined ? key : rowKey(key, byteString(sort));
+};
 
 const LETTERS: Readonly<Record<string, string>> = {
   b: '\b',

@@ -8,12 +8,14 @@ import type { History } from './members.ts';
 
 /** Partitions move as streams of pages (RULES C10). */
 export const STREAMS = 'streams';
+/** Keys may be a group and a sort key, and be read in ranges (RULES G). */
+export const GROUPS = 'groups';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS];
+export const FEATURES: readonly string[] = [STREAMS, GROUPS];
 
 /** The features that leave records as they are. */
 const SAME_RECORDS: readonly string[] = [STREAMS];

@@ -8,12 +8,13 @@
  *                    that travels with their messages; long-lived actors are observed
  */
 import type { AnyActorRef } from 'xstate';
-import { bytesOfKey, hexOf, showKey } from '../../core/base/ids.ts';
+import { showKey } from '../../core/base/ids.ts';
 import { LatencyWindow } from '../../core/collections/latency-window.ts';
 import { Rate } from '../../core/load/rate.ts';
 import { TopK } from '../../core/collections/top-k.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { parseTraceparent } from '../../core/base/traceparent.ts';
+import { hexOfKey } from '../../core/base/key-text.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { RequestSeen } from '../../ports/request-seen.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -372,7 +373,7 @@ export class Recorder implements Watch {
       siblingsSeen: this.#siblingsSeen,
       hotKeys: this.#hotKeys
         .top(10)
-        .map(({ item, count }) => ({ key: showKey(item), hex: hexOf(bytesOfKey(item)), count })),
+        .map(({ item, count }) => ({ key: showKey(item), hex: hexOfKey(item), count })),
       sampleEvery: this.#sampleEvery,
     };
   }

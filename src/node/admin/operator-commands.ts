@@ -9,7 +9,6 @@ import { leafOf } from '../../core/merkle/merkle.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Watch } from '../../ports/watch.ts';
-import { badArgument, checkedKey } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
 import type { LiveSettings } from '../config/live-settings.ts';
@@ -20,6 +19,7 @@ import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { Meters } from '../telemetry/meters.ts';
+import { badArgument, keyOfItem } from '../../wire/fields.ts';
 
 export type OperatorParts = {
   readonly self: NodeId;
@@ -159,9 +159,9 @@ const pictured = ({ vector, siblings, seen }: RecordOfKey) => ({
   seen: seen.count,
 });
 
-/** The key of an argument, bytes or text. Throws CoterieError. */
-const keyArgument = ({ key }: AdminArguments): Key => {
-  if (key instanceof Uint8Array) return checkedKey(key);
-  if (typeof key === 'string') return checkedKey(new TextEncoder().encode(key));
-  throw badArgument('the argument key', 'a key', key);
-};
+/** The key of an argument: bytes or text, or two of them for a row. Throws CoterieError. */
+const keyArgument = ({ key }: AdminArguments): Key =>
+  keyOfItem(Array.isArray(key) ? key.map(asBytes) : asBytes(key), 'the argument key');
+
+const asBytes = (item: unknown): unknown =>
+  typeof item === 'string' ? new TextEncoder().encode(item) : item;

@@ -4,13 +4,15 @@
  * page in twice is the same as once, since records merge.
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { bytesOfKey, partitionId } from '../../core/base/ids.ts';
+import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { isRowKey } from '../../core/base/row-keys.ts';
 import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
-import { neededForRecords } from '../../core/ring/features.ts';
+import { GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { badArgument, checkedKey } from '../../wire/fields.ts';
+import { badArgument, itemOfKey, keyOfItem } from '../../wire/fields.ts';
 import type { KeyedRecord } from '../../wire/peer-messages.ts';
+import type { KeyItem } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
 import type { Config } from '../config/config.ts';
@@ -81,7 +83,9 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
         owners: ring.ownersIn(id).length,
         isComplete: ring.isOwner(id) && completeness.isComplete(id),
       };
-      answer({ node: self, standing, features: neededForRecords(parts.features.enabled), ...page });
+      const features = featuresOf(parts, page.rows);
+      checkReader(args, features);
+      answer({ node: self, standing, features, ...page });
     },
     /** A piece of a record that no frame of a client can hold. */
     'restore.part': (args, answer) => {
@@ -100,12 +104,28 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
   };
 };
 
+/** What a reader of these rows has to support. Plain keys need nothing of `groups`. */
+const featuresOf = ({ features }: BackupParts, rows: readonly PageRow[]): readonly string[] =>
+  neededForRecords(features.enabled).filter(
+    (feature) => feature !== GROUPS || rows.some(([key]) => Array.isArray(key)),
+  );
+
+/** An older command names no features, and would write such rows under wrong keys. */
+const checkReader = ({ features }: AdminArguments, needed: readonly string[]): void => {
+  const [lacking] = unsupported(needed, Array.isArray(features) ? features : []);
+  if (lacking === undefined) return;
+  const message = `these records use the feature ${lacking}: back them up with a newer release`;
+  throw new CoterieError('UNSUPPORTED_VERSION', message);
+};
+
+type PageRow = readonly [key: KeyItem, record: Uint8Array];
+
 const pageOf = (
   { store, replica }: BackupParts,
   partition: number,
   after: Uint8Array | undefined,
 ) => {
-  const rows: [Uint8Array, Uint8Array][] = [];
+  const rows: PageRow[] = [];
   let bytes = 0;
   let from = after;
   // A few at first: values may be large.
@@ -119,7 +139,7 @@ const pageOf = (
       if (record === undefined) continue;
       const encoded = encodeRecord(record, 'with-values');
       bytes += encoded.length;
-      rows.push([bytesOfKey(key), encoded]);
+      rows.push([itemOfKey(key), encoded]);
       if (bytes >= PAGE_BYTES) return { rows, next: ringKey };
     }
     if (next === undefined) return { rows };
@@ -137,6 +157,9 @@ const mergeAll = (parts: BackupParts, rows: readonly KeyedRecord[]): CoterieErro
   // One that has left answers operators, but nobody would take the rows from it.
   const absence = stateRefusal(state());
   if (absence !== undefined) return new CoterieError(absence.code, absence.message);
+  if (!parts.features.enabled.includes(GROUPS) && rows.some(({ key }) => isRowKey(key))) {
+    return new CoterieError('NOT_READY', `${self} has not enabled the cluster feature ${GROUPS}`);
+  }
   for (const { key, record } of rows) {
     const refusal = store.refusalOf('put');
     if (refusal !== undefined) return new CoterieError(refusal.code, `${self}: ${refusal.message}`);
@@ -168,10 +191,10 @@ const rowsOf = ({ rows }: AdminArguments): readonly KeyedRecord[] => {
   if (!Array.isArray(rows)) throw badArgument('the argument rows', 'an array', rows);
   return rows.map((row: unknown): KeyedRecord => {
     const [name, record] = Array.isArray(row) ? (row as unknown[]) : [];
-    if (!(name instanceof Uint8Array) || !(record instanceof Uint8Array)) {
+    if (name === undefined || !(record instanceof Uint8Array)) {
       throw badArgument('a row', 'a key and a record', row);
     }
-    return checkedRow({ key: checkedKey(name), record });
+    return checkedRow({ key: keyOfItem(name), record });
   });
 };
 

@@ -3,10 +3,9 @@
  * until whole, few at a time, and forgotten when their sender falls silent.
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { bytesOfKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import { badArgument, checkedKey, uintOf } from '../../wire/fields.ts';
+import { badArgument, keyOfItem, uintOf } from '../../wire/fields.ts';
 import type { AdminArguments } from '../capability/admin-commands.ts';
 
 /** Uploads under way; one more is OVERLOADED. */
@@ -72,13 +71,12 @@ export class RecordUploads {
   }
 
   #checked({ key, of, at, bytes }: AdminArguments) {
-    if (!(key instanceof Uint8Array)) throw badArgument('the argument key', 'a byte string', key);
+    const name = keyOfItem(key, 'the argument key');
     if (!(bytes instanceof Uint8Array)) {
       throw badArgument('the argument bytes', 'a byte string', bytes);
     }
-    const name = checkedKey(key);
     const [whole, from] = [uintOf(of), uintOf(at)];
-    const most = this.#recordBytesMax - bytesOfKey(name).length;
+    const most = this.#recordBytesMax - name.length;
     if (whole === undefined || whole === 0 || whole > most) {
       throw badArgument('the argument of', `bytes of the whole record, 1 to ${most}`, of);
     }

@@ -20,6 +20,7 @@ import type {
   ValueReply,
 } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { ALWAYS_ANSWERED, failed, stateRefusal } from '../coordinator/refusals.ts';
@@ -27,6 +28,9 @@ import type { Replica } from '../replica/replica.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { Scans } from '../coordinator/scans.ts';
 import type { NodeState, Status } from '../telemetry/status.ts';
+import { GROUPS } from '../../core/ring/features.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import { requestNeedsGroups } from '../membership/group-messages.ts';
 
 export type ClientHandlerParts = {
   readonly self: NodeId;
@@ -34,6 +38,7 @@ export type ClientHandlerParts = {
   readonly state: () => NodeState;
   readonly router: Router;
   readonly scans: Scans;
+  readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly replica: Replica;
   readonly status: () => Status;
   readonly admin: (request: AdminRequest, reply: (reply: HandledReply) => void) => void;
@@ -70,11 +75,28 @@ export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
     const isAlways = state !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
     const refusal = isAlways ? undefined : stateRefusal(state);
     if (refusal !== undefined) reply(refusal);
-    else handle(parts, request, reply);
+    else if (!requestNeedsGroups(request) || parts.features.enabled.includes(GROUPS)) {
+      handle(parts, request, reply);
+    } else handleOnceEnabled(parts, request, reply);
   },
 });
 
 type Answer = (reply: HandledReply) => void;
+
+/** B6: a request that names a group waits for the feature, or is refused. */
+const handleOnceEnabled = (
+  parts: ClientHandlerParts,
+  request: HandledRequest,
+  answer: Answer,
+): void => {
+  const first = 'requests' in request ? request.requests[0]! : request;
+  const timeoutMs = 'timeoutMs' in first ? first.timeoutMs : parts.config.requestTimeoutMs;
+  parts.features.whenEnabled(GROUPS, timeoutMs, (error) => {
+    const refusal = error === undefined ? stateRefusal(parts.state()) : failedReply(error);
+    if (refusal === undefined) handle(parts, request, answer);
+    else answer(refusal);
+  });
+};
 
 const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answer): void => {
   const { router, scans } = parts;

@@ -147,12 +147,12 @@ export class Router {
   #overload(key: Key): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
-    const { position } = this.#parts.ring.placeOf(key);
-    return this.#throttle.refusal(this.#crowds.of(position), this.#batched.of(position));
+    const { fingerprint } = this.#parts.ring.placeOf(key);
+    return this.#throttle.refusal(this.#crowds.of(fingerprint), this.#batched.of(fingerprint));
   }
 
   #isHot(key: Key): boolean {
-    return this.#crowds.of(this.#parts.ring.placeOf(key).position) >= HOT_FROM;
+    return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM;
   }
 
   /** Tells the requests of a batch which coordinator works for them. */
@@ -177,7 +177,7 @@ export class Router {
   /** Counts the request among those for its key, and times it for admission. */
   #counted<T>(kind: 'read' | 'write', key: Key, reply: (result: T) => void): (result: T) => void {
     const { admission, ring } = this.#parts;
-    return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).position, reply));
+    return admission.timed(kind, this.#crowds.joined(ring.placeOf(key).fingerprint, reply));
   }
 
   #countedInBatch<T>(
@@ -188,7 +188,7 @@ export class Router {
     return this.#counted(
       kind,
       key,
-      this.#batched.joined(this.#parts.ring.placeOf(key).position, reply),
+      this.#batched.joined(this.#parts.ring.placeOf(key).fingerprint, reply),
     );
   }
 

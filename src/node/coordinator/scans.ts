@@ -8,6 +8,7 @@ import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { isRowPosition } from '../../core/ring/position.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { FailedReply, ReplicaReply, Scanning } from '../../wire/peer-messages.ts';
@@ -133,7 +134,8 @@ export class Scans {
     const nowMs = clocks.nowMs();
     const most = Math.min(limit, SCAN_LIMIT_MAX);
     const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
-    const keys = entries.map(({ ringKey, record }) => {
+    const plain = entries.filter(({ ringKey }) => !isRowPosition(ringKey, 0));
+    const keys = plain.map(({ ringKey, record }) => {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
       const mode = readingModeOf(keyOfRingKey(ringKey));

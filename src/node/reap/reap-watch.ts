@@ -5,6 +5,7 @@
  * forgotten.
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { isRowKey } from '../../core/base/row-keys.ts';
 import { excessKind } from '../../core/record/reap.ts';
 import type { Excess } from '../../core/record/reap.ts';
 import { RecentChanges } from '../../core/collections/recent.ts';
@@ -14,7 +15,7 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Place } from '../storage/stored.ts';
 import type { RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import { POSITION_AT, keyOfRingKey } from '../storage/stored.ts';
+import { KEY_AT, POSITION_AT, keyOfRingKey } from '../storage/stored.ts';
 
 export type ReapWatchParts = {
   readonly clock: Clock;
@@ -31,6 +32,8 @@ export type Rested = { readonly slot: Slot; readonly excess: Excess; readonly ha
 
 /** Rows looked at in one step of the walk. */
 const STEP_ROWS = 256;
+/** Shared, since nobody keeps it. */
+const ROW_HASH = new Uint8Array(KEY_AT);
 
 export class ReapWatch {
   readonly #parts: ReapWatchParts;
@@ -58,9 +61,9 @@ export class ReapWatch {
   }
 
   /** To be called with every change of a record. */
-  changed(key: Key, { name }: Place): void {
+  changed(key: Key, place: Place): void {
     this.#candidates.delete(key);
-    this.#recent.add(name, POSITION_AT, this.#parts.clock.monotonicMs());
+    this.#recent.add(this.#hashed(key, place), POSITION_AT, this.#parts.clock.monotonicMs());
   }
 
   /**
@@ -79,14 +82,18 @@ export class ReapWatch {
     const excess = excessKind(slot.held.record, clocks.passedMs(), limits.pruneAtLeast);
     if (excess === undefined) return undefined;
     const longAgoMs = Math.min(sinceMs, clock.monotonicMs() - restMs);
-    if (this.#recent.changedSince(slot.place.name, POSITION_AT, longAgoMs)) return undefined;
+    if (this.#recent.changedSince(this.#hashed(key, slot.place), POSITION_AT, longAgoMs))
+      return undefined;
     return { slot, excess, hash: store().hashOf(slot) };
   }
 
   /** Whether no copy of `key` was here since `sinceMs`: the testimony of a node that is no owner. */
   hadNothingOf(key: Key, sinceMs: number): boolean {
     const { place, held } = this.#parts.store().open(key);
-    return held === 'nothing' && !this.#recent.changedSince(place.name, POSITION_AT, sinceMs);
+    return (
+      held === 'nothing' &&
+      !this.#recent.changedSince(this.#hashed(key, place), POSITION_AT, sinceMs)
+    );
   }
 
   /** Looks at more rows; false once the walk is done or has found enough for now. */
@@ -121,6 +128,13 @@ export class ReapWatch {
   /** Whether the walk stopped in the middle because it had found enough. */
   get isHeldUp(): boolean {
     return this.#walk !== undefined;
+  }
+
+  /** Bytes with a hash of the key at POSITION_AT. The rows of a group all have one position. */
+  #hashed(key: Key, { name }: Place): Uint8Array {
+    if (!isRowKey(key)) return name;
+    ROW_HASH.set(this.#parts.ring.placeOf(key).fingerprint, POSITION_AT);
+    return ROW_HASH;
   }
 
   #newWalk() {

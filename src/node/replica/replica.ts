@@ -422,8 +422,7 @@ export class Replica {
   #sealOf(key: Key): ContextSeal {
     const { digest, ring, contextSecret } = this.#parts;
     return {
-      // The MD5 that places the key is already known.
-      keyTag: () => ring.placeOf(key).position,
+      keyTag: () => ring.placeOf(key).fingerprint,
       sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
     };
   }

@@ -7,6 +7,7 @@ import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { uint64At } from '../../core/base/bytes.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { isRowKey, packedKey } from '../../core/base/row-keys.ts';
 import type { PreferenceEntry } from '../../core/quorum/preference.ts';
 import type { WritePlan } from '../../core/quorum/quorum.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
@@ -16,6 +17,7 @@ import type { OwnerTable, Placement } from '../../core/ring/placement.ts';
 import { currentOwners, newcomersOf, nextOwners } from '../../core/ring/registers.ts';
 import type { NodeFacts, Register, Registers } from '../../core/ring/registers.ts';
 import type { Health, HealthTable } from '../../core/ring/suspicion.ts';
+import { md5OfString, positionOf } from '../../core/ring/position.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { PreferenceLists } from './preference-lists.ts';
 
@@ -59,7 +61,12 @@ export const ringOf = (placed: Placement | undefined, registers: Registers): Rin
 };
 
 /** Where a key lies: its partition and its 16-byte position on the ring. */
-export type KeyPlace = { readonly partition: PartitionId; readonly position: Uint8Array };
+export type KeyPlace = {
+  readonly partition: PartitionId;
+  readonly position: Uint8Array;
+  /** 16 bytes that tell it from other keys, even from the rows that share its position. */
+  readonly fingerprint: Uint8Array;
+};
 type PlaceOfKey = KeyPlace & { readonly key: Key; readonly partitions: number };
 
 /** Remembered places of keys: a request looks its own up again while some hundred others do. */
@@ -136,11 +143,11 @@ export class RingView {
     const slot = hash & (PLACES - 1);
     const known = this.#hashes[slot] === hash ? this.#places[slot] : undefined;
     if (known?.key === key && known.partitions === partitions) return known;
-    // Not `bytesOfKey`: V8 would move such a small array out of its heap for the digest.
-    const writer = new ByteWriter();
-    writer.byteString(key);
-    const position = writer.shown(this.#digest.md5);
-    const place = { key, partitions, partition: partitionOf(position, partitions), position };
+    const { md5 } = this.#digest;
+    const position = positionOf(md5, key);
+    const fingerprint = isRowKey(key) ? md5OfString(md5, packedKey(key)) : position;
+    const partition = partitionOf(position, partitions);
+    const place = { key, partitions, partition, position, fingerprint };
     this.#places[slot] = place;
     this.#hashes[slot] = hash;
     return place;

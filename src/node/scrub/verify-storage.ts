@@ -4,11 +4,12 @@
  */
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
-import { bytesOfKey, partitionId, showKey } from '../../core/base/ids.ts';
+import { partitionId, showKey } from '../../core/base/ids.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { foldHistory } from '../../core/ring/members.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { positionOf } from '../../core/ring/position.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
@@ -112,7 +113,7 @@ export const verifyStorage = (
       bytes += name.length + value.length;
       const key = attempt(`a record of partition ${index}`, () => keyOfRecordKey(name));
       if (key === undefined) continue;
-      const position = digest.md5(bytesOfKey(key));
+      const position = positionOf(digest.md5, key);
       if (compareBytes(name, recordKey(partitionOf(position, partitions), position, key)) !== 0) {
         wrong(`${showKey(key)} is stored in the wrong place`);
         continue;
@@ -144,7 +145,7 @@ export const verifyStorage = (
       continue;
     }
     const { key } = hint;
-    const position = digest.md5(bytesOfKey(key));
+    const position = positionOf(digest.md5, key);
     const at = recordKey(partitionOf(position, partitions), position, key);
     if (storage.get('records', at) === undefined) {
       wrong(`the hint of ${showKey(key)} for ${hint.target} has no record to deliver`);

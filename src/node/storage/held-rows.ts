@@ -12,7 +12,8 @@ import { uint32At } from '../../core/base/bytes.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { LogEntry } from './log-rows.ts';
-import { POSITION_AT } from './stored.ts';
+import { KEY_AT, POSITION_AT } from './stored.ts';
+import { isRowPosition } from '../../core/ring/position.ts';
 
 /** The newest entry of a key. After any change it may stand for a newer one, or for another key. */
 export class HeldRow extends LogEntry {
@@ -197,10 +198,14 @@ const orderIn = (bytes: Uint8Array, from: number, end: number): number => {
   return order >>> 1;
 };
 
-/** FNV-1a of the first bytes: the partition and half of the MD5, if it is a record's key. */
+/**
+ * FNV-1a of the first bytes: the partition and half of the MD5, if it is a record's key. Rows with
+ * a sort key share their position, so all of their bytes count.
+ */
 const hashIn = (bytes: Uint8Array, from: number, to: number): number => {
   let hash = 0x811c9dc5;
-  const end = Math.min(to, from + HASHED_BYTES);
+  const isRow = to - from > KEY_AT && isRowPosition(bytes, from + POSITION_AT);
+  const end = isRow ? to : Math.min(to, from + HASHED_BYTES);
   for (let at = from; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
   return hash >>> 1;
 };

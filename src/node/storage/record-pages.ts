@@ -6,6 +6,7 @@
 import { hasBytesAt, kept } from '../../core/base/bytes.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { GROUP_LENGTH_BYTES } from '../../core/base/row-keys.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
@@ -20,6 +21,7 @@ import {
   partitionRange,
 } from './stored.ts';
 import type { Bounds } from './stored.ts';
+import { isRowPosition } from '../../core/ring/position.ts';
 
 export type RecordPage = {
   readonly entries: readonly {
@@ -32,6 +34,8 @@ export type RecordPage = {
 
 /** Bytes after which a page ends: values may be large. */
 const PAGE_BYTES = 4 * 2 ** 20;
+/** Offset of the group in the storage key of a row. */
+const GROUP_AT = KEY_AT + GROUP_LENGTH_BYTES;
 
 /**
  * Looks at up to `limit` records after a ring key, fewer if they are large, and gives those whose
@@ -49,7 +53,8 @@ export const pageOf = (
   const { rows, isEnd } = rowsFrom(storage, { ...bounds, from }, limit);
   const found = new Map<string, { name: Uint8Array; record: RecordOfKey | 'corrupt' }>();
   const start = bytesOfString(prefix ?? '');
-  const isWanted = (name: Uint8Array): boolean => hasBytesAt(name, KEY_AT, start, start.length);
+  const isWanted = (name: Uint8Array): boolean =>
+    hasBytesAt(name, isRowPosition(name, POSITION_AT) ? GROUP_AT : KEY_AT, start, start.length);
   for (const { key: name, value } of rows) {
     if (!isWanted(name)) continue;
     const row = decodeStored(digest, value);

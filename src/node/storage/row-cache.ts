@@ -13,8 +13,10 @@ import { kept } from '../../core/base/bytes.ts';
 import { fnv1a } from '../../core/base/fnv.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { isRowKey, packedKey } from '../../core/base/row-keys.ts';
 import type { RowCacheCounts } from '../telemetry/status.ts';
-import { KEY_AT } from './stored.ts';
+import { KEY_AT, POSITION_AT } from './stored.ts';
+import { isRowPosition } from '../../core/ring/position.ts';
 
 /** The lengths of name and row, two bytes each. */
 const HEAD_BYTES = 4;
@@ -155,10 +157,12 @@ export class RowCache {
 
   #isEntryOf(entry: Entry, key: Key): boolean {
     const block = this.#block;
-    if (uint16At(block, entry) !== KEY_AT + key.length) return false;
+    const packed = packedKey(key);
+    if (uint16At(block, entry) !== KEY_AT + packed.length) return false;
+    if (isRowPosition(block, entry + HEAD_BYTES + POSITION_AT) !== isRowKey(key)) return false;
     const keyAt = entry + HEAD_BYTES + KEY_AT;
-    for (let i = 0; i < key.length; i++) {
-      if (block[keyAt + i] !== key.charCodeAt(i)) return false;
+    for (let i = 0; i < packed.length; i++) {
+      if (block[keyAt + i] !== packed.charCodeAt(i)) return false;
     }
     return true;
   }

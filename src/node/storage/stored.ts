@@ -2,30 +2,40 @@
  * How records and hints are stored. Keys keep each partition, and each leaf of its Merkle tree,
  * contiguous. Values have the local `me` and the record's hash before the record.
  *
- *   records   partition (2) │ MD5 of the key (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
- *   hints     target │ 0 │ key                            →  stamp │ since │ CRC-32 (4) of it all
+ *   records   partition (2) │ position (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
+ *   hints     target │ 0 │ key                      →  stamp │ since │ CRC-32 (4) of it all
+ *
+ * The key of a row in a group is packed (row-keys.ts). A record tells that by its position, and a
+ * hint by a 1 in place of the 0.
  */
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { kept, uint32At, uint64At, varintAt } from '../../core/base/bytes.ts';
 import {
   KEY_BYTES_MAX,
-  bytesOfKey,
+  byteString,
   hexOf,
   isNodeId,
   keyOfBytes,
   partitionId,
 } from '../../core/base/ids.ts';
 import type { ActorId, Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import {
+  isPackedRow,
+  isRowKey,
+  packedKey,
+  taggedLength,
+  unpackedRow,
+} from '../../core/base/row-keys.ts';
 import { LEAVES, leafOf, leafStart } from '../../core/merkle/merkle.ts';
 import { ACTOR_BYTES, decodeRecord, encodeForm, headerOf } from '../../core/record/record-bytes.ts';
 import type { RecordForm } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageEntry, StorageTable } from '../../ports/storage.ts';
+import { POSITION_BYTES, isRowPosition } from '../../core/ring/position.ts';
 
-const POSITION_BYTES = 16;
-/** Offset of the key's MD5 in a record's storage key … */
+/** Offset of the key's position in a record's storage key … */
 export const POSITION_AT = 2;
 /** … and of the key itself. */
 export const KEY_AT = POSITION_AT + POSITION_BYTES;
@@ -81,11 +91,12 @@ export type Slot = {
 export type Bounds = { readonly from?: Uint8Array; readonly to?: Uint8Array };
 
 export const recordKey = (partition: PartitionId, position: Uint8Array, key: Key): Uint8Array => {
-  const bytes = new Uint8Array(KEY_AT + key.length);
+  const packed = packedKey(key);
+  const bytes = new Uint8Array(KEY_AT + packed.length);
   bytes[0] = partition >> 8;
   bytes[1] = partition & 0xff;
   bytes.set(position, POSITION_AT);
-  for (let i = 0; i < key.length; i++) bytes[KEY_AT + i] = key.charCodeAt(i);
+  for (let i = 0; i < packed.length; i++) bytes[KEY_AT + i] = packed.charCodeAt(i);
   return bytes;
 };
 
@@ -95,14 +106,22 @@ export const placeOf = (name: Uint8Array, partitions: number): Place => {
   return { partition, leaf: leafOf(name, partitions, POSITION_AT), name };
 };
 
-/** Checks only the length. */
+/** Checks only the lengths. */
 export const isRecordKey = (bytes: Uint8Array): boolean =>
-  bytes.length > KEY_AT && bytes.length <= KEY_AT + KEY_BYTES_MAX;
+  isRowPosition(bytes, POSITION_AT)
+    ? isPackedRow(bytes, KEY_AT)
+    : bytes.length > KEY_AT && bytes.length <= KEY_AT + KEY_BYTES_MAX;
 
-export const keyOfRecordKey = (bytes: Uint8Array): Key => keyOfBytes(kept(bytes, KEY_AT));
+export const keyOfRecordKey = (bytes: Uint8Array): Key => keyBehind(bytes, POSITION_AT);
 
 /** The key in a ring key, which is its position and the key. */
-export const keyOfRingKey = (ringKey: Uint8Array): Key => keyOfBytes(kept(ringKey, POSITION_BYTES));
+export const keyOfRingKey = (ringKey: Uint8Array): Key => keyBehind(ringKey, 0);
+
+/** The key that follows the position at `at`. A damaged name spells some other key. */
+const keyBehind = (bytes: Uint8Array, at: number): Key =>
+  isRowPosition(bytes, at) && isPackedRow(bytes, at + POSITION_BYTES)
+    ? unpackedRow(byteString(bytes, at + POSITION_BYTES))
+    : keyOfBytes(kept(bytes, at + POSITION_BYTES));
 
 export const positionOfRecordKey = (bytes: Uint8Array): Uint8Array =>
   bytes.subarray(POSITION_AT, KEY_AT);
@@ -170,9 +189,8 @@ export const workOf = (row: Uint8Array): number => 1 + Math.floor(row.length / S
 /** A record's hash in the Merkle tree: it covers the key and all causal facts, not the values. */
 export const hashOfForm = (digest: Digest, key: Key, form: RecordForm): bigint => {
   const writer = new ByteWriter();
-  writer.byte(key.length >> 8);
-  writer.byte(key.length & 0xff);
-  writer.byteString(key);
+  writer.uint16(taggedLength(key));
+  writer.byteString(packedKey(key));
   writer.raw(headerOf(form));
   return uint64At(writer.shown(digest.md5), 0);
 };
@@ -259,18 +277,20 @@ const hashAt = (row: Uint8Array): number => {
   return last + 1 + ACTOR_BYTES;
 };
 
+const HINT_OF_ROW = 1;
+
 export const hintKey = (target: NodeId, key: Key): Uint8Array => {
   const writer = new ByteWriter();
   writer.raw(utf8.encode(target));
-  writer.byte(0);
-  writer.raw(bytesOfKey(key));
+  writer.byte(isRowKey(key) ? HINT_OF_ROW : 0);
+  writer.byteString(packedKey(key));
   return writer.take();
 };
 
 /** Storage bounds of the hints for one target. */
 export const hintRange = (target: NodeId): Required<Bounds> => {
   const name = utf8.encode(target);
-  return { from: new Uint8Array([...name, 0]), to: new Uint8Array([...name, 1]) };
+  return { from: new Uint8Array([...name, 0]), to: new Uint8Array([...name, HINT_OF_ROW + 1]) };
 };
 
 export const encodeHint = (digest: Digest, { target, key, stamp, sinceMs }: Hint): Uint8Array => {
@@ -305,10 +325,14 @@ export const decodeHint = (
 export const nameOfHint = (
   name: Uint8Array,
 ): { readonly target: NodeId; readonly key: Key } | undefined => {
-  const end = name.indexOf(0);
+  const end = name.findIndex((byte) => byte <= HINT_OF_ROW);
   const target = new TextDecoder().decode(name.subarray(0, Math.max(0, end)));
   const key = name.subarray(end + 1);
-  if (!isNodeId(target) || key.length === 0 || key.length > KEY_BYTES_MAX) return undefined;
+  if (!isNodeId(target)) return undefined;
+  if (name[end] === HINT_OF_ROW) {
+    return isPackedRow(key, 0) ? { target, key: unpackedRow(byteString(key)) } : undefined;
+  }
+  if (key.length === 0 || key.length > KEY_BYTES_MAX) return undefined;
   return { target, key: keyOfBytes(key) };
 };
 

@@ -1,15 +1,14 @@
 /** Checks the rows of a page and puts them into the store (RULES C10). */
-import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { hasBytesAt } from '../../core/base/bytes.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { positionOf } from '../../core/ring/position.ts';
 import type { StorageEntry } from '../../ports/storage.ts';
 import type { KeyedRecord, Round } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import {
-  KEY_AT,
   POSITION_AT,
   decodeStored,
   isRecordKey,
@@ -71,9 +70,7 @@ export const isNameIn = (
   name: Uint8Array,
 ): boolean => {
   if (!isRecordKey(name) || ((name[0]! << 8) | name[1]!) !== partition) return false;
-  const key = new ByteWriter();
-  key.raw(name, KEY_AT);
-  const position = key.shown(digest.md5);
+  const position = positionOf(digest.md5, keyOfRecordKey(name));
   return (
     hasBytesAt(name, POSITION_AT, position, position.length) &&
     partitionOf(position, ring.inForce.partitions) === partition

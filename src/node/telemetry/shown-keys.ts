@@ -1,8 +1,10 @@
 /** How keys stand in the log. */
-import { bytesOfKey, hexOf, showKey } from '../../core/base/ids.ts';
+import { hexOf, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { packedKey } from '../../core/base/row-keys.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Trace } from '../../ports/trace.ts';
+import { md5OfString } from '../../core/ring/position.ts';
 
 export type KeyDisplay = 'escaped' | 'hashed';
 
@@ -10,7 +12,7 @@ const KEY_CHARACTERS_MAX = 256;
 
 /** As text of bounded length; hashed where keys are nobody's business (equal keys stay equal). */
 export const shownKey = (key: Key, how: KeyDisplay, digest: Digest): string => {
-  if (how === 'hashed') return `#${hexOf(digest.md5(bytesOfKey(key))).slice(0, 12)}`;
+  if (how === 'hashed') return `#${hexOf(md5OfString(digest.md5, packedKey(key))).slice(0, 12)}`;
   const text = showKey(key);
   return text.length > KEY_CHARACTERS_MAX ? `${text.slice(0, KEY_CHARACTERS_MAX)}…` : text;
 };

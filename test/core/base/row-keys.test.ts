@@ -1,0 +1,94 @@
+/** The key of a row: its order, and that it never meets a plain key. */
+import * as assert from 'node:assert/strict';
+import * as fc from 'fast-check';
+import { nodeDigest } from '../../../src/adapters/node-digest.ts';
+import { decodeEntry, encodeEntry } from '../../../src/core/backup/backup.ts';
+import { ByteReader } from '../../../src/core/base/byte-reader.ts';
+import { ByteWriter } from '../../../src/core/base/byte-writer.ts';
+import { byteString, bytesOfKey, keyOfText, showKey } from '../../../src/core/base/ids.ts';
+import { hexOfKey, keyOfHex } from '../../../src/core/base/key-text.ts';
+import { groupOf, packedKey, rowKey, sortOf } from '../../../src/core/base/row-keys.ts';
+import { leafOf } from '../../../src/core/merkle/merkle.ts';
+import { compareBytes } from '../../../src/core/quorum/key-page.ts';
+import { EMPTY_RECORD } from '../../../src/core/record/record.ts';
+import { positionOf } from '../../../src/core/ring/position.ts';
+import { partitionOf } from '../../../src/core/ring/ring.ts';
+import {
+  hashOfRecord,
+  hintKey,
+  keyOfRecordKey,
+  nameOfHint,
+  recordKey,
+} from '../../../src/node/storage/stored.ts';
+import { key as keyForm } from '../../../src/wire/binary.ts';
+import { itemOfKey, keyOfItem } from '../../../src/wire/fields.ts';
+import { suite } from '../../suite.ts';
+
+const rows = suite('keys of rows');
+const { md5, crc32 } = nodeDigest;
+
+const text = (minLength) =>
+  fc
+    .array(fc.constantFrom(0, 1, 2, 97, 255), { minLength, maxLength: 5 })
+    .map((codes) => byteString(Uint8Array.from(codes)));
+const row = fc.tuple(text(1), text(0)).map(([group, sort]) => rowKey(group, sort));
+const longest = fc.constantFrom(rowKey('g'.repeat(1024), ''), rowKey('g', 's'.repeat(1023)));
+
+const nameOf = (key) => {
+  const position = positionOf(md5, key);
+  return recordKey(partitionOf(position, 256), position, key);
+};
+
+rows('every form gives back the key, also a plain key that spells a packed row', () => {
+  fc.assert(
+    fc.property(fc.oneof(text(1), row, row.map(packedKey), longest), (key) => {
+      assert.equal(keyOfRecordKey(nameOf(key)), key);
+      assert.deepEqual(nameOfHint(hintKey('n1', key)), { target: 'n1', key });
+      assert.equal(keyOfItem(itemOfKey(key)), key);
+      assert.equal(keyOfHex(hexOfKey(key)), key);
+      const writer = new ByteWriter();
+      keyForm.write(writer, key);
+      assert.equal(keyForm.read(new ByteReader(writer.take())), key);
+      const entry = encodeEntry({ key, record: Uint8Array.of(1) }, crc32);
+      assert.equal(decodeEntry(entry.subarray(4), crc32).key, key);
+    }),
+  );
+});
+
+rows('a row and the plain key with its packed bytes have different hashes and texts', () => {
+  const key = rowKey(keyOfText('room'), 'alice');
+  const [ofRow, ofPlain] = [key, packedKey(key)].map((each) =>
+    hashOfRecord(nodeDigest, each, EMPTY_RECORD),
+  );
+  assert.notEqual(ofRow, ofPlain);
+  assert.equal(showKey(key), '["room", "alice"]');
+  assert.notEqual(showKey(keyOfText(showKey(key))), showKey(key));
+});
+
+rows('a row lies in the partition and leaf of the plain key that names its group', () => {
+  fc.assert(
+    fc.property(row, fc.constantFrom(1, 256, 65_536), (key, partitions) => {
+      const [ours, plain] = [positionOf(md5, key), md5(bytesOfKey(groupOf(key)))];
+      assert.equal(partitionOf(ours, partitions), partitionOf(plain, partitions));
+      assert.equal(leafOf(ours, partitions), leafOf(plain, partitions));
+    }),
+  );
+});
+
+rows('in storage the rows of a group lie together, in the order of their sort keys', () => {
+  fc.assert(
+    fc.property(fc.uniqueArray(row, { minLength: 30 }), (keys) => {
+      const stored = keys.sort((a, b) => compareBytes(nameOf(a), nameOf(b)));
+      const ended = new Set();
+      stored.slice(1).forEach((key, at) => {
+        const before = stored[at];
+        if (groupOf(key) === groupOf(before)) assert.ok(sortOf(before) < sortOf(key));
+        else ended.add(groupOf(before));
+        assert.ok(!ended.has(groupOf(key)));
+      });
+    }),
+    { numRuns: 30 },
+  );
+});
+
+rows.run();
