@@ -19,7 +19,7 @@ import { suite } from '../../suite.ts';
 
 const routers = suite('the way of a put');
 
-const PLACE = { partition: 0, position: new Uint8Array(16) };
+const PLACE = { partition: 0, fingerprint: new Uint8Array(16) };
 
 routers('the requests for a key are counted apart from others, until each is answered', () => {
   const crowds = new Crowds();
