@@ -35,6 +35,8 @@ export type ScanInput = {
   readonly after: Uint8Array | undefined;
   /** Owners may leave out keys that do not begin with it. */
   readonly prefix?: Key | undefined;
+  /** Whether groups are listed, and not plain keys. */
+  readonly groups?: boolean | undefined;
   readonly limit: number;
   /** Reachable owners, best first. */
   readonly candidates: readonly NodeId[];

@@ -38,7 +38,7 @@ export const keysMissingIn = (
       const position = nodeDigest.md5(Buffer.from(key));
       const name = recordKey(partitionId(partition), position, keyOfText(key));
       const bytes = storage.get('records', name);
-      const row = bytes && decodeStored(nodeDigest, bytes);
+      const row = bytes && decodeStored(nodeDigest, bytes, name);
       if (row === undefined || row === 'corrupt') return false;
       return row.record.siblings.some(
         (sibling) => typeof sibling.value !== 'string' && value.equals(sibling.value),

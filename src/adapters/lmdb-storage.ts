@@ -76,13 +76,16 @@ export const openLmdbStorage = (
         throw failedRead(error);
       }
     },
-    range: (name, { from, to, limit }) => {
+    range: (name, { from, to, limit, reverse = false }) => {
       if (to?.length === 0) return [];
+      // LMDB ignores empty and overlong bounds.
+      const [low, high] = [from?.length ? cut(from) : undefined, to && cut(to)];
+      const [start, end] = reverse ? [high, low] : [low, high];
       const entries = tables[name].getRange({
         limit,
-        // LMDB ignores empty and overlong bounds.
-        ...(from === undefined || from.length === 0 ? {} : { start: cut(from) }),
-        ...(to === undefined ? {} : { end: cut(to) }),
+        ...(start && { start }),
+        ...(end && { end }),
+        ...(reverse && { reverse, exclusiveStart: true, inclusiveEnd: true }),
       });
       try {
         const found = [...entries].map(({ key, value }) => ({
@@ -91,7 +94,8 @@ export const openLmdbStorage = (
         }));
         // A damaged branch page can lead to earlier keys, and a reader of pages would never end.
         const last = found.length === limit ? found.at(-1) : undefined;
-        if (from !== undefined && last !== undefined && Buffer.compare(last.key, from) < 0) {
+        const order = start && last && Buffer.compare(last.key, start);
+        if (order !== undefined && (reverse ? order >= 0 : order < 0)) {
           throw new Error('MDB_CORRUPTED: keys are out of order');
         }
         return found;

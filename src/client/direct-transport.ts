@@ -50,6 +50,7 @@ const withOwnBytesOf = <R extends FinalReply>(reply: R): R => {
   if (reply.type === 'value') {
     return { ...reply, values: reply.values.map(copyOf), context: copyOf(reply.context) };
   }
+  if (reply.type === 'rows') return { ...reply, rows: reply.rows.map(copyOfData) };
   if (reply.type === 'admin-is') return { ...reply, result: copyOfFields(reply.result) };
   return reply.type === 'applied' ? { ...reply, context: copyOf(reply.context) } : reply;
 };

@@ -6,12 +6,15 @@ export type {
   Change,
   Client,
   ClientOptions,
+  DeleteRangeOptions,
   GetOptions,
   KeyInput,
   KeyPart,
   Merge,
   OperationOptions,
   PutOptions,
+  RangeBounds,
+  RangeOptions,
   ScanOptions,
   UpdateOptions,
   ValueInput,
@@ -25,7 +28,10 @@ export type { ClientEvent } from './transport/events.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';
-export type { TypedClient, TypedValues } from './api/typed.ts';
+export type { Range, Row } from './api/ranges.ts';
+export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
+export type { SortKeyPart } from './datatypes/sort-keys.ts';
+export type { TypedClient, TypedRow, TypedValues } from './api/typed.ts';
 export type { Values } from './api/values.ts';
 export type { ConnectOptions } from './api/connect.ts';
 export type { KeyState } from '../core/record/record.ts';

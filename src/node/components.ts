@@ -20,6 +20,7 @@ import { Nursery } from './coordinator/nursery.ts';
 import { ReadRepairs } from './coordinator/read-repairs.ts';
 import { Router } from './coordinator/router.ts';
 import { Scans } from './coordinator/scans.ts';
+import { Ranges } from './coordinator/ranges.ts';
 import { AnnouncedFeatures } from './membership/announced-features.ts';
 import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
@@ -81,6 +82,7 @@ export type Components = NodeBasics &
     readonly readRepairs: ReadRepairs;
     readonly router: Router;
     readonly scans: Scans;
+    readonly ranges: Ranges;
   };
 
 /** Everything that a capability can name among the things it needs. */
@@ -302,6 +304,7 @@ export const composeComponents = (
     coordinators,
     router,
     scans,
+    ranges: new Ranges({ ...shared, coordinators, prefixDefaults }),
     nextNumber: () => ++lastNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };

@@ -25,6 +25,7 @@ export const composeClients = (parts: NodeParts, components: Components): Client
   const inner = clientHandler({
     ...{ self, config, clocks, router, scans, replica, state, status, admin },
     features: components.features,
+    ranges: components.ranges,
     cluster: () => map.cluster,
     ring: () => ringReply(map, { ...config, prefixDefaults }),
     traced: watch?.traced.bind(watch),

@@ -56,6 +56,8 @@ export type StorageRange = {
   readonly to?: Uint8Array;
   /** The most entries to return; required, since the file grows while a snapshot is open. */
   readonly limit: number;
+  /** From the highest key down. The bounds mean the same. */
+  readonly reverse?: boolean;
 };
 
 /** A table of the file, or its `free` pages. */
@@ -74,12 +76,15 @@ export const SHARING_BYTES_MAX = 2000;
 /** `done`: the end was reached, and the next check begins anew. */
 export type LogCheck = { readonly rows: number; readonly damaged: number; readonly done: boolean };
 
+/** Whether a record that is stored under `key` is undamaged. */
+export type IsSound = (value: Uint8Array, key: Uint8Array) => boolean;
+
 export type StorageEntry = { readonly key: Uint8Array; readonly value: Uint8Array };
 
 export type Storage = {
   /** A copy of the committed value, undefined if there is none. Keys have 1–1,900 bytes. */
   get(table: StorageTable, key: Uint8Array): Uint8Array | undefined;
-  /** Copies of committed entries, in ascending byte order. */
+  /** Copies of committed entries, in ascending byte order unless `reverse` is set. */
   range(table: StorageTable, range: StorageRange): readonly StorageEntry[];
   /**
    * Applies all of `ops` in order in one atomic transaction, or none. `done` is called exactly
@@ -107,7 +112,7 @@ export type Storage = {
    * damaged ones anew from memory. It is done at the row that was last when the check began. Absent
    * without a log.
    */
-  checkLog?(rowsMax: number, isSound: (value: Uint8Array) => boolean): LogCheck;
+  checkLog?(rowsMax: number, isSound: IsSound): LogCheck;
   /** How many pages each table takes; absent where storage has no pages. */
   pages?(): readonly TablePages[];
   /**

@@ -6,7 +6,19 @@ export type Trace = {
 /** What events are about: each begins with one of these words. */
 export const EVENT_SUBJECTS = [
   ...['admin', 'advertise', 'certificate', 'client-request', 'cluster', 'coordinator', 'delete'],
-  ...['disk', 'hint', 'log', 'node', 'partitions', 'peer', 'record', 'request', 'scan', 'scrub'],
+  ...[
+    'disk',
+    'hint',
+    'log',
+    'node',
+    'partitions',
+    'peer',
+    'range',
+    'record',
+    'request',
+    'scan',
+    'scrub',
+  ],
   ...['security', 'stream', 'tree'],
 ] as const;
 export type LogEvent = `${(typeof EVENT_SUBJECTS)[number] | 'actor'}.${string}`;

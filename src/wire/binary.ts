@@ -116,6 +116,19 @@ export const key: Form<Key> = {
   },
 };
 
+/** A sort key or a bound of a range, as a byte string. */
+export const sortKey: Form<string> = {
+  write: (writer, value) => {
+    writer.varint(value.length);
+    writer.byteString(value);
+  },
+  read: (reader) => {
+    const length = reader.varint();
+    if (length > KEY_BYTES_MAX) throw new RangeError(`a sort key of ${length} bytes`);
+    return reader.byteString(length);
+  },
+};
+
 export const list = <T>(form: Form<T>): Form<readonly T[]> => ({
   write: (writer, items) => {
     writer.varint(items.length);

@@ -10,6 +10,7 @@
  */
 import type { CoterieError } from '../core/base/errors.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
+import type { SortRange } from '../core/base/sort-range.ts';
 import type { Degradation } from '../core/quorum/read-tally.ts';
 import type { KeyState } from '../core/record/record.ts';
 import type { FailedReply, PutCommand } from './peer-messages.ts';
@@ -25,6 +26,10 @@ export const TIMEOUT_MS_MAX = 600_000;
 export const MANY_MAX = 128;
 /** The most keys in one page of a scan, and the default. */
 export const SCAN_LIMIT_MAX = 1000;
+/** The most rows in one page of a range, and the default. */
+export const RANGE_LIMIT_MAX = 1000;
+/** A page of a range ends with the row that brings its values to this size. */
+export const RANGE_PAGE_BYTES = 1024 * 1024;
 /** A client that coordinated its own read passes one context per replica (A3). */
 export const CONTEXTS_MAX = 16;
 
@@ -43,6 +48,7 @@ export const OPS = {
   'replica-get': 11,
   repair: 12,
   admin: 13,
+  range: 14,
   welcome: 16,
   value: 17,
   applied: 18,
@@ -58,6 +64,7 @@ export const OPS = {
   'replica-is': 28,
   'admin-is': 29,
   coming: 30,
+  rows: 31,
 } as const;
 
 /** The first message on a connection; the range of versions is inclusive. */
@@ -112,8 +119,19 @@ export type ScanRequest = {
   readonly after?: Uint8Array | undefined;
   /** Keys that do not begin with it may be left out. */
   readonly prefix?: Key | undefined;
+  /** Lists one row of each group, and no plain keys. */
+  readonly groups?: boolean | undefined;
   readonly limit: number;
   readonly timeoutMs: number;
+};
+/** One page of the rows of a group. */
+export type RangeRequest = Pick<GetRequest, 'r' | 'strict' | 'mode' | 'timeoutMs'> & {
+  readonly type: 'range';
+  readonly group: Key;
+  readonly range: SortRange;
+  readonly limit: number;
+  /** Whether one owner may answer while the others are down (A13). */
+  readonly degraded: boolean;
 };
 export type RingRequest = { readonly type: 'ring' };
 /** Asks what this very node holds of a key, for clients that coordinate their own reads. */
@@ -135,6 +153,7 @@ export type HandledRequest =
   | StatusRequest
   | ManyRequest
   | ScanRequest
+  | RangeRequest
   | RingRequest
   | ReplicaGetRequest
   | RepairRequest
@@ -195,6 +214,13 @@ export type KeysReply = {
   /** Pass it as `after` for the next page; absent on the last one. */
   readonly next?: Uint8Array;
 };
+export type RowsReply = Pick<ValueReply, 'node' | 'degraded'> & {
+  readonly type: 'rows';
+  /** Only rows that have a value; `sort` is a byte string. */
+  readonly rows: readonly (Pick<ValueReply, 'values' | 'context'> & { readonly sort: string })[];
+  /** The `from` of the next page, or in reverse its `to`; absent after the last page. */
+  readonly next?: string | undefined;
+};
 export type RingReply = {
   readonly type: 'ring-is';
   readonly ringVersion: number;
@@ -231,6 +257,7 @@ export type FinalReply =
   | FailedReply
   | DoneReply
   | KeysReply
+  | RowsReply
   | RingReply
   | ReplicaReplyToClient;
 export type HandledReply = FinalReply | PartReply;

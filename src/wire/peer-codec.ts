@@ -30,6 +30,7 @@ import {
   object,
   oneOf,
   optional,
+  sortKey,
   text,
   textOf,
   uint,
@@ -39,7 +40,7 @@ import {
 import type { Form } from './binary.ts';
 import { decodeCbor, encodeCbor } from './cbor.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
-import { answer, read, write, written } from './replica-forms.ts';
+import { answer, read, sentRow, write, written } from './replica-forms.ts';
 
 /** Only a frame of a single message is larger. */
 const FRAME_BYTES_WANTED = 1024 * 1024;
@@ -207,6 +208,7 @@ const message = variants<PeerMessage>({
     limit: uint,
     after: optional(bytes),
     prefix: optional(key),
+    groups: optional(flag),
   },
   listed: { request: uint, keys: list(listedKey), next: optional(bytes) },
   'round.at': { round: uint, floor: uint, entered: uint, forgotten: uint },
@@ -248,6 +250,23 @@ const message = variants<PeerMessage>({
   'stream.refused': { request: uint },
   'link.idle': { agreed: flag },
   'peer.down': { node },
+  'rows.ask': {
+    request: uint,
+    read: uint,
+    group: key,
+    count: uint,
+    reverse: flag,
+    from: sortKey,
+    to: optional(sortKey),
+  },
+  rows: {
+    request: uint,
+    read: uint,
+    role: oneOf('owner', 'fallback'),
+    round: uint,
+    rows: list(sentRow),
+    last: optional(sortKey),
+  },
 });
 
 /**

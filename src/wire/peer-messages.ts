@@ -7,6 +7,7 @@ import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
+import type { SortRange } from '../core/base/sort-range.ts';
 
 /** The number of a request, unique in the life of the asking node. */
 export type RequestId = number;
@@ -330,8 +331,34 @@ export type Scanning =
       readonly after?: Uint8Array | undefined;
       /** Older nodes list the other keys, too. */
       readonly prefix?: Key | undefined;
+      /** Lists one row of each group in place of the plain keys; needs the feature `groups`. */
+      readonly groups?: boolean | undefined;
     }
   | ({ readonly type: 'listed'; readonly request: RequestId } & KeyPage);
+
+/** Asks a replica for up to `count` rows of a group, deleted ones included; needs the feature `groups`. */
+export type RowsQuestion = SortRange & {
+  readonly type: 'rows.ask';
+  readonly request: RequestId;
+  /** Numbers the reads of one request. */
+  readonly read: number;
+  readonly group: Key;
+  readonly count: number;
+};
+
+/** `sort` is a byte string, and `record` is made by `encodeRecord` with its values. */
+export type SentRow = { readonly sort: string; readonly record: Uint8Array };
+
+export type RowsAnswer = {
+  readonly type: 'rows';
+  readonly request: RequestId;
+  readonly read: number;
+  readonly role: 'owner' | 'fallback';
+  readonly round: Round;
+  readonly rows: readonly SentRow[];
+  /** The last sort key that the answer covers; absent at the end of the range. */
+  readonly last?: string | undefined;
+};
 
 /** The first message on every new link: where the sender stands in the reap rounds (reap-rounds.ts). */
 export type RoundAt = {
@@ -422,6 +449,8 @@ export type PeerMessage =
   | StreamAnswer
   | DiskAgeGossip
   | Scanning
+  | RowsQuestion
+  | RowsAnswer
   | Reaping
   | LinkIdle
   | PeerDown

@@ -14,12 +14,13 @@ import {
   maybe,
   node,
   oneOf,
+  sortKey,
   text,
   uint,
   uint64,
 } from './binary.ts';
 import type { Form } from './binary.ts';
-import type { PeerMessage } from './peer-messages.ts';
+import type { PeerMessage, SentRow } from './peer-messages.ts';
 
 type Message<Type> = Extract<PeerMessage, { readonly type: Type }>;
 type Draft<Type> = { -readonly [Field in keyof Message<Type>]: Message<Type>[Field] };
@@ -107,4 +108,13 @@ export const answer: Form<Message<'answer'>> = {
     if (isThere(reader)) message.record = bytes.read(reader);
     return message;
   },
+};
+
+/** One of the many rows in an answer to a range. */
+export const sentRow: Form<SentRow> = {
+  write: (writer, row) => {
+    sortKey.write(writer, row.sort);
+    bytes.write(writer, row.record);
+  },
+  read: (reader) => ({ sort: sortKey.read(reader), record: bytes.read(reader) }),
 };

@@ -22,6 +22,8 @@ import {
   bytesAt,
   bytesListAt,
   checkedKey,
+  itemOfKey,
+  keyOfItem,
   mapAt,
   mapOf,
   nodeAt,
@@ -34,6 +36,7 @@ import {
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
 import type { FailedReply } from './peer-messages.ts';
+import { rowsOf, writeRows } from './range-codec.ts';
 
 /** Pushes have id 0, replies the id of their request. */
 export const encodeServerReply = (id: number, reply: ServerReply): Uint8Array => {
@@ -74,6 +77,8 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       writer.bytes(reply.context);
       writer.map(0);
       return;
+    case 'rows':
+      return writeRows(writer, id, reply);
     case 'part':
       writer.array(5);
       writer.uint(OPS.part);
@@ -89,7 +94,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
 
 const fieldsOf = (
   id: number,
-  reply: Exclude<ServerReply, { type: 'value' | 'applied' | 'part' }>,
+  reply: Exclude<ServerReply, { type: 'value' | 'applied' | 'rows' | 'part' }>,
 ): readonly unknown[] => {
   switch (reply.type) {
     case 'welcome': {
@@ -108,7 +113,7 @@ const fieldsOf = (
     case 'done':
       return [OPS.done, id, {}];
     case 'keys':
-      return [OPS.keys, id, reply.keys.map(bytesOfKey), reply.next ?? null, {}];
+      return [OPS.keys, id, reply.keys.map(itemOfKey), reply.next ?? null, {}];
     case 'ring-is': {
       const { ringVersion, partitions, n, nodes } = reply;
       const members = nodes.map((node) => [node.id, node.address, node.health]);
@@ -277,10 +282,13 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
     case OPS.done:
       return { type: 'done' };
     case OPS.keys: {
-      const keys = bytesListAt(fields, 2, 'the keys').map(checkedKey);
+      if (!Array.isArray(fields[2])) throw badArgument('the keys', 'an array', fields[2]);
+      const keys = fields[2].map((key: unknown) => keyOfItem(key));
       const answer = { type: 'keys', keys } as const;
       return fields[3] === null ? answer : { next: bytesAt(fields, 3, 'the cursor'), ...answer };
     }
+    case OPS.rows:
+      return rowsOf(fields);
     case OPS['ring-is']:
       return ringOf(fields);
     case OPS['replica-is']:

@@ -13,6 +13,7 @@ import {
   MANY_MAX,
   OPS,
   PUSH_ID,
+  RANGE_LIMIT_MAX,
   REQUEST_ID_MAX,
   SCAN_LIMIT_MAX,
 } from './client-messages.ts';
@@ -22,6 +23,7 @@ import type {
   GetRequest,
   HelloRequest,
   PutRequest,
+  RangeRequest,
   RequestLimits,
   ScanRequest,
 } from './client-messages.ts';
@@ -29,6 +31,7 @@ import {
   badArgument,
   bytesAt,
   bytesListAt,
+  checkedGroup,
   checkedKey,
   checkedTimeoutMs,
   flagOf,
@@ -43,6 +46,7 @@ import {
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
 import type { PutCommand } from './peer-messages.ts';
+import { rangeIn } from './range-codec.ts';
 
 export const decodeClientRequest = (frame: Uint8Array, limits: RequestLimits): DecodedRequest => {
   const read = readCbor(frame, GATE_LIMITS, kept, nameOrText);
@@ -114,6 +118,8 @@ const requestOf = (fields: Fields, limits: RequestLimits): ClientRequest => {
     }
     case OPS.scan:
       return scanOf(fields, limits);
+    case OPS.range:
+      return rangeOf(fields, limits);
     case OPS.ring:
       return { type: 'ring' };
     case OPS['replica-get']: {
@@ -207,18 +213,39 @@ const scanOf = (fields: Fields, limits: RequestLimits): ScanRequest => {
   const options = optionsAt(fields, 4);
   const partition = uintAt(fields, 2, 'the partition');
   const timeoutMs = timeoutOf(options, limits);
-  const limit = uintOf(options['limit'] ?? SCAN_LIMIT_MAX);
-  if (limit === undefined || limit < 1 || limit > SCAN_LIMIT_MAX) {
-    throw badArgument('the option limit', `1 to ${SCAN_LIMIT_MAX}`, options['limit']);
-  }
+  const limit = limitIn(options, SCAN_LIMIT_MAX);
   const after = fields[3] ?? undefined;
   const page: Draft<ScanRequest> = { type: 'scan', partition, limit, timeoutMs };
   const { prefix } = options;
   if (prefix !== undefined) page.prefix = checkedKey(bytesAt([prefix], 0, 'the option prefix'));
+  if (flagOf(options, 'groups')) page.groups = true;
   if (after === undefined) return page;
   const cursor = bytesAt(fields, 3, 'the cursor');
   if (cursor.length > CURSOR_BYTES_MAX) throw badArgument('the cursor', 'one of a page', cursor);
   return { after: cursor, ...page };
+};
+
+const rangeOf = (fields: Fields, limits: RequestLimits): RangeRequest => {
+  const group = checkedGroup(bytesAt(fields, 2, 'the group'));
+  const options = optionsAt(fields, 3);
+  const { r, strict, mode, timeoutMs, degraded } = getOf(group, options, limits);
+  return {
+    type: 'range',
+    group,
+    range: rangeIn(options),
+    limit: limitIn(options, RANGE_LIMIT_MAX),
+    r,
+    strict,
+    mode,
+    timeoutMs,
+    degraded: degraded !== undefined,
+  };
+};
+
+const limitIn = ({ limit: given }: Options, most: number): number => {
+  const limit = uintOf(given ?? most);
+  if (limit !== undefined && limit >= 1 && limit <= most) return limit;
+  throw badArgument('the option limit', `1 to ${most}`, given);
 };
 
 /** The fields of one put, from its key at `at` to its options. */

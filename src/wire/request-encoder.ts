@@ -1,6 +1,6 @@
 /** Encodes client requests, one CBOR array per binary message (PROTOCOL.md). */
 import { unreachable } from '../core/base/errors.ts';
-import { bytesOfHex, bytesOfKey } from '../core/base/ids.ts';
+import { bytesOfHex, bytesOfKey, bytesOfString } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';
 import { groupOf, isRowKey, sortOf } from '../core/base/row-keys.ts';
 import { CborWriter } from './cbor-writer.ts';
@@ -55,7 +55,17 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       options['limit'] = limit;
       setOptions(options, request);
       if (prefix !== undefined) options['prefix'] = bytesOfKey(prefix);
+      if (request.groups === true) options['groups'] = true;
       return encodeCbor([OPS.scan, id, partition, after, options]);
+    }
+    case 'range': {
+      const { from, to, reverse } = request.range;
+      if (from !== '') options['from'] = bytesOfString(from);
+      if (to !== undefined) options['to'] = bytesOfString(to);
+      if (reverse) options['reverse'] = true;
+      options['limit'] = request.limit;
+      setOptions(options, { ...request, degraded: request.degraded ? 'one-owner' : undefined });
+      return encodeCbor([OPS.range, id, bytesOfKey(request.group), options]);
     }
     case 'replica-get':
       if (request.want === 'header') options['header'] = true;

@@ -200,6 +200,22 @@ export const storageContract = (name: string, open: () => StorageHarness): void 
     assert.deepEqual(keysIn(harness, { from: bytes(9), to: bytes(2), limit: 9 }), []);
     assert.deepEqual(keysIn(harness, { from: bytes(), to: bytes(1), limit: 9 }), all.slice(0, 3));
     assert.deepEqual(keysIn(harness, { to: bytes(), limit: 9 }), []);
+    const ends = [
+      undefined,
+      bytes(),
+      bytes(0),
+      bytes(0, 1),
+      bytes(97),
+      bytes(255, 0),
+      bytes(255, 1),
+    ];
+    for (const from of ends) {
+      for (const to of ends) {
+        const up = keysIn(harness, { from, to, limit: 100 });
+        const down = keysIn(harness, { from, to, limit: 4, reverse: true });
+        assert.deepEqual(down, up.toReversed().slice(0, 4), `in reverse from ${from} to ${to}`);
+      }
+    }
     assert.deepEqual(keysIn(harness, { from: new Uint8Array(4000).fill(255), limit: 9 }), []);
   });
 

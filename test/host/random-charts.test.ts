@@ -6,6 +6,7 @@ import { batchedPutMachine } from '../../actors/batched.ts';
 import { forwardMachine } from '../../actors/forward.ts';
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
+import { rangeMachine } from '../../actors/range.ts';
 import { scanMachine } from '../../actors/scan.ts';
 import * as standIn from '../../src/client/small-xstate.ts';
 import { chartOf } from '../../src/host/chart.ts';
@@ -198,7 +199,14 @@ charts('declines what it does not support', () => {
 });
 
 charts('supports every coordinator', () => {
-  for (const machine of [putMachine, getMachine, forwardMachine, scanMachine, batchedPutMachine]) {
+  for (const machine of [
+    putMachine,
+    getMachine,
+    forwardMachine,
+    scanMachine,
+    rangeMachine,
+    batchedPutMachine,
+  ]) {
     assert.notEqual(chartOf(machine), undefined, machine.id);
   }
 });

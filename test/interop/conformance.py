@@ -18,8 +18,8 @@ import cbor2
 
 from coterie import (
     APPLIED, CANCEL, DONE, FAILED, GET, GET_MANY, GOING_AWAY, HELLO, KEYS, PING, PONG, PUT, PUT_MANY,
-    REPAIR, REPLICA_GET, REPLICA_IS, RING, RING_CHANGED, RING_IS, SCAN, STATUS, STATUS_IS, VALUE,
-    WELCOME, Client, Failed, Put, answered,
+    RANGE, REPAIR, REPLICA_GET, REPLICA_IS, RING, RING_CHANGED, RING_IS, SCAN, STATUS, STATUS_IS,
+    VALUE, WELCOME, Client, Failed, Put, answered,
 )
 
 URLS = sys.argv[1:]
@@ -569,6 +569,32 @@ async def a_scan_of_all_partitions_finds_every_key():
     assert len(found) == len(keys) and set(found) == keys
     await failure(db.ask(SCAN, ring[3], None, {}), "BAD_ARGUMENT", "refused", False)
     await db.close()
+
+
+@check
+async def the_rows_of_a_group_come_in_order_page_by_page():
+    db, other, group = await connect(), await connect(1), fresh("room")
+    sorts = [b"", b"a", b"a\x00", b"ab", b"b", b"\xff"]
+    await asyncio.gather(*(db.put(Put([group, sort], b"v" + sort)) for sort in sorts))
+    await db.put(Put(group, b"plain"))
+
+    async def read(**options):
+        return [sort async for sort, _, _ in other.range(group, limit=2, **options)]
+
+    assert await read() == sorts
+    assert await read(reverse=True) == sorts[::-1]
+    assert await read(from_=b"a", to=b"b") == await read(prefix=b"a") == sorts[1:4]
+    async for sort, values, context in db.range(group, to=b"b"):
+        assert values == [b"v" + sort]
+        await db.put(Put([group, sort], None, [context]))
+    assert await read() == sorts[4:]
+    assert (await db.get([group, b"b"]))[1] == [b"vb"]
+    assert (await db.get(group))[1] == [b"plain"]
+    await failure(db.ask(RANGE, group, {"from": b"b", "to": b"a"}), "BAD_RANGE", "refused", False)
+    await failure(db.ask(GET, [b"", b"a"], {}), "KEY_EMPTY", "refused", False)
+    await failure(db.ask(GET, [group, b"s" * 1024], {}), "KEY_TOO_LONG", "refused", False)
+    await db.close()
+    await other.close()
 
 
 @check

@@ -15,6 +15,7 @@ WELCOME, VALUE, APPLIED, STATUS_IS, PONG, FAILED = 16, 17, 18, 19, 20, 21
 GOING_AWAY, RING_CHANGED = 22, 23
 GET_MANY, PUT_MANY, SCAN, RING, REPLICA_GET, REPAIR = 7, 8, 9, 10, 11, 12
 PART, DONE, KEYS, RING_IS, REPLICA_IS = 24, 25, 26, 27, 28
+RANGE, ROWS = 14, 31
 
 
 class Failed(Exception):
@@ -143,6 +144,18 @@ class Client:
         reply = await self.ask(PUT, *put.fields(), options)
         assert reply[0] == APPLIED
         return reply[2], reply[3], reply[4]
+
+    async def range(self, group, **options):
+        """Yields (sort, values, context) of each row. `from_` is the option from."""
+        options = {name.rstrip("_"): value for name, value in options.items()}
+        while True:
+            reply = await self.ask(RANGE, group, options)
+            assert reply[0] == ROWS
+            for row in reply[2]:
+                yield tuple(row[:3])
+            if reply[3] is None:
+                return
+            options["to" if options.get("reverse") else "from"] = reply[3]
 
     def cork(self, on):
         """Holds small writes back, so that several messages arrive at once."""

@@ -24,7 +24,7 @@ const recordsOf = async (dataDir: string): Promise<Map<string, RecordOfKey>> => 
   const storage = openStorage(dataDir);
   const records = new Map<string, RecordOfKey>();
   for (const { key, value } of storage.range('records', { limit: 1_000_000 })) {
-    const row = decodeStored(nodeDigest, value);
+    const row = decodeStored(nodeDigest, value, key);
     assert.ok(row !== 'corrupt');
     records.set(Buffer.from(key).toString('hex'), row.record);
   }

@@ -45,8 +45,9 @@ const setUp = (nodes: number, config: Partial<Config> = {}) => {
 const onDisk = ({ disk, node }: Host, text: string): RecordOfKey | undefined => {
   const key = keyOfText(text);
   const { partition, position } = node!.ringView.placeOf(key);
-  const row = recordThroughLog(disk.platter, nodeDigest, recordKey(partition, position, key));
-  const stored = row === undefined ? undefined : decodeStored(nodeDigest, row);
+  const name = recordKey(partition, position, key);
+  const row = recordThroughLog(disk.platter, nodeDigest, name);
+  const stored = row === undefined ? undefined : decodeStored(nodeDigest, row, name);
   assert.ok(stored !== 'corrupt');
   return stored?.record;
 };

@@ -112,6 +112,21 @@ const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
   ['REPLICA_GET', 11, { type: 'replica-get', key, want: 'header' }],
   ['REPAIR', 12, { type: 'repair', key, timeoutMs: 1000 }],
   ['ADMIN', 7, { type: 'admin', command: 'repair.start', args: { partition: 3 }, timeoutMs: 5000 }],
+  [
+    'RANGE',
+    13,
+    {
+      type: 'range',
+      group: keyOfText('room:7'),
+      range: { from: 'a', to: undefined, reverse: false },
+      limit: 1,
+      r: undefined,
+      strict: false,
+      mode: undefined,
+      timeoutMs: 5000,
+      degraded: false,
+    },
+  ],
 ];
 
 const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
@@ -196,6 +211,15 @@ const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
     { type: 'replica-is', role: 'owner', record: new Uint8Array([1, 0, 0, 0]), context },
   ],
   ['ADMIN_IS', 7, { type: 'admin-is', result: { state: 'running' } }],
+  [
+    'ROWS',
+    13,
+    {
+      type: 'rows',
+      rows: [{ sort: 'alice', values: [new TextEncoder().encode('hi')], context }],
+      next: 'alice\0',
+    },
+  ],
   ['GOING_AWAY', 0, { type: 'going-away' }],
   ['RING_CHANGED', 0, { type: 'ring-changed', ringVersion: 8, addresses: ['ws://10.0.0.1:7400'] }],
   ['COMING', 0, { type: 'coming', bytes: 1024 * 1024 }],
@@ -523,6 +547,18 @@ const REFUSALS: readonly (readonly [string, unknown, number, ErrorCode, RegExp])
   ['a scan of 1,001 keys', [9, 8, 0, null, { limit: 1001 }], 8, 'BAD_ARGUMENT', /1 to 1000/],
   ['a cursor that is text', [9, 8, 0, 'x', {}], 8, 'BAD_ARGUMENT', /the cursor/],
   ['a cursor of 1,043 bytes', [9, 8, 0, new Uint8Array(1043), {}], 8, 'BAD_ARGUMENT', /cursor/],
+  ['a row without a group', [2, 8, [new Uint8Array(0), context], {}], 8, 'KEY_EMPTY', /a group/],
+  ['a row of three parts', [2, 8, [context, context, context], {}], 8, 'BAD_ARGUMENT', /sort\]/],
+  ['a range of a row', [14, 8, [context, context], {}], 8, 'BAD_ARGUMENT', /the group/],
+  ['a range of 1,001 rows', [14, 8, context, { limit: 1001 }], 8, 'BAD_ARGUMENT', /1 to 1000/],
+  ['a bound that is text', [14, 8, context, { to: 'b' }], 8, 'BAD_ARGUMENT', /the option to/],
+  [
+    'a range that ends before it begins',
+    [14, 8, context, { from: context, to: new Uint8Array(0) }],
+    8,
+    'BAD_RANGE',
+    /from is after to/,
+  ],
   ['a hello without versions', [1, 8], 8, 'BAD_ARGUMENT', /lowest version/],
   ['a hello without a name', [1, 8, 1, 1], 8, 'BAD_ARGUMENT', /client name/],
   ['a token that is bytes', [1, 8, 1, 1, 'c', { token: context }], 8, 'BAD_ARGUMENT', /token/],

@@ -323,6 +323,8 @@ const TLS_ADVICE = [
 const usageCodes = new Set<string>([
   'KEY_EMPTY',
   'KEY_TOO_LONG',
+  'BAD_RANGE',
+  'BAD_CURSOR',
   'VALUE_TOO_LARGE',
   'BAD_ARGUMENT',
   'BAD_QUORUM',

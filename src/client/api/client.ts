@@ -12,6 +12,7 @@
 // For `await using`: the user's tsconfig may lack this lib.
 /// <reference lib="esnext.disposable" preserve="true" />
 import { bytesOfKey } from '../../core/base/ids.ts';
+import { groupOf, isRowKey } from '../../core/base/row-keys.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
 import { json } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
@@ -19,7 +20,7 @@ import type { ClientEvent } from '../transport/events.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
 import { bytesToSend, keyOf } from './inputs.ts';
-import type { KeyInput, ValueInput } from './inputs.ts';
+import type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
 import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
 import { runMany } from './many.ts';
 import type { GotOne, PutOne } from './many.ts';
@@ -28,10 +29,12 @@ import type {
   Applied,
   Change,
   ClientOptions,
+  DeleteRangeOptions,
   GetOptions,
   Merge,
   OperationOptions,
   PutOptions,
+  RangeOptions,
   ScanOptions,
   UpdateOptions,
   WriteOptions,
@@ -48,6 +51,8 @@ import type { TypedValues } from './typed.ts';
 import { Updater } from './updater.ts';
 import type { Values } from './values.ts';
 import { Writer } from './writer.ts';
+import { Ranges } from './ranges.ts';
+import type { Range } from './ranges.ts';
 
 export type { ClientParts } from './executor.ts';
 export type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
@@ -61,6 +66,7 @@ export class Client {
   readonly #reader: Reader;
   readonly #writer: Writer;
   readonly #updater: Updater;
+  readonly #ranges: Ranges;
   /** For the stores of Keyv and express-session. */
   readonly [ORDERED_WRITES]: OrderedWrites;
 
@@ -72,6 +78,7 @@ export class Client {
     this.#writer = new Writer(this.#executor, session);
     this[ORDERED_WRITES] = new OrderedWrites(this.#executor, this.#reader, this.#writer);
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
+    this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
   }
 
   /**
@@ -204,23 +211,46 @@ export class Client {
   }
 
   /**
-   * The keys of the store, in no order, a page at a time; each page has its own deadline. A key
+   * The rows of `group` that have a value, in the byte order of their sort keys. Each is as fresh as
+   * a get would be, but they are no snapshot: a row written meanwhile may or may not appear. Pages
+   * are read while you iterate, each with its own deadline.
+   */
+  range(group: KeyPart, options: RangeOptions = {}): Range {
+    return this.#ranges.read(group, options);
+  }
+
+  /**
+   * Deletes the rows that `range` reads, each by itself; what others write meanwhile stays. If it
+   * fails, the error's `details.deleted` says how far it came, and it can be repeated.
+   */
+  deleteRange(
+    group: KeyPart,
+    options: DeleteRangeOptions = {},
+  ): Promise<{ readonly deleted: number }> {
+    return this.#ranges.delete(group, options);
+  }
+
+  /**
+   * The plain keys of the store, or with `groups` its groups, in no order, a page at a time; each page has its own deadline. A key
    * deleted a moment ago may appear, one written meanwhile may not. To stop scanning, stop
    * iterating.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
     checkOperationOptions(options);
-    const { partition: only, pageSize: limit = 1000 } = options;
+    const { partition: only, pageSize: limit = 1000, groups = false } = options;
     const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
     const length = only === undefined ? (await this.ring(options)).partitions : 1;
     for (const partition of Array.from({ length }, (_, each) => only ?? each)) {
       let after: Uint8Array | undefined;
       do {
-        const page = { type: 'scan', partition, limit, after, prefix } as const;
+        const page = { type: 'scan', partition, limit, after, prefix, groups } as const;
         const reply = await this.#executor.one((timeoutMs) => ({ ...page, timeoutMs }), options);
         const { keys, next } = expected(reply, 'keys');
-        // Older nodes list all keys.
-        for (const key of keys) if (key.startsWith(prefix ?? '')) yield bytesOfKey(key);
+        // Older nodes list all plain keys, whatever they are asked for.
+        const wanted = keys.filter(
+          (key) => key.startsWith(prefix ?? '') && isRowKey(key) === groups,
+        );
+        for (const key of wanted) yield bytesOfKey(groupOf(key));
         after = next;
       } while (after !== undefined);
     }

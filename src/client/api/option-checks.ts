@@ -5,7 +5,13 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { ConnectOptions } from './connect.ts';
-import type { PutOptions, ScanOptions, UpdateOptions, WriteOptions } from './options.ts';
+import type {
+  PutOptions,
+  RangeOptions,
+  ScanOptions,
+  UpdateOptions,
+  WriteOptions,
+} from './options.ts';
 
 type Expected = readonly [what: string, isFine: (value: unknown) => boolean];
 
@@ -15,6 +21,11 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 const CHECKED_WHERE_USED: Expected = ['a value or undefined', (value) => value !== null];
 const FLAG: Expected = ['true or false', (value) => typeof value === 'boolean'];
 const TEXT: Expected = ['text', (value) => typeof value === 'string'];
+const TEXT_OR_BYTES: Expected = [
+  'text or bytes',
+  (value) => typeof value === 'string' || value instanceof Uint8Array,
+];
+const isCount = (value: unknown): boolean => Number.isInteger(value) && (value as number) >= 1;
 /** Not the controller, as is easily passed by mistake. Any library's signal will do, or null. */
 const SIGNAL: Expected = [
   'an AbortSignal',
@@ -47,7 +58,10 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
 
 /** Of all operations: one that an operation does not use does no harm. */
 const OF_OPERATIONS: Readonly<
-  Record<keyof (UpdateOptions & WriteOptions & ScanOptions) | 'merge' | 'everyMs', Expected>
+  Record<
+    keyof (UpdateOptions & WriteOptions & ScanOptions & RangeOptions) | 'merge' | 'everyMs',
+    Expected
+  >
 > = {
   timeoutMs: CHECKED_WHERE_USED,
   strict: FLAG,
@@ -64,7 +78,13 @@ const OF_OPERATIONS: Readonly<
   ifContext: FLAG,
   context: CHECKED_WHERE_USED,
   merge: CHECKED_WHERE_USED,
-  prefix: ['text or bytes', (value) => typeof value === 'string' || value instanceof Uint8Array],
+  prefix: TEXT_OR_BYTES,
+  groups: FLAG,
+  from: TEXT_OR_BYTES,
+  to: TEXT_OR_BYTES,
+  reverse: FLAG,
+  limit: ['an integer from 1', (value) => value === Infinity || isCount(value)],
+  cursor: TEXT,
   partition: CHECKED_WHERE_USED,
   pageSize: CHECKED_WHERE_USED,
   everyMs: number(1, DELAY_MS_MAX),

@@ -1,5 +1,5 @@
 /** The options of operations, and the result of a write. */
-import type { KeyInput, ValueInput } from './inputs.ts';
+import type { KeyPart, ValueInput } from './inputs.ts';
 
 export type OperationOptions = {
   /** Deadline of the whole operation, retries included, 1–600,000 ms. */
@@ -44,12 +44,35 @@ export type WriteOptions = PutOptions & {
 };
 export type ScanOptions = OperationOptions & {
   /** Only keys that begin with it. Owners still pass over all others. */
-  readonly prefix?: KeyInput | undefined;
+  readonly prefix?: KeyPart | undefined;
+  /** List the groups that have a row, and not the plain keys. */
+  readonly groups?: boolean | undefined;
   /** Only this partition. */
   readonly partition?: number | undefined;
   /** Keys looked at per page, 1–1,000. */
   readonly pageSize?: number | undefined;
 };
+/** Which rows of a group, by the bytes of their sort keys. Without any, all of them. */
+export type RangeBounds = {
+  /** The lowest sort key; it is included. */
+  readonly from?: KeyPart | undefined;
+  /** Rows end before this sort key. */
+  readonly to?: KeyPart | undefined;
+  /** Only sort keys that begin with it. */
+  readonly prefix?: KeyPart | undefined;
+};
+export type RangeOptions = GetOptions &
+  RangeBounds & {
+    /** From the highest sort key to the lowest. The bounds mean the same. */
+    readonly reverse?: boolean | undefined;
+    /** The most rows in all; default: no limit. */
+    readonly limit?: number | undefined;
+    /** Go on where an earlier range of this group and direction stopped: its `cursor`. */
+    readonly cursor?: string | undefined;
+    /** Rows asked for at a time, 1–1,000. Each page has the whole `timeoutMs`. */
+    readonly pageSize?: number | undefined;
+  };
+export type DeleteRangeOptions = RangeOptions & Pick<PutOptions, 'w' | 'dw'>;
 export type UpdateOptions = PutOptions & GetOptions;
 /** Merges two or more siblings, in no particular order, into one value. */
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;

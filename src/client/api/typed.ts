@@ -1,7 +1,11 @@
 /** A client whose values pass through one codec: `client.as(json<Cart>())`. */
 import type { Codec } from '../datatypes/codecs.ts';
 import type { Applied, Client, GetOptions, UpdateOptions, WriteOptions } from './client.ts';
-import type { KeyInput } from './inputs.ts';
+import type { KeyInput, KeyPart } from './inputs.ts';
+import type { DeleteRangeOptions, RangeOptions } from './options.ts';
+import { withCursor } from './ranges.ts';
+import type { Range } from './ranges.ts';
+import type { Values } from './values.ts';
 
 /** All siblings of a key, decoded, and the context that lets a put replace them. */
 export type TypedValues<T> = {
@@ -10,6 +14,9 @@ export type TypedValues<T> = {
   /** Present if fewer than R owners answered. */
   readonly degraded?: true;
 };
+
+/** A row of a group, with its siblings decoded. */
+export type TypedRow<T> = TypedValues<T> & { readonly sort: Uint8Array };
 
 /** Reads and writes values of one type; made by `client.as(codec)`. */
 export class TypedClient<T> {
@@ -23,9 +30,29 @@ export class TypedClient<T> {
 
   /** All siblings, decoded. Throws CoterieError BAD_ARGUMENT on a value the codec cannot decode. */
   async get(key: KeyInput, options: GetOptions = {}): Promise<TypedValues<T>> {
-    const read = await this.#client.get(key, options);
+    return this.#typed(await this.#client.get(key, options));
+  }
+
+  /** Like `Client.range`, with the siblings of each row decoded. */
+  range(group: KeyPart, options: RangeOptions = {}): Range<TypedRow<T>> {
+    const rows = this.#client.range(group, options);
+    return withCursor(this.#typedRows(rows), () => rows.cursor);
+  }
+
+  deleteRange(
+    group: KeyPart,
+    options: DeleteRangeOptions = {},
+  ): Promise<{ readonly deleted: number }> {
+    return this.#client.deleteRange(group, options);
+  }
+
+  #typed(read: Values): TypedValues<T> {
     const typed = { values: read.decoded(this.#codec), context: read.context };
     return read.degraded ? { ...typed, degraded: true } : typed;
+  }
+
+  async *#typedRows(rows: Range): AsyncGenerator<TypedRow<T>, void, void> {
+    for await (const row of rows) yield { sort: row.sort, ...this.#typed(row) };
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {

@@ -359,7 +359,7 @@ type Verdict = 'served' | 'degraded' | 'failed';
  * answer: the node may be the one that is cut off.
  */
 export const verdictOn = (reply: FinalReply): Verdict => {
-  if (reply.type === 'value' && reply.degraded === true) return 'degraded';
+  if ('degraded' in reply && reply.degraded === true) return 'degraded';
   return reply.type === 'failed' && /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code)
     ? 'failed'
     : 'served';

@@ -19,6 +19,8 @@ export const ERROR_KINDS = {
   BAD_ARGUMENT: refused,
   KEY_EMPTY: refused,
   KEY_TOO_LONG: refused,
+  BAD_RANGE: refused,
+  BAD_CURSOR: refused,
   VALUE_TOO_LARGE: refused,
   BAD_QUORUM: refused,
   BAD_TIMEOUT: refused,

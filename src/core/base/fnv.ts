@@ -7,3 +7,10 @@ export const fnv1a = (text: string, start = FNV_START): number => {
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   return hash;
 };
+
+/** The same of the byte string that `bytes` are from `from` to `to`. */
+export const fnv1aOfBytes = (bytes: Uint8Array, from: number, to = bytes.length): number => {
+  let hash = FNV_START;
+  for (let at = from; at < to; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
+  return hash;
+};

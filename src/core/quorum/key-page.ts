@@ -22,8 +22,8 @@ export type KeyPage = {
 
 /** Lists a key if any replica has a value for it, so a recently deleted key may still show. */
 export const joinPages = (pages: readonly KeyPage[]): KeyPage => {
-  const ends = pages.flatMap(({ next }) => (next === undefined ? [] : [next]));
-  const next = ends.length === 0 ? undefined : ends.reduce((a, b) => (isBefore(b, a) ? b : a));
+  const ends = pages.map(({ next }) => next);
+  const next = endOfPages(ends, isBefore);
   const live = new Map<string, ListedKey>();
   for (const { keys } of pages) {
     for (const key of keys) {
@@ -34,6 +34,16 @@ export const joinPages = (pages: readonly KeyPage[]): KeyPage => {
   const keys = [...live.values()].sort((a, b) => compareBytes(a.ringKey, b.ringKey));
   return next === undefined ? { keys } : { keys, next };
 };
+
+/** How far every replica has looked: the first of their ends. Undefined stands for the very end. */
+export const endOfPages = <End>(
+  ends: readonly (End | undefined)[],
+  comesBefore: (a: End, b: End) => boolean,
+): End | undefined =>
+  ends.reduce(
+    (a, b) => (a === undefined || (b !== undefined && comesBefore(b, a)) ? b : a),
+    undefined,
+  );
 
 /** Byte order, as storage sorts. */
 export const compareBytes = (a: Uint8Array, b: Uint8Array): number => {

@@ -8,12 +8,14 @@ import { LONG_LIVED } from '../../../actors/long-lived.ts';
 import { nodeMachine } from '../../../actors/node.ts';
 import { putMachine } from '../../../actors/put.ts';
 import { scanMachine } from '../../../actors/scan.ts';
+import { rangeMachine } from '../../../actors/range.ts';
 
 export const MACHINES = {
   put: putMachine,
   get: getMachine,
   forward: forwardMachine,
   scan: scanMachine,
+  range: rangeMachine,
   'batched-put': batchedPutMachine,
   'batched-get': batchedGetMachine,
   node: nodeMachine,

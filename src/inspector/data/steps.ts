@@ -146,8 +146,9 @@ export const stepsOf = (
       steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
     else if (type === 'sent' && peer !== undefined) {
       const heard = heardAs.get(record);
-      // The pages of a scan are asked for without a cause, so no replica records that.
-      const isTold = what !== 'list' && (what !== 'written' || !repaired.has(node));
+      // The pages of scans and ranges are asked for without a cause, so no replica records that.
+      const isTold =
+        what !== 'list' && what !== 'read rows' && (what !== 'written' || !repaired.has(node));
       const lost = over && isTold && tellers.has(peer);
       const certainty = heard !== undefined ? 'known' : lost ? 'lost' : 'assumed';
       const kind = ANSWERS[what] === undefined ? 'arrow' : 'reply-arrow';

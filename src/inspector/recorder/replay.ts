@@ -18,6 +18,7 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   'batched-put': ['reply'],
   'batched-get': ['reply'],
   scan: ['list', 'reply'],
+  range: ['readRows', 'checkHealth', 'repair', 'reply'],
 };
 
 /** The records of `story` as its coordinator's node would have made them; seq counts from 0. */

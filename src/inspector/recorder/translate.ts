@@ -161,6 +161,8 @@ const callParts = (
       return ['read', String(given[2]), { want: String(given[3]) }];
     case 'list':
       return ['list', String(given[1]), undefined];
+    case 'readRows':
+      return ['read rows', String(given[2]), undefined];
     case 'repair':
       return ['repair', String(given[2]), undefined];
     case 'checkHealth':

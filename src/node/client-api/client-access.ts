@@ -102,6 +102,8 @@ const needsOf = (request: HandledRequest): readonly Need[] => {
     case 'get-many':
     case 'put-many':
       return request.requests.flatMap(needsOf);
+    case 'range':
+      return [{ type: 'role', role: 'read', key: request.group }];
     case 'scan':
       // It may show any key.
       return [{ type: 'role', role: 'read', key: ALL_KEYS }];

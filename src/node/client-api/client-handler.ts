@@ -1,11 +1,13 @@
 /** Serves the requests of clients, over a socket or in the same process. */
 import type { GetReply } from '../../../actors/get.ts';
+import type { RangeReply } from '../../../actors/range.ts';
 import { CONTEXT_BYTES_MAX } from '../../core/record/context.ts';
 import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { asAnswer, decodeRecord } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, keyStateOf, shownValues, withoutExpired } from '../../core/record/record.ts';
 import { unreachable } from '../../core/base/errors.ts';
+import { rowKey } from '../../core/base/row-keys.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
 import type {
   AdminRequest,
@@ -15,8 +17,10 @@ import type {
   HandledReply,
   HandledRequest,
   ManyRequest,
+  RangeRequest,
   ReplicaGetRequest,
   RingReply,
+  RowsReply,
   ValueReply,
 } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -27,6 +31,7 @@ import { ALWAYS_ANSWERED, failed, stateRefusal } from '../coordinator/refusals.t
 import type { Replica } from '../replica/replica.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { Scans } from '../coordinator/scans.ts';
+import type { Ranges } from '../coordinator/ranges.ts';
 import type { NodeState, Status } from '../telemetry/status.ts';
 import { GROUPS } from '../../core/ring/features.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
@@ -38,6 +43,7 @@ export type ClientHandlerParts = {
   readonly state: () => NodeState;
   readonly router: Router;
   readonly scans: Scans;
+  readonly ranges: Ranges;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly replica: Replica;
   readonly status: () => Status;
@@ -109,6 +115,8 @@ const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answ
       return many(parts, request, answer);
     case 'scan':
       return scans.scan(request, answer);
+    case 'range':
+      return parts.ranges.read(request, (page) => answer(rowsReply(parts, request, page)));
     case 'ring':
       return answer(parts.ring());
     case 'replica-get':
@@ -168,6 +176,25 @@ const valueReply = (
     node: self,
   };
   return reply.degraded === true ? { ...value, degraded: true } : value;
+};
+
+const rowsReply = (
+  { self, replica, router, clocks }: ClientHandlerParts,
+  { group, mode = router.readingModeOf(group) }: RangeRequest,
+  page: RangeReply,
+): RowsReply | FailedReply => {
+  if (page.type === 'failed') return page;
+  const nowMs = clocks.nowMs();
+  const rows: RowsReply['rows'][number][] = [];
+  for (const { sort, record: merged } of page.rows) {
+    const record = withoutExpired(merged, nowMs);
+    const values = shownValues(record, mode);
+    if (values.length === 0) continue;
+    const context = replica.readerContext(rowKey(group, sort), record, page.fastest);
+    rows.push({ sort, values, context });
+  }
+  const reply = { type: 'rows', rows, next: page.next, node: self } as const;
+  return page.degraded ? { ...reply, degraded: true } : reply;
 };
 
 /** Answers as this replica alone, with a context. */

@@ -311,7 +311,8 @@ class Session implements ConnectionEvents {
    */
   #paced(reply: ServerReply): ServerReply {
     const { type } = reply.type === 'part' ? reply.answer : reply;
-    if (!this.#isOwedMuch || (type !== 'value' && type !== 'replica-is')) return reply;
+    if (!this.#isOwedMuch || (type !== 'value' && type !== 'replica-is' && type !== 'rows'))
+      return reply;
     return reply.type === 'part' ? { ...reply, answer: READ_FIRST } : READ_FIRST;
   }
 

@@ -8,6 +8,7 @@ import type { ReadRepairs } from './read-repairs.ts';
 import { stateRefusal } from './refusals.ts';
 import type { Router } from './router.ts';
 import type { Scans } from './scans.ts';
+import type { Ranges } from './ranges.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> & {
   readonly router: Router;
@@ -15,10 +16,12 @@ type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> & {
   readonly coordinators: CoordinatorPorts;
   readonly readRepairs: ReadRepairs;
   readonly scans: Scans;
+  readonly ranges: Ranges;
 };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
-  const { state, takesPart, router, nursery, coordinators, readRepairs, scans } = dependencies;
+  const { state, takesPart, router, nursery, coordinators, readRepairs, scans, ranges } =
+    dependencies;
   return {
     messages: {
       forward: (from, { request, put }, reply) => {
@@ -32,6 +35,10 @@ export const coordinator = (dependencies: Dependencies): Capability => {
       ...handling(['list', 'listed'], (from, message, reply) => {
         if (takesPart()) scans.receive(from, message, reply);
       }),
+      'rows.ask': (_, question, reply) => {
+        if (takesPart()) ranges.asked(question, reply);
+      },
+      rows: (from, answer) => ranges.answered(from, answer),
     },
     on: { peerLost: (node) => nursery.deliverToAll({ type: 'replica.lost', node }) },
     status: () => ({ coordinators: nursery.alive, readRepairs: readRepairs.report() }),

@@ -16,13 +16,15 @@ import type { Key } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import type { CoordinatorWatch, Watch, WatchedBatch } from '../../ports/watch.ts';
 import type { ScanEvent } from '../../../actors/scan.ts';
+import type { RangeEvent } from '../../../actors/range.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { chartOf } from '../../host/chart.ts';
 import { xstateClock } from '../../host/xstate-clock.ts';
 import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
 
-export type CoordinatorEvent = PutEvent | GetEvent | ForwardEvent | ScanEvent | BatchedEvent;
+export type CoordinatorEvent =
+  PutEvent | GetEvent | ForwardEvent | ScanEvent | RangeEvent | BatchedEvent;
 
 export type Birth = {
   readonly logic: AnyActorLogic;

@@ -8,7 +8,6 @@ import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
-import { isRowPosition } from '../../core/ring/position.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { FailedReply, ReplicaReply, Scanning } from '../../wire/peer-messages.ts';
@@ -24,6 +23,7 @@ import { Replies } from './replies.ts';
 import { crashed, failed, overloaded, reachRefusal } from './refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { Router } from './router.ts';
+import { groupsIn, plainKeysIn } from './group-listing.ts';
 import { keyOfRingKey } from '../storage/stored.ts';
 
 export type ScansParts = {
@@ -61,7 +61,7 @@ export class Scans {
       return reply(failed('BAD_ARGUMENT', message, { partitions }));
     }
     const partition = partitionId(scan.partition);
-    const { after, prefix, limit, timeoutMs } = scan;
+    const { after, prefix, groups, limit, timeoutMs } = scan;
     // It would skip keys, or all of them, without a word.
     if (after !== undefined && partitionOf(after, partitions) !== partition) {
       return reply(
@@ -79,12 +79,13 @@ export class Scans {
     if (refusal !== undefined) return reply(refusal);
     if (nursery.isFull) return reply(overloaded(nursery.alive));
     if (this.#pages.size >= PAGES_MAX) return reply(overloaded(this.#pages.size));
-    const request = this.#replies.expect((answer) => reply(keysOf(answer)));
+    const request = this.#replies.expect((answer) => reply(keysOf(answer, groups)));
     const input: ScanInput = {
       request,
       partition,
       after,
       prefix,
+      groups,
       limit,
       candidates,
       r,
@@ -134,20 +135,24 @@ export class Scans {
     const nowMs = clocks.nowMs();
     const most = Math.min(limit, SCAN_LIMIT_MAX);
     const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
-    const plain = entries.filter(({ ringKey }) => !isRowPosition(ringKey, 0));
-    const keys = plain.map(({ ringKey, record }) => {
+    const keys = entries.map(({ ringKey, record }) => {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
       const mode = readingModeOf(keyOfRingKey(ringKey));
       return { ringKey, live: shownSiblings(withoutExpired(record, nowMs), mode).length > 0 };
     });
-    return { type: 'listed', request, keys, ...(next === undefined ? {} : { next }) };
+    const page = next === undefined ? { keys } : { keys, next };
+    return {
+      type: 'listed',
+      request,
+      ...(list.groups === true ? groupsIn(page) : plainKeysIn(page)),
+    };
   }
 
   readonly #ports: ScanPorts = {
-    list: ({ request, partition, after, prefix, limit }, from) => {
+    list: ({ request, partition, after, prefix, groups, limit }, from) => {
       const { self, send } = this.#parts;
-      const message = { type: 'list', request, partition, limit, after, prefix } as const;
+      const message = { type: 'list', request, partition, limit, after, prefix, groups } as const;
       if (from !== self) send(from, message);
       else this.#list(message, (answer) => this.#toOwn(answer));
     },
@@ -166,9 +171,9 @@ type List = Extract<Scanning, { readonly type: 'list' }>;
 /** More would wait longer than their clients do. */
 const PAGES_MAX = 64;
 
-const keysOf = (reply: ScanReply): KeysReply | FailedReply => {
+const keysOf = (reply: ScanReply, groups = false): KeysReply | FailedReply => {
   if (reply.type === 'failed') return reply;
-  const { keys, next } = reply.page;
+  const { keys, next } = groups ? groupsIn(reply.page) : reply.page;
   const names = keys.map(({ ringKey }) => keyOfRingKey(ringKey));
   return { type: 'keys', keys: names, ...(next === undefined ? {} : { next }) };
 };

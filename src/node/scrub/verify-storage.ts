@@ -118,7 +118,7 @@ export const verifyStorage = (
         wrong(`${showKey(key)} is stored in the wrong place`);
         continue;
       }
-      const row = attempt(showKey(key), () => lookInto(digest, value));
+      const row = attempt(showKey(key), () => lookInto(digest, value, name));
       if (row === undefined) continue;
       if (row === 'corrupt') {
         wrong(`${showKey(key)}: the checksum of its row does not match`);
@@ -168,8 +168,9 @@ export const verifyStorage = (
 const lookInto = (
   digest: Digest,
   value: Uint8Array,
+  name: Uint8Array,
 ): { readonly record: RecordOfKey; readonly hash: bigint } | 'corrupt' => {
-  const row = decodeStored(digest, value);
+  const row = decodeStored(digest, value, name);
   return row === 'corrupt' ? row : { record: row.record, hash: row.hash };
 };
 

@@ -15,6 +15,7 @@ import {
   eachEntry,
   hashOfRow,
   isRecordKey,
+  isWhole,
   keyOfRecordKey,
   leafRange,
   partitionRange,
@@ -89,7 +90,7 @@ export class Audit {
       last = at;
       const key = keyOfRecordKey(name);
       if (key === unfound || memtable.record(key) !== undefined) continue;
-      const hash = hashOfRow(digest, value);
+      const hash = hashOfRow(digest, value, name);
       if (hash !== 'corrupt') countOf(leaves, at).held ^= hash;
       else {
         damaged.push(key);
@@ -103,7 +104,7 @@ export class Audit {
   /** Looks at the next rows of the write log. */
   checkLog(rowsMax: number): LogCheck {
     const { storage, digest } = this.#parts;
-    const isSound = (row: Uint8Array): boolean => hashOfRow(digest, row) !== 'corrupt';
+    const isSound = (row: Uint8Array, name: Uint8Array): boolean => isWhole(digest, row, name);
     return storage.checkLog?.(rowsMax, isSound) ?? { rows: 0, damaged: 0, done: true };
   }
 

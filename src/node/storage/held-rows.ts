@@ -9,6 +9,7 @@
  *   spare ──set──▶ held ──forget──▶ stale, still in its group ──▶ spare
  */
 import { uint32At } from '../../core/base/bytes.ts';
+import { fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { LogEntry } from './log-rows.ts';
@@ -29,11 +30,13 @@ export class HeldRow extends LogEntry {
   next: HeldRow | undefined = undefined;
 }
 
-/** `rows` may include stale ones; `held` counts the others. */
-type Group = { rows: HeldRow[]; isSorted: boolean; held: number };
+/** `rows` may include stale ones; `held` counts the others. The first `sorted` are in order. */
+type Group = { rows: HeldRow[]; sorted: number; held: number };
 
 /** Stale rows that a group may have beyond as many as it holds. */
 const STALE_ROWS_MAX = 8;
+/** Up to so many new rows are inserted one by one, since a sort would compare all the others. */
+const INSERTED_ROWS_MAX = 64;
 
 export class HeldRows {
   /** One row of each hash, linked to the others. */
@@ -87,7 +90,7 @@ export class HeldRows {
     const prefix = groupIn(bytes, keyAt, keyEnd);
     let group = this.#groups.get(prefix);
     if (group === undefined) {
-      group = { rows: [], isSorted: true, held: 0 };
+      group = { rows: [], sorted: 0, held: 0 };
       this.#groups.set(prefix, group);
     }
     if (group.rows.length > 2 * group.held + STALE_ROWS_MAX) this.#dropStale(group);
@@ -101,7 +104,6 @@ export class HeldRows {
     this.#byHash.set(hash, row);
     this.#size += 1;
     group.rows.push(row);
-    group.isSorted = false;
     group.held += 1;
     return row;
   }
@@ -122,11 +124,14 @@ export class HeldRows {
 
   #dropStale(group: Group): void {
     const held: HeldRow[] = [];
-    for (const row of group.rows) {
+    let sorted = 0;
+    group.rows.forEach((row, at) => {
+      if (row.isHeld && at < group.sorted) sorted += 1;
       if (row.isHeld) held.push(row);
       else [row.next, this.#spare] = [this.#spare, row];
-    }
+    });
     group.rows = held;
+    group.sorted = sorted;
   }
 
   #find(hash: number, bytes: Uint8Array, from: number, to: number): HeldRow | undefined {
@@ -157,20 +162,25 @@ export class HeldRows {
     const group = this.#groups.get(prefix);
     if (group === undefined) return [];
     if (group.held < group.rows.length) this.#dropStale(group);
-    if (!group.isSorted) group.rows.sort(byKey);
-    group.isSorted = true;
-    return group.rows;
+    const { rows, sorted } = group;
+    if (rows.length - sorted > INSERTED_ROWS_MAX) rows.sort(byKey);
+    else for (const row of rows.splice(sorted)) rows.splice(placeIn(rows, row.key), 0, row);
+    group.sorted = rows.length;
+    return rows;
   }
 
   /** The rows between two keys in order, `to` excluded. Change nothing meanwhile. */
-  *between(from: Uint8Array | undefined, to: Uint8Array | undefined): Generator<HeldRow, void> {
-    for (const prefix of this.#groupsBetween(from, to)) {
+  *between(
+    from: Uint8Array | undefined,
+    to: Uint8Array | undefined,
+    reverse = false,
+  ): Generator<HeldRow, void> {
+    const prefixes = this.#groupsBetween(from, to);
+    for (const prefix of reverse ? prefixes.toReversed() : prefixes) {
       const rows = this.inGroup(prefix);
-      for (let at = from === undefined ? 0 : placeIn(rows, from); at < rows.length; at++) {
-        const row = rows[at]!;
-        if (to !== undefined && compareBytes(row.key, to) >= 0) return;
-        yield row;
-      }
+      const first = from === undefined ? 0 : placeIn(rows, from);
+      const end = to === undefined ? rows.length : placeIn(rows, to);
+      for (let at = first; at < end; at++) yield rows[reverse ? first + end - 1 - at : at]!;
     }
   }
 
@@ -203,11 +213,9 @@ const orderIn = (bytes: Uint8Array, from: number, end: number): number => {
  * a sort key share their position, so all of their bytes count.
  */
 const hashIn = (bytes: Uint8Array, from: number, to: number): number => {
-  let hash = 0x811c9dc5;
   const isRow = to - from > KEY_AT && isRowPosition(bytes, from + POSITION_AT);
   const end = isRow ? to : Math.min(to, from + HASHED_BYTES);
-  for (let at = from; at < end; at++) hash = Math.imul(hash ^ bytes[at]!, 0x01000193);
-  return hash >>> 1;
+  return fnv1aOfBytes(bytes, from, end) >>> 1;
 };
 const HASHED_BYTES = 10;
 

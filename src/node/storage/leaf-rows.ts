@@ -80,7 +80,7 @@ const readRun = (
     if (leaf > last && found.work >= rowsMax) return Math.min(count, leaf - first);
     last = Math.max(last, leaf);
     found.work += workOf(value);
-    const hash = hashOfRow(digest, value);
+    const hash = hashOfRow(digest, value, name);
     if (hash === 'corrupt') found.damaged.push(keyOfRecordKey(name));
     else found.hashes.set(keyOfRecordKey(name), hash);
   }

@@ -43,7 +43,7 @@ export function* liveRows(
 }
 
 const sweptRow = (digest: Digest, { key, value }: StorageEntry, passedMs: number): Uint8Array => {
-  const row = decodeStored(digest, value);
+  const row = decodeStored(digest, value, key);
   if (row === 'corrupt' || !isRecordKey(key)) return value;
   if (earliestExpiryIn(recordBytesIn(value)) > passedMs) return value;
   const form = encodeForm(withoutExpired(row.record, passedMs), 'with-values');

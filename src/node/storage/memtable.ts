@@ -2,7 +2,7 @@
  * Changes that are not durable yet (paper § 6.1), in layers: an open one, and those whose commit is
  * under way. Reads look here first, newest layer first. A durable layer is dropped.
  */
-import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Hint, Place, Row } from './stored.ts';
 
 export type RecordChange = {
@@ -104,6 +104,17 @@ export class Memtable {
         .reverse()
         .flatMap(({ records }) => [...records]),
     );
+  }
+
+  /** The changes of records in one partition; of two for one key, the newer comes later. */
+  recordsIn(partition: PartitionId): readonly (readonly [Key, RecordChange])[] {
+    const found: [Key, RecordChange][] = [];
+    for (const { records } of [...this.#committing, this.#open]) {
+      records.forEach((change, key) => {
+        if (change.place.partition === partition) found.push([key, change]);
+      });
+    }
+    return found;
   }
 
   putHint(hint: Hint, state: 'kept' | 'removed'): void {

@@ -57,7 +57,7 @@ export const pageOf = (
     hasBytesAt(name, isRowPosition(name, POSITION_AT) ? GROUP_AT : KEY_AT, start, start.length);
   for (const { key: name, value } of rows) {
     if (!isWanted(name)) continue;
-    const row = decodeStored(digest, value);
+    const row = decodeStored(digest, value, name);
     found.set(byteString(name), { name, record: row === 'corrupt' ? row : row.record });
   }
   for (const { place, row } of memtable.records().values()) {
@@ -122,7 +122,7 @@ export const someOf = (
   for (const { key: name, value } of rows) {
     const key = keyOfRecordKey(name);
     if (buffered.has(key)) continue;
-    const hash = hashOfRow(digest, value);
+    const hash = hashOfRow(digest, value, name);
     if (hash === 'corrupt') damaged(key);
     if (hash === 'corrupt' || !wanted(key)) continue;
     found.push({ key, hash });

@@ -9,6 +9,7 @@
 import type { BufferEvent, Waiting } from '../../../actors/write-buffer.ts';
 import { kept } from '../../core/base/bytes.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import type { SortRange } from '../../core/base/sort-range.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
 import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
 import { withoutExpired } from '../../core/record/record.ts';
@@ -49,6 +50,8 @@ import {
   recordKey,
 } from './stored.ts';
 import type { Place, Slot, StoredForm, StoredRecord } from './stored.ts';
+import { rowsOfGroup } from './group-rows.ts';
+import type { GroupRows } from './group-rows.ts';
 
 export type RecordStoreParts = {
   readonly storage: Storage;
@@ -196,7 +199,11 @@ export class RecordStore {
     const { partition, position } = ring.placeOf(key);
     const place = placeOf(recordKey(partition, position, key), ring.inForce.partitions);
     const row = storage.get('records', place.name);
-    return { key, place, held: row === undefined ? 'nothing' : decodeStored(digest, row) };
+    return {
+      key,
+      place,
+      held: row === undefined ? 'nothing' : decodeStored(digest, row, place.name),
+    };
   }
 
   /** The record of `key` in binary form, to be passed on without decoding it. */
@@ -371,12 +378,17 @@ export class RecordStore {
     return sortedRows(this.#looking, range, weightMax);
   }
 
+  /** A page of one group's rows (group-rows.ts). */
+  rowsOfGroup(group: Key, range: SortRange, most: Most): GroupRows {
+    return rowsOfGroup(this.#looking, group, range, most);
+  }
+
   /** A partition's Merkle root, as stored and as recomputed from its rows; equal when idle. */
   rootsOf(partition: PartitionId): { readonly kept: bigint; readonly rebuilt: bigint } {
     const { storage, digest } = this.#parts;
     const hashes: bigint[] = [];
-    for (const { value } of eachEntry(storage, 'records', partitionRange(partition))) {
-      const hash = hashOfRow(digest, value);
+    for (const { key, value } of eachEntry(storage, 'records', partitionRange(partition))) {
+      const hash = hashOfRow(digest, value, key);
       if (hash !== 'corrupt') hashes.push(hash);
     }
     return { kept: this.forest.tree(partition).root, rebuilt: leafHash(hashes) };

@@ -86,7 +86,7 @@ export const storedAmong = (
 const slotOf = ({ digest, memtable, ring }: RowParts, entry: StorageEntry): Slot | undefined => {
   if (!isRecordKey(entry.key)) return undefined;
   const key = keyOfRecordKey(entry.key);
-  const held = memtable.record(key)?.row ?? decodeStored(digest, entry.value);
+  const held = memtable.record(key)?.row ?? decodeStored(digest, entry.value, entry.key);
   if (held === 'removed') return undefined;
   return { key, place: placeOf(entry.key, ring.inForce.partitions), held };
 };

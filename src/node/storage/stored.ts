@@ -6,7 +6,7 @@
  *   hints     target │ 0 │ key                      →  stamp │ since │ CRC-32 (4) of it all
  *
  * The key of a row in a group is packed (row-keys.ts). A record tells that by its position, and a
- * hint by a 1 in place of the 0.
+ * hint by a 1 in place of the 0. Its position does not vouch for its sort key, so its checksum does.
  */
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -27,6 +27,7 @@ import {
   taggedLength,
   unpackedRow,
 } from '../../core/base/row-keys.ts';
+import { fnv1a, fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { LEAVES, leafOf, leafStart } from '../../core/merkle/merkle.ts';
 import { ACTOR_BYTES, decodeRecord, encodeForm, headerOf } from '../../core/record/record-bytes.ts';
 import type { RecordForm } from '../../core/record/record-bytes.ts';
@@ -204,25 +205,26 @@ export const encodeStored = (digest: Digest, key: Key, stored: StoredRecord | St
   if (me !== undefined) writer.hex(me.actor);
   writer.uint64(hash);
   writer.raw(form.bytes);
-  writer.uint32(digest.crc32(writer.view()));
+  const salt = isRowKey(key) ? fnv1a(packedKey(key)) : 0;
+  writer.uint32((digest.crc32(writer.view()) ^ salt) >>> 0);
   return new Row(writer.take(), hash);
 };
 
 /** The same row without `me`, made within its own bytes, which it overwrites. */
-export const withoutMe = (digest: Digest, row: Row): Row => {
+export const withoutMe = (digest: Digest, row: Row, name: Uint8Array): Row => {
   const at = hashAt(row.bytes) - 1;
   if (at === 0) return row;
   const bytes = row.bytes.subarray(at);
   const end = bytes.length - CHECKSUM_BYTES;
   bytes[0] = 0;
-  const checksum = digest.crc32(bytes.subarray(0, end));
+  const checksum = checksumOf(digest, bytes, name);
   for (let i = 0; i < CHECKSUM_BYTES; i++) bytes[end + i] = checksum >>> (24 - 8 * i);
   return new Row(bytes, row.hash);
 };
 
 /** `corrupt` if the checksum does not match. */
-export const decodeStored = (digest: Digest, row: Uint8Array): Row | 'corrupt' =>
-  isWhole(digest, row) ? new Row(row) : 'corrupt';
+export const decodeStored = (digest: Digest, row: Uint8Array, name: Uint8Array): Row | 'corrupt' =>
+  isWhole(digest, row, name) ? new Row(row) : 'corrupt';
 
 /**
  * A row of the records table whose checksum is known to match. It is decoded on first use, since
@@ -257,16 +259,22 @@ export const recordBytesIn = (row: Uint8Array): Uint8Array =>
   row.subarray(hashAt(row) + HASH_BYTES, row.length - CHECKSUM_BYTES);
 
 /** The record's hash in a row; `corrupt` if the checksum does not match. */
-export const hashOfRow = (digest: Digest, row: Uint8Array): bigint | 'corrupt' =>
-  isWhole(digest, row) ? uint64At(row, hashAt(row)) : 'corrupt';
+export const hashOfRow = (digest: Digest, row: Uint8Array, name: Uint8Array): bigint | 'corrupt' =>
+  isWhole(digest, row, name) ? uint64At(row, hashAt(row)) : 'corrupt';
 
 /** The hash that `record` has in the Merkle tree. */
 export const hashOfRecord = (digest: Digest, key: Key, record: RecordOfKey): bigint =>
   hashOfForm(digest, key, encodeForm(record, 'header'));
 
-const isWhole = (digest: Digest, row: Uint8Array): boolean => {
+/** Whether the checksum of a row that is stored under `name` matches. */
+export const isWhole = (digest: Digest, row: Uint8Array, name: Uint8Array): boolean => {
   const end = row.length - CHECKSUM_BYTES;
-  return end >= HASH_BYTES && digest.crc32(row.subarray(0, end)) === uint32At(row, end);
+  return end >= HASH_BYTES && checksumOf(digest, row, name) === uint32At(row, end);
+};
+
+const checksumOf = (digest: Digest, row: Uint8Array, name: Uint8Array): number => {
+  const salt = isRowPosition(name, POSITION_AT) ? fnv1aOfBytes(name, KEY_AT) : 0;
+  return (digest.crc32(row.subarray(0, row.length - CHECKSUM_BYTES)) ^ salt) >>> 0;
 };
 
 /** Offset of the hash in a row, after `me`. */

@@ -22,6 +22,7 @@ import type { Digest } from '../../ports/digest.ts';
 import { LOG_TABLE, checkStorageKey } from '../../ports/storage.ts';
 import type {
   CommitResult,
+  IsSound,
   LogCheck,
   Storage,
   StorageEntry,
@@ -174,8 +175,9 @@ class WriteLog {
 
   range(table: StorageTable, range: StorageRange): readonly StorageEntry[] {
     if (table !== 'records' || this.#held.size === 0) return this.#base.range(table, range);
-    const { from, to, limit } = range;
-    const held = this.#held.between(from, to);
+    const { limit, reverse = false } = range;
+    let { from, to } = range;
+    const held = this.#held.between(from, to, reverse);
     let next = held.next();
     const found: StorageEntry[] = [];
     const takeNext = (): void => {
@@ -186,13 +188,13 @@ class WriteLog {
     };
     /** Below 0 if the next held row comes before `key`. */
     const orderTo = (key: Uint8Array): number =>
-      next.done === true ? 1 : compareBytes(next.value.key, key);
-    let start = from;
+      next.done === true ? 1 : compareBytes(next.value.key, key) * (reverse ? -1 : 1);
     while (found.length < limit) {
       const wanted = limit - found.length;
       const page = this.#base.range(table, {
         limit: wanted,
-        ...(start === undefined ? {} : { from: start }),
+        reverse,
+        ...(from === undefined ? {} : { from }),
         ...(to === undefined ? {} : { to }),
       });
       for (const entry of page) {
@@ -205,7 +207,8 @@ class WriteLog {
         while (next.done !== true && found.length < limit) takeNext();
         return found;
       }
-      start = new Uint8Array([...page.at(-1)!.key, 0]);
+      if (reverse) to = page.at(-1)!.key;
+      else from = new Uint8Array([...page.at(-1)!.key, 0]);
     }
     return found;
   }
@@ -306,7 +309,7 @@ class WriteLog {
   }
 
   /** Checks the log rows that a crash would rely on, and replaces damaged ones from memory. */
-  check(rowsMax: number, isSound: (value: Uint8Array) => boolean): LogCheck {
+  check(rowsMax: number, isSound: IsSound): LogCheck {
     // Newer rows wait for the next check: under steady writes this one would never end.
     const check = (this.#check ??= { at: 0, upTo: this.#durable });
     const from = Math.max(this.#first, check.at + 1);
@@ -322,10 +325,10 @@ class WriteLog {
     return { rows, damaged: rows - sound, done };
   }
 
-  #isWhole(row: Uint8Array, isSound: (value: Uint8Array) => boolean): boolean {
+  #isWhole(row: Uint8Array, isSound: IsSound): boolean {
     try {
       const entries = decodeLogRow(this.#digest, row);
-      return entries.every(({ value }) => value === undefined || isSound(value));
+      return entries.every(({ key, value }) => value === undefined || isSound(value, key));
     } catch {
       return false;
     }

@@ -47,7 +47,7 @@ export const takeRows = (
   const stored = store.storedAmong(sound.map(({ key }) => key));
   const entries: KeyedRecord[] = [];
   for (const [at, { key: name, value }] of sound.entries()) {
-    const row = decodeStored(digest, value);
+    const row = decodeStored(digest, value, name);
     // The source has checked that checksum, so the page was damaged on its way.
     if (row === 'corrupt') return { isTaken: false, damaged };
     const key = keyOfRecordKey(name);
@@ -58,7 +58,7 @@ export const takeRows = (
     }
     const place = placeOf(name, ring.inForce.partitions);
     // The source's actor must never assign a dot here (A4).
-    store.put({ key, place, held: 'nothing' }, withoutMe(digest, row), 'placed');
+    store.put({ key, place, held: 'nothing' }, withoutMe(digest, row, name), 'placed');
   }
   return { isTaken: entries.length === 0 || replica.takeAll({ entries, round }), damaged };
 };

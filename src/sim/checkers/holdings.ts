@@ -63,7 +63,7 @@ export class Holdings {
     const position = digest.md5(bytesOfKey(name));
     const at = recordKey(partitionOf(position, PARTITIONS), position, name);
     const row = recordThroughLog(disk.platter, digest, at);
-    const found = row === undefined ? 'corrupt' : decodeStored(digest, row);
+    const found = row === undefined ? 'corrupt' : decodeStored(digest, row, at);
     return found === 'corrupt' ? undefined : found.record;
   }
 

@@ -299,7 +299,8 @@ export class OnlineJudge {
       this.#try(() => this.#surrenders.check(event.host, event.ops));
     } else if (event.type === 'committed') {
       for (const op of event.ops) {
-        if (op.type === 'put' && op.table === 'records') this.#try(() => this.#judgeRow(op.value));
+        if (op.type === 'put' && op.table === 'records')
+          this.#try(() => this.#judgeRow(op.value, op.key));
       }
     } else if (event.type === 'said' && event.text.includes(' delete.forgotten ')) {
       const { puts } = JSON.parse(event.text.slice(event.text.indexOf('{'))) as { puts: string };
@@ -329,8 +330,8 @@ export class OnlineJudge {
     this.#history.forget(puts);
   }
 
-  #judgeRow(row: Uint8Array): void {
-    const found = decodeStored(this.#digest, row);
+  #judgeRow(row: Uint8Array, name: Uint8Array): void {
+    const found = decodeStored(this.#digest, row, name);
     if (found === 'corrupt') throw new InvariantBroken('no crash', '', 'a damaged row was written');
     const { vector, siblings, seen } = found.record;
     // A flush may write bytes encoded elsewhere: they must have the form that the trees hash.

@@ -110,7 +110,7 @@ export const settle = (
 /** Nodes drop the bytes of expired values on a schedule of their own, whether anybody reads or not. */
 const holdsExpired = (op: StorageOp, digest: Digest): boolean => {
   if (op.type !== 'put' || op.table !== 'records') return false;
-  const stored = decodeStored(digest, op.value);
+  const stored = decodeStored(digest, op.value, op.key);
   return stored !== 'corrupt' && stored.record.siblings.some(({ value }) => value === 'expired');
 };
 

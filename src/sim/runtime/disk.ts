@@ -268,11 +268,15 @@ class SortedTable {
     this.#sorted = undefined;
   }
 
-  range({ from, to, limit }: StorageRange): readonly StorageEntry[] {
+  range({ from, to, limit, reverse }: StorageRange): readonly StorageEntry[] {
     const sorted = (this.#sorted ??= [...this.#values.keys()].sort());
     const start = from === undefined ? 0 : firstAtLeast(sorted, byteString(from));
     const end = to === undefined ? sorted.length : firstAtLeast(sorted, byteString(to));
-    return sorted.slice(start, Math.max(start, Math.min(end, start + limit))).map((name) => ({
+    const count = Math.max(0, Math.min(end - start, limit));
+    const names = reverse
+      ? sorted.slice(end - count, end).reverse()
+      : sorted.slice(start, start + count);
+    return names.map((name) => ({
       key: bytesOfString(name),
       value: this.#values.get(name)!.slice(),
     }));

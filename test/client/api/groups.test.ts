@@ -1,5 +1,6 @@
 /** Rows and ranges, through real clients of a simulated cluster. */
 import * as assert from 'node:assert/strict';
+import { json } from '../../../src/client/datatypes/codecs.ts';
 import { suite } from '../../suite.ts';
 import { simulated } from '../simulated.ts';
 
@@ -50,6 +51,125 @@ groups('a bad key of a row gets an error that names the fault', () =>
     }
     await client.put(['g'.repeat(1000), 's'.repeat(24)], 'v');
   }),
+);
+
+const sortsOf = async (rows) => (await all(rows)).map(({ sort }) => textOf(sort)).join(' ');
+
+const fill = async (client, group, sorts, options = {}) => {
+  const entries = sorts.map((sort) => ({ key: [group, sort], value: `"${sort}"` }));
+  for (const { error } of await all(client.putMany(entries, options))) assert.ifError(error);
+};
+
+groups('a range keeps to its group and bounds, in both directions and over many pages', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    await fill(client, 'room', ['b', 'a', 'ba', 'c', 'bb', 'd'], { dw: 0 });
+    await fill(client, 'roo', ['ma', 'z']);
+    await fill(client, 'rooma', ['a']);
+    for (const pageSize of [undefined, 1, 2]) {
+      const read = (options) => sortsOf(client.range('room', { pageSize, ...options }));
+      assert.equal(await read({}), 'a b ba bb c d');
+      assert.equal(await read({ from: 'b', to: 'c' }), 'b ba bb');
+      assert.equal(await read({ from: 'b', to: 'c', reverse: true }), 'bb ba b');
+      assert.equal(await read({ prefix: 'b', from: 'ba' }), 'ba bb');
+      assert.equal(await read({ reverse: true, limit: 3 }), 'd c bb');
+      assert.equal(await read({ from: 'b', to: 'b' }), '');
+      assert.equal(await read({ prefix: 'c', to: 'b' }), '');
+    }
+    const [row] = await all(client.as(json()).range('room', { limit: 1 }));
+    assert.deepEqual(row.values, ['a']);
+    await client.put(['room', row.sort], 'new', { context: row.context });
+    assert.equal((await client.get(['room', 'a'])).text(), 'new');
+    const listed = await all(client.scan({ groups: true, prefix: 'room', pageSize: 2 }));
+    assert.deepEqual(listed.map(textOf).toSorted(), ['room', 'rooma']);
+  }, 5),
+);
+
+groups('a cursor goes on after the last row that was taken, for any client', () =>
+  simulated(async ({ connect }) => {
+    await fill(connect(0).client, 'g', ['a', 'b', 'c', 'd']);
+    for (const [reverse, expected] of [
+      [false, ['a b', 'c d']],
+      [true, ['d c', 'b a']],
+    ]) {
+      const first = connect(0).client.range('g', { limit: 2, reverse });
+      assert.equal(await sortsOf(first), expected[0]);
+      const second = connect(1).client.range('g', { limit: 2, reverse, cursor: first.cursor });
+      assert.equal(await sortsOf(second), expected[1]);
+      assert.equal(second.cursor, undefined);
+    }
+    const { client } = connect(2);
+    const left = client.as(json()).range('g');
+    await left.next();
+    await left.return();
+    assert.equal(await sortsOf(client.range('g', { cursor: left.cursor })), 'b c d');
+  }),
+);
+
+groups('bad bounds and cursors get an error that names the fault', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    await fill(client, 'g', ['a', 'b']);
+    const first = client.range('g', { limit: 1 });
+    await all(first);
+    const { cursor } = first;
+    const altered = Array.from(cursor, (letter, at) => [
+      'g',
+      { cursor: cursor.slice(0, at) + (letter === 'A' ? 'B' : 'A') + cursor.slice(at + 1) },
+      'BAD_CURSOR',
+      /altered/,
+    ]);
+    for (const [group, options, code, message] of [
+      ['', {}, 'KEY_EMPTY', /a group/],
+      ['g', { from: 'b', to: 'a' }, 'BAD_RANGE', /from is after to/],
+      ['g', { to: 'x'.repeat(1025) }, 'KEY_TOO_LONG', /to is at most/],
+      ['g', { from: 2 }, 'BAD_ARGUMENT', /from: expected text or bytes/],
+      ['g', { limit: 0 }, 'BAD_ARGUMENT', /limit/],
+      ['g', { pageSize: 0 }, 'BAD_ARGUMENT', /pageSize/],
+      ['g', { pageSize: 1001 }, 'BAD_ARGUMENT', /pageSize/],
+      ['g', { r: 4 }, 'BAD_QUORUM', /r must be/],
+      ['h', { cursor }, 'BAD_CURSOR', /another group than h/],
+      ['g', { cursor, reverse: true }, 'BAD_CURSOR', /without reverse/],
+      ['g', { cursor: '%' }, 'BAD_CURSOR', /altered/],
+      ...altered,
+    ]) {
+      await assert.rejects(all(client.range(group, options)), { code, message });
+    }
+  }),
+);
+
+groups('deleteRange deletes what it reads, and expired rows are left out', () =>
+  simulated(async ({ connect, after }) => {
+    const { client } = connect(0);
+    await fill(client, 'g', ['a', 'b', 'c', 'd']);
+    await fill(client, 'g', ['e'], { ttlMs: 500 });
+    await fill(client, 'h', ['a']);
+    assert.deepEqual(await client.deleteRange('g', { from: 'b', to: 'd', pageSize: 1 }), {
+      deleted: 2,
+    });
+    await after(600);
+    assert.equal(await sortsOf(client.range('g')), 'a d');
+    assert.deepEqual(await client.deleteRange('g'), { deleted: 2 });
+    assert.deepEqual((await all(client.scan({ groups: true, pageSize: 2 }))).map(textOf), ['h']);
+  }),
+);
+
+groups('while one owner is left a range is degraded, and deleteRange is refused', () =>
+  simulated(async ({ connect, leaveOneOwner }) => {
+    await fill(connect(0).client, 'g', ['a'], { w: 3 });
+    const { client } = connect(await leaveOneOwner('g'));
+    await fill(client, 'g', ['b']);
+    const rows = await all(client.range('g'));
+    assert.deepEqual(
+      rows.map((row) => [row.text(), row.degraded]),
+      [
+        ['"a"', true],
+        ['"b"', true],
+      ],
+    );
+    await assert.rejects(all(client.range('g', { degraded: false })), { code: 'QUORUM_NOT_MET' });
+    await assert.rejects(client.deleteRange('g'), { code: 'QUORUM_NOT_MET', outcome: 'refused' });
+  }, 5),
 );
 
 groups.run();

@@ -95,7 +95,7 @@ export class StoreBench {
       const hashes: bigint[] = [];
       for (let leaf = 0; leaf < LEAVES; leaf++) {
         const rows = eachEntry(this.storage, 'records', leafRange(partition, leaf, PARTITIONS));
-        for (const { value } of rows) hashes.push(hashOfRow(nodeDigest, value) as bigint);
+        for (const { key, value } of rows) hashes.push(hashOfRow(nodeDigest, value, key) as bigint);
       }
       return leafHash(hashes);
     });

@@ -1,0 +1,188 @@
+/** Reads and deletes ranges of a group, page by page. Each page is an operation with its own deadline. */
+import { CoterieError } from '../../core/base/errors.ts';
+import { bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { rowKey } from '../../core/base/row-keys.ts';
+import { boundAfter, isEmptyRange, restOf } from '../../core/base/sort-range.ts';
+import type { SortRange } from '../../core/base/sort-range.ts';
+import { MANY_MAX, RANGE_LIMIT_MAX } from '../../wire/client-messages.ts';
+import type { RowsReply, ValueReply } from '../../wire/client-messages.ts';
+import { badArgument, checkedGroup } from '../../wire/fields.ts';
+import { rangeIn } from '../../wire/range-codec.ts';
+import { boundIn, cursorAt } from './cursors.ts';
+import type { Executor } from './executor.ts';
+import { bytesOfPart } from './inputs.ts';
+import type { KeyPart } from './inputs.ts';
+import { planOfPuts } from './many-plans.ts';
+import { runMany } from './many.ts';
+import { checkOperationOptions } from './option-checks.ts';
+import type { DeleteRangeOptions, RangeOptions } from './options.ts';
+import type { Reader } from './reader.ts';
+import { expected } from './requests.ts';
+import { Values } from './values.ts';
+import type { Writer } from './writer.ts';
+
+/** One row of a group: what a get of it returns, and its sort key. */
+export class Row extends Values {
+  readonly sort: Uint8Array;
+
+  constructor(sort: Uint8Array, reply: ValueReply) {
+    super(reply);
+    this.sort = sort;
+  }
+}
+
+/** Rows in order, read while you iterate. */
+export type Range<T = Row> = AsyncGenerator<T, void, void> & {
+  /**
+   * Pass it as the option `cursor` to go on after the last row that was yielded. Once the
+   * iteration is over, undefined means that no more rows follow.
+   */
+  readonly cursor: string | undefined;
+};
+
+export const withCursor = <T>(
+  rows: AsyncGenerator<T, void, void>,
+  cursor: () => string | undefined,
+): Range<T> => Object.defineProperty(rows, 'cursor', { get: cursor }) as Range<T>;
+
+/** A group and what is to be read of it. */
+export type GroupRange = { readonly group: Key; readonly range: SortRange };
+
+/** Checks a group and the options of a range. Throws CoterieError. */
+export const groupRangeOf = (name: KeyPart, options: RangeOptions): GroupRange => {
+  checkOperationOptions(options);
+  const { pageSize = 1 } = options;
+  if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > RANGE_LIMIT_MAX) {
+    throw badArgument('pageSize', `1 to ${RANGE_LIMIT_MAX}`, pageSize);
+  }
+  const group = checkedGroup(bytesOfPart(name, 'a group'));
+  const [from, to, prefix] = (['from', 'to', 'prefix'] as const).map((bound) =>
+    options[bound] === undefined ? undefined : bytesOfPart(options[bound], bound),
+  );
+  const range = rangeIn({ from, to, prefix, reverse: options.reverse });
+  if (options.cursor === undefined) return { group, range };
+  return { group, range: restOf(range, boundIn(options.cursor, group, range.reverse)) };
+};
+
+/** The first page is small, since its reader may stop early; each next one is larger. */
+const FIRST_PAGE_ROWS = 100;
+const PAGE_GROWTH = 4;
+
+export class Ranges {
+  readonly #executor: Executor;
+  readonly #reader: Reader;
+  readonly #writer: Writer;
+
+  constructor(executor: Executor, reader: Reader, writer: Writer) {
+    this.#executor = executor;
+    this.#reader = reader;
+    this.#writer = writer;
+  }
+
+  read(name: KeyPart, options: RangeOptions): Range {
+    const position = { cursor: (): string | undefined => options.cursor };
+    return withCursor(this.#rows(name, options, position), () => position.cursor());
+  }
+
+  async delete(name: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }> {
+    const asked = groupRangeOf(name, options);
+    let deleted = 0;
+    try {
+      // A13: the read of a delete never degrades.
+      const pages = this.#pages(asked, { pageSize: MANY_MAX, ...options, degraded: false });
+      for await (const { rows } of pages) {
+        const timed = this.#executor.timed(options);
+        const puts = rows.map(({ sort, context }) =>
+          this.#writer.newPut(rowKey(asked.group, sort), 'tombstone', { ...timed, context }),
+        );
+        const errors: CoterieError[] = [];
+        const plan = planOfPuts(puts, this.#writer, timed);
+        for await (const { error } of runMany(plan, this.#executor, timed)) {
+          if (error === undefined) deleted += 1;
+          else errors.push(error);
+        }
+        if (errors.length > 0) throw errors.find(isUnknown) ?? errors[0]!;
+      }
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+      const outcome = deleted > 0 ? 'unknown' : error.outcome;
+      const message = `${deleted} rows were deleted, then: ${error.message}`;
+      throw new CoterieError(error.code, message, { ...error.details, outcome, deleted });
+    }
+    return { deleted };
+  }
+
+  async *#rows(
+    name: KeyPart,
+    options: RangeOptions,
+    position: { cursor: () => string | undefined },
+  ): AsyncGenerator<Row, void, void> {
+    const asked = groupRangeOf(name, options);
+    const { group, range } = asked;
+    const goOnAt = (bound: string | undefined): void => {
+      position.cursor = () =>
+        bound === undefined ? undefined : cursorAt(group, range.reverse, bound);
+    };
+    if (isEmptyRange(range)) return goOnAt(undefined);
+    for await (const page of this.#pages(asked, options)) {
+      for (const sent of page.rows) {
+        const key = rowKey(group, sent.sort);
+        let row = rowOf(sent.sort, page, sent);
+        if (this.#reader.notice(key, row) === 'stale') {
+          row = rowOf(sent.sort, page, await this.#readAgain(key, options));
+        }
+        goOnAt(sent === page.rows.at(-1) ? page.next : boundAfter(range, sent.sort));
+        if (row.values.length > 0) yield row;
+      }
+      goOnAt(page.next);
+    }
+  }
+
+  /** In a session, a row that is behind what the client has seen is read as a get would. */
+  #readAgain(key: Key, options: RangeOptions): Promise<Values> {
+    return this.#executor.whole(options, (timed) =>
+      this.#reader.read(this.#reader.newGet(key, timed, undefined), timed),
+    );
+  }
+
+  async *#pages(asked: GroupRange, options: RangeOptions): AsyncGenerator<RowsReply, void, void> {
+    const { group } = asked;
+    const { r, strict, degraded, mode } = this.#reader.newGet(group, options, 'one-owner');
+    const how = {
+      type: 'range',
+      group,
+      r,
+      strict,
+      degraded: degraded !== undefined,
+      mode,
+    } as const;
+    let { range } = asked;
+    let left = options.limit ?? Infinity;
+    let rowsMax = options.limit ?? FIRST_PAGE_ROWS;
+    while (left > 0 && !isEmptyRange(range)) {
+      const limit = Math.min(left, options.pageSize ?? Math.min(rowsMax, RANGE_LIMIT_MAX));
+      const request = { ...how, range, limit };
+      const reply = await this.#executor.whole(options, (timed) =>
+        this.#executor.run((timeoutMs) => ({ ...request, timeoutMs }), timed, { key: group }),
+      );
+      const page = expected(reply, 'rows');
+      yield page;
+      if (page.next === undefined) return;
+      range = restOf(range, page.next);
+      left -= page.rows.length;
+      rowsMax *= PAGE_GROWTH;
+    }
+  }
+}
+
+const isUnknown = ({ outcome }: CoterieError): boolean => outcome === 'unknown';
+
+const rowOf = (
+  sort: string,
+  { node, degraded }: RowsReply,
+  { values, context }: Pick<Values, 'values' | 'context'>,
+): Row => {
+  const reply = { type: 'value', state: 'found', values, context, node, degraded } as ValueReply;
+  return new Row(bytesOfString(sort), reply);
+};

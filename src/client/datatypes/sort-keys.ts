@@ -1,0 +1,67 @@
+/**
+ * Sort keys whose bytes order as their parts do: 2 before 10, earlier before later, -1 before 0.
+ * Several parts are compared one by one, and the key of the first parts is a prefix of the whole.
+ *
+ *   number   1 │ its 64 bits, changed so that they order as unsigned
+ *   date     2 │ the same of its ms since 1970
+ *   text     3 │ UTF-8, with ff after each 00 │ 00 00
+ */
+import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
+import { badArgument } from '../../wire/fields.ts';
+
+export type SortKeyPart = number | Date | string;
+
+const [NUMBER, DATE, TEXT] = [1, 2, 3];
+const NUMBER_BYTES = 8;
+const SIGN = 0x80;
+
+/** Throws CoterieError BAD_ARGUMENT for NaN, an invalid date, or a part of another type. */
+export const sortKey = (...parts: readonly SortKeyPart[]): Uint8Array =>
+  Uint8Array.from(parts.flatMap(bytesOf));
+
+const bytesOf = (part: SortKeyPart): readonly number[] => {
+  if (typeof part === 'string' && !/\p{Cs}/u.test(part)) {
+    const escaped = [...utf8.encode(part)].flatMap((byte) => (byte === 0 ? [0, 0xff] : [byte]));
+    return [TEXT, ...escaped, 0, 0];
+  }
+  const number = part instanceof Date ? part.getTime() : part;
+  if (typeof number !== 'number' || Number.isNaN(number)) {
+    throw badArgument('a part of a sort key', 'a number, a valid date or well-formed text', number);
+  }
+  const bytes = new Uint8Array(NUMBER_BYTES);
+  // Adding 0 turns -0 into 0.
+  new DataView(bytes.buffer).setFloat64(0, number + 0);
+  return [part instanceof Date ? DATE : NUMBER, ...flipped(bytes, number < 0)];
+};
+
+/** All bits of a negative number, and only the sign of any other. */
+const flipped = (bytes: Uint8Array, isNegative: boolean): Uint8Array =>
+  Uint8Array.from(bytes, (byte, at) => (isNegative ? ~byte : at === 0 ? byte ^ SIGN : byte));
+
+/** The parts that `sortKey` was given. Throws CoterieError BAD_ARGUMENT for other bytes. */
+export const sortKeyParts = (sort: Uint8Array): readonly SortKeyPart[] => {
+  const wrong = (): Error => badArgument('a sort key', 'one that sortKey made', sort);
+  const parts: SortKeyPart[] = [];
+  for (let at = 0; at < sort.length;) {
+    const kind = sort[at++];
+    if (kind === TEXT) {
+      const text: number[] = [];
+      for (; sort[at] !== 0 || sort[at + 1] !== 0; at += sort[at] === 0 ? 2 : 1) {
+        if (at >= sort.length) throw wrong();
+        text.push(sort[at]!);
+      }
+      at += 2;
+      try {
+        parts.push(strictUtf8.decode(Uint8Array.from(text)));
+      } catch {
+        throw wrong();
+      }
+    } else if ((kind === NUMBER || kind === DATE) && at + NUMBER_BYTES <= sort.length) {
+      const bytes = flipped(sort.subarray(at, at + NUMBER_BYTES), sort[at]! < SIGN);
+      const number = new DataView(bytes.buffer).getFloat64(0);
+      parts.push(kind === DATE ? new Date(number) : number);
+      at += NUMBER_BYTES;
+    } else throw wrong();
+  }
+  return parts;
+};

@@ -1,0 +1,101 @@
+/** The replicas' side of a range: answers with the rows of a group that this node holds. */
+import { rowKey } from '../../core/base/row-keys.ts';
+import { asAnswer } from '../../core/record/record-bytes.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../../wire/client-messages.ts';
+import type { ReplicaReply, RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { Nursery } from './nursery.ts';
+import { TurnBudget } from './turn-budget.ts';
+
+export type RangeAnswersDependencies = {
+  readonly clock: Clock;
+  readonly clocks: Pick<PeerClocks, 'passedMs'>;
+  readonly trace: Trace;
+  readonly ring: RingView;
+  readonly store: RecordStore;
+  readonly replica: Replica;
+  readonly completeness: Completeness;
+  readonly rounds: ReapRounds;
+  readonly nursery: Pick<Nursery, 'isStopped'>;
+};
+
+export type RowsOrRefusal = RowsAnswer | Extract<ReplicaReply, { readonly type: 'refused' }>;
+
+/** The rows that one turn of the event loop reads before other requests are served. */
+const ROWS_PER_TURN = 1000;
+/** A read costs as much as this many rows besides its own, and so do this many bytes as one. */
+const ROWS_PER_READ = 10;
+const BYTES_PER_ROW = 1024;
+/** More would wait longer than their clients do. */
+const WAITING_MAX = 512;
+
+export class RangeAnswers {
+  readonly #dependencies: RangeAnswersDependencies;
+  readonly #reads: TurnBudget;
+
+  constructor(dependencies: RangeAnswersDependencies) {
+    this.#dependencies = dependencies;
+    this.#reads = new TurnBudget(dependencies.clock, ROWS_PER_TURN);
+  }
+
+  /** Calls `reply` at once, or in a later turn. */
+  answer(question: RowsQuestion, reply: (answer: RowsOrRefusal) => void): void {
+    const { request } = question;
+    if (this.#reads.size >= WAITING_MAX) {
+      return reply({ type: 'refused', request, code: 'OVERLOADED' });
+    }
+    const { nursery, trace } = this.#dependencies;
+    this.#reads.add(() => {
+      // The storage may be closed by now.
+      if (nursery.isStopped) return 0;
+      try {
+        const answer = this.#read(question);
+        reply(answer);
+        return workOf(answer);
+      } catch (error) {
+        trace.log('error', 'range.crashed', { error: String(error) });
+        reply({ type: 'refused', request, code: 'INTERNAL' });
+        return ROWS_PER_READ;
+      }
+    });
+  }
+
+  #read(question: RowsQuestion): RowsOrRefusal {
+    const { ring, store, replica, completeness, clocks, rounds } = this.#dependencies;
+    const { request, read, group, count } = question;
+    const most = {
+      records: Math.max(1, Math.min(count, RANGE_LIMIT_MAX)),
+      bytes: RANGE_PAGE_BYTES,
+    };
+    const { rows: held, last } = store.rowsOfGroup(group, question, most);
+    const passedMs = clocks.passedMs();
+    const rows: RowsAnswer['rows'][number][] = [];
+    for (const { sort, record } of held) {
+      // The replica gives a damaged row up, and its partition is no longer complete.
+      if (record === 'corrupt') replica.readDamaged(rowKey(group, sort));
+      else rows.push({ sort, record: asAnswer(record, 'with-values', passedMs) });
+    }
+    const { partition } = ring.placeOf(group);
+    const role = ring.isOwner(partition) ? 'owner' : 'fallback';
+    // C7: an owner that may lack acknowledged writes must not say that a row does not exist.
+    if (role === 'owner' && !completeness.isComplete(partition)) {
+      return { type: 'refused', request, code: 'NOT_READY' };
+    }
+    return { type: 'rows', request, read, role, round: rounds.current, rows, last };
+  }
+}
+
+const workOf = (answer: RowsOrRefusal): number => {
+  let work = ROWS_PER_READ;
+  if (answer.type === 'rows') {
+    for (const { record } of answer.rows) work += 1 + record.length / BYTES_PER_ROW;
+  }
+  return work;
+};
