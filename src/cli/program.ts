@@ -18,6 +18,7 @@ const HOMES: readonly Home[] = [
     names: ['get', 'put', 'delete', 'scan'],
     load: async () => (await import('./data/data.ts')).addDataCommands,
   },
+  { names: ['range'], load: async () => (await import('./data/range.ts')).addRangeCommand },
   { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
   { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
   {

@@ -23,7 +23,7 @@ import { suite } from '../suite.ts';
 const browser = suite('the browser client');
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUNDLE = readFileSync(join(ROOT, 'dist/client/coterie.js'));
-const GZIPPED_BYTES_MAX = 35_000;
+const GZIPPED_BYTES_MAX = 40_000;
 
 /** What the page is served, by path: as an application would have it. */
 const FILES: Readonly<Record<string, readonly [type: string, body: string | Buffer]>> = {
@@ -145,6 +145,25 @@ it('makes siblings in the page and merges them there', async ({ page, urls }) =>
     away: 'never-seen',
     gone: 'deleted',
   });
+});
+
+it('pages through a group with a cursor, and deletes a range', async ({ page, urls }) => {
+  const seen = await page.evaluate(async (nodes) => {
+    const { connect: open, sortKey } = globalThis.coterie;
+    const db = open(nodes);
+    for (const n of [10, 2, 1]) await db.put(['list', sortKey(n)], `item ${n}`);
+    const read = async (rows) => {
+      const texts = [];
+      for await (const row of rows) texts.push(row.text());
+      return texts;
+    };
+    const start = db.range('list', { limit: 2 });
+    const pages = [await read(start), await read(db.range('list', { cursor: start.cursor }))];
+    const { deleted } = await db.deleteRange('list');
+    await db.close();
+    return { pages, deleted };
+  }, urls);
+  assert.deepEqual(seen, { pages: [['item 1', 'item 2'], ['item 10']], deleted: 3 });
 });
 
 it('keeps carts that two pages edit at once, and Node reads them', async ({ page, urls }) => {

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';
-import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import { escapedOption, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OfNode, OperatorFlags } from './operator.ts';
@@ -39,13 +39,14 @@ export const addExplainCommands = (program: Command): void => {
     .description(
       'show where a key is stored, its versions on each node and its recent requests, but not its value',
     )
+    .addOption(sortOption())
     .addOption(escapedOption())
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(
         flags,
         (client) =>
           fromNodes<Explained>(client, { ...flags, everyNode: true }, 'key.explain', {
-            key: keyFrom(key, flags),
+            key: keyOrRowFrom(key, flags),
           }),
         explainText,
       ),

@@ -9,7 +9,13 @@ import { parseNodeAddress } from '../../core/input/addresses.ts';
 import { parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
-import { escapedOption, keyFrom, keyPrintedAs } from '../shared/key-input.ts';
+import {
+  escapedOption,
+  keyFrom,
+  keyOrRowFrom,
+  keyPrintedAs,
+  sortOption,
+} from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
@@ -33,7 +39,11 @@ type DataFlags = KeyFlags & {
   readonly raw?: boolean;
 };
 
-type ScanFlags = DataFlags & { readonly partition?: number; readonly limit?: number };
+type ScanFlags = DataFlags & {
+  readonly partition?: number;
+  readonly limit?: number;
+  readonly groups?: boolean;
+};
 
 const DEFAULT_URL = 'ws://127.0.0.1:7400';
 
@@ -49,6 +59,7 @@ export const addDataCommands = (program: Command): void => {
       '--raw',
       'print the bytes of the one value and no newline; exit 3 if there are siblings',
     )
+    .addOption(sortOption())
     .addOption(escapedOption())
     .action((key: string, flags: DataFlags) =>
       withClient(flags, (client) => get(client, key, flags)),
@@ -67,7 +78,7 @@ export const addDataCommands = (program: Command): void => {
     )
     .option('--if-absent', 'write only if the key has no value')
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
-      const key = keyFrom(text, flags);
+      const key = keyOrRowFrom(text, flags);
       const { valueFrom } = await import('./value-input.ts');
       const value = await valueFrom(argument, flags.file);
       await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
@@ -79,13 +90,14 @@ export const addDataCommands = (program: Command): void => {
       'delete the current values of a key, or with --context those that an earlier get returned',
     )
     .action(async (text: string, flags: DataFlags) => {
-      const key = keyFrom(text, flags);
+      const key = keyOrRowFrom(text, flags);
       await withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags))));
       if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
     });
 
   withConnection(program.command('scan').argument('[prefix]'), 'scan cart: --json')
     .description('print the keys, in no order; with a prefix only those that begin with it')
+    .option('--groups', 'print the groups that have rows, not the plain keys')
     .option('--partition <p>', 'only this partition', integer)
     .option('--limit <n>', 'stop after this many', integer)
     .addOption(escapedOption())
@@ -174,6 +186,7 @@ const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
 
 const writeOptions = (command: Command): Command =>
   command
+    .addOption(sortOption())
     .addOption(escapedOption())
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
@@ -207,7 +220,7 @@ const takenAsTyped = (text: string): string =>
 const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
   const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded };
   const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
-  if (printed === undefined) return client.get(typed, options);
+  if (printed === undefined) return client.get(keyOrRowFrom(text, flags), options);
   if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
   const read = await client.get(typed, options);
   const other = await client.get(printed, options).catch((error: unknown) => {
@@ -223,9 +236,19 @@ const readKey = async (client: Client, text: string, flags: DataFlags): Promise<
   return other;
 };
 
-const get = async (client: Client, key: string, flags: DataFlags): Promise<void> => {
+/** The fields that `--json` prints of what was read. */
+export const valuesAsJson = (read: Values): object => {
+  const texts = read.values.map(utf8Of);
+  const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
+  const values = encoding === undefined ? texts : read.values.map(base64);
+  const degraded = read.degraded ? true : undefined;
+  return { values, encoding, state: read.state, context: base64(read.context), degraded };
+};
+
+const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
+  const key = flags.sort === undefined ? text : `${text} --sort ${flags.sort}`;
   if (flags.raw === true && flags.json === true) throw usage('give --raw or --json, not both');
-  const read = await readKey(client, key, flags);
+  const read = await readKey(client, text, flags);
   if (read.degraded)
     note('degraded: too few owners of this key answered, so newer writes may be missing');
   if (flags.raw === true && read.values.length > 1) {
@@ -235,13 +258,8 @@ const get = async (client: Client, key: string, flags: DataFlags): Promise<void>
       EXIT.refused,
     );
   }
-  if (flags.json === true) {
-    const texts = read.values.map(utf8Of);
-    const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
-    const values = encoding === undefined ? texts : read.values.map(base64);
-    const degraded = read.degraded ? true : undefined;
-    print({ values, encoding, state: read.state, context: base64(read.context), degraded });
-  } else {
+  if (flags.json === true) print(valuesAsJson(read));
+  else {
     for (const value of read.values) {
       writeValue(value);
       if (flags.raw !== true) process.stdout.write('\n');
@@ -255,7 +273,7 @@ const get = async (client: Client, key: string, flags: DataFlags): Promise<void>
 
 /** One line per key: its printable form, or a JSON object. */
 const scan = async (client: Client, typed: string | undefined, flags: ScanFlags): Promise<void> => {
-  const { partition, limit = Infinity, json } = flags;
+  const { partition, limit = Infinity, json, groups } = flags;
   if (limit < 0) throw usage(`--limit is at least 0, found ${limit}`);
   const prefix = typed === undefined ? undefined : keyFrom(typed, flags);
   let isEmpty = true;
@@ -266,7 +284,7 @@ const scan = async (client: Client, typed: string | undefined, flags: ScanFlags)
   const progress = new Progress('partitions', count, isShown);
   try {
     for (let each = 0; each < count && left > 0; each++) {
-      for await (const key of client.scan({ prefix, partition: partition ?? each })) {
+      for await (const key of client.scan({ prefix, groups, partition: partition ?? each })) {
         progress.clear();
         isEmpty = false;
         const text = utf8Of(key);
@@ -333,7 +351,7 @@ const usageCodes = new Set<string>([
   'CONTEXT_KEY_MISMATCH',
 ]);
 
-const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
 export const print = (value: unknown): void => {
   process.stdout.write(`${printable(JSON.stringify(value))}\n`);

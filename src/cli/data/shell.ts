@@ -10,8 +10,10 @@ import type { Command } from 'commander';
 import * as library from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { Values } from '../../client/api/values.ts';
+import { Row } from '../../client/api/ranges.ts';
 import { withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
+import { showBytes } from '../../core/base/ids.ts';
 
 type ShellFlags = ConnectionFlags & { readonly history?: string };
 
@@ -117,5 +119,6 @@ const shown = (value: unknown): string => {
     const text = Buffer.from(each).toString();
     return Buffer.from(text).equals(each) ? text : each;
   });
-  return `${state} ${inspect(siblings, { colors })}`;
+  const sort = value instanceof Row ? `${showBytes(value.sort)}: ` : '';
+  return `${sort}${state} ${inspect(siblings, { colors })}`;
 };

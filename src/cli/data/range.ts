@@ -1,0 +1,92 @@
+/** `coterie range`: the rows of a group, in order. */
+import { once } from 'node:events';
+import type { Command } from 'commander';
+import type { Client, Row } from '../../client/index.ts';
+import { showBytes } from '../../core/base/ids.ts';
+import { integer, usage } from '../shared/exit.ts';
+import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { note, utf8Of } from '../shared/terminal.ts';
+import { base64, print, valuesAsJson, withClient, withConnection } from './data.ts';
+import type { ConnectionFlags } from './data.ts';
+
+/** The flags that `withBounds` adds. */
+export type BoundFlags = KeyFlags & {
+  readonly from?: string;
+  readonly to?: string;
+  readonly prefix?: string;
+};
+
+type RangeFlags = ConnectionFlags &
+  BoundFlags & {
+    readonly reverse?: boolean;
+    readonly limit?: number;
+    readonly cursor?: string;
+    readonly r?: number;
+    readonly strict?: boolean;
+    readonly degraded?: boolean;
+  };
+
+export const addRangeCommand = (program: Command): void => {
+  const examples = ['range room:7', 'range readings:42 --reverse --limit 50 --json'];
+  withConnection(withBounds(program.command('range').argument('<group>')), ...examples)
+    .description('print the rows of a group in the order of their sort keys, a line for each value')
+    .option('--reverse', 'from the highest sort key to the lowest')
+    .option('--limit <n>', 'stop after this many rows, and print a cursor if more follow', integer)
+    .option('--cursor <cursor>', 'go on where an earlier range stopped')
+    .option('--r <r>', 'replicas that must answer', integer)
+    .option('--strict', 'count only the owners of the group, not fallback nodes')
+    .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
+    .addOption(escapedOption())
+    .action((group: string, flags: RangeFlags) =>
+      withClient(flags, (client) => printRange(client, group, flags)),
+    );
+};
+
+export const withBounds = (command: Command): Command =>
+  command
+    .option('--from <sort>', 'the lowest sort key; it is included')
+    .option('--to <sort>', 'end before this sort key')
+    .option('--prefix <sort>', 'only sort keys that begin with this');
+
+export const boundsFrom = (
+  flags: BoundFlags,
+): Readonly<Record<'from' | 'to' | 'prefix', Uint8Array | undefined>> => {
+  const bytesOf = (text?: string): Uint8Array | undefined =>
+    text === undefined ? undefined : keyFrom(text, flags);
+  return { from: bytesOf(flags.from), to: bytesOf(flags.to), prefix: bytesOf(flags.prefix) };
+};
+
+const printRange = async (client: Client, group: string, flags: RangeFlags): Promise<void> => {
+  const { reverse, limit, cursor, r, strict, degraded, json } = flags;
+  if (limit !== undefined && limit < 1) throw usage(`--limit is at least 1, found ${limit}`);
+  const options = { ...boundsFrom(flags), reverse, limit, cursor, r, strict, degraded };
+  const rows = client.range(keyFrom(group, flags), options);
+  let isDegraded = false;
+  for await (const row of rows) {
+    isDegraded ||= row.degraded;
+    if (json === true) print(rowAsJson(row));
+    else process.stdout.write(rowAsText(row));
+    // A slow reader must not make a large group pile up in memory.
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+  }
+  if (isDegraded) note('degraded: too few owners answered, so newer writes may be missing');
+  if (rows.cursor === undefined) return;
+  if (json === true) print({ cursor: rows.cursor });
+  else note(`more rows may follow: --cursor ${rows.cursor}`);
+};
+
+/** A line for each sibling: the sort key, a tab and the value, both escaped. */
+export const rowAsText = ({ sort, values }: Row): string =>
+  values.map((value) => `${showBytes(sort)}\t${valueAsLine(value)}\n`).join('');
+
+/** Quotes stay as they are, so that JSON can be read. */
+const valueAsLine = (value: Uint8Array): string =>
+  showBytes(value).replace(/\\./g, (escape) => (escape === '\\"' ? '"' : escape));
+
+export const rowAsJson = (row: Row): object => {
+  const text = utf8Of(row.sort);
+  const sort =
+    text === undefined ? { sort: base64(row.sort), sortEncoding: 'base64' } : { sort: text };
+  return { ...sort, ...valuesAsJson(row) };
+};

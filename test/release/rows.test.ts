@@ -1,0 +1,70 @@
+/** Rows that were stored once open whole, from a data directory and from a backup of format 2. */
+import * as assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import * as library from '../../src/client/index.ts';
+import { startNode } from '../../src/index.ts';
+import { suite } from '../suite.ts';
+import { ROOT, buildAt, keptOf } from './build.ts';
+import { checkRows, textsIn } from './sample-rows.ts';
+
+const rows = suite('stored rows');
+const kept = keptOf('rows');
+const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'));
+
+const run = async (...args) => {
+  const { code, stdout, stderr } = await buildAt(ROOT).cli(args);
+  assert.equal(code, 0, stdout + stderr);
+};
+
+/** Runs `body` with an empty folder and a way to start a node in it. */
+const inScratch = async (body) => {
+  const dir = mkdtempSync(join(tmpdir(), 'coterie-rows-'));
+  let node;
+  try {
+    await body(
+      dir,
+      async (options) => (node = await startNode({ logLevel: 'silent', ...options })),
+    );
+  } finally {
+    await node?.stop();
+    rmSync(dir, { recursive: true, force: true });
+  }
+};
+
+rows('a data directory opens whole, and takes its cursors and contexts', () =>
+  inScratch(async (dataDir, start) => {
+    const file = gunzipSync(readFileSync(join(kept, 'stopped.mdb.gz')));
+    writeFileSync(join(dataDir, 'coterie.mdb'), file);
+    await run('verify', dataDir);
+    const db = (await start({ dataDir })).client();
+    await checkRows(db, library);
+    const { context, cursor } = readJson(kept, 'facts.json');
+    assert.deepEqual(await textsIn(db.range('room', { cursor })), ['is carol']);
+    await db.put(['room', 'alice'], 'both', { context: Buffer.from(context, 'base64') });
+    assert.equal((await db.get(['room', 'alice'])).text(), 'both');
+  }),
+);
+
+rows('a backup is restored into another ring, whose own backup has the same format', () =>
+  inScratch(async (dir, start) => {
+    const node = await start({ dataDir: join(dir, 'data'), partitions: 1 });
+    await run('restore', join(kept, 'backup'), '--url', node.url);
+    await checkRows(node.client(), library);
+    await run('backup', join(dir, 'backup'), '--url', node.url);
+    await run('verify', join(dir, 'backup'));
+    for (const folder of [kept, dir]) {
+      const { format, features } = readJson(folder, 'backup', 'manifest.json');
+      assert.deepEqual([format, features], [2, ['groups']]);
+    }
+    // This is how the command of the first release asks.
+    await assert.rejects(node.client().admin('backup.read', { partition: 0 }), {
+      code: 'UNSUPPORTED_VERSION',
+      message: /use the feature groups/,
+    });
+  }),
+);
+
+rows.run();
