@@ -12,7 +12,7 @@ import {
   lapsesAt,
   nearAmong,
   toPing,
-  usualRoundTripMs,
+  usualRoundTrips,
 } from '../src/core/ring/suspicion.ts';
 import type {
   Health,
@@ -73,9 +73,9 @@ export const failureDetectorMachine = setup({
       const nowMs = ports.monotonicMs();
       const lapses = lapsesAt(context.lapses, nowMs - lookedAtMs, tickMs, limits);
       const signs = ports.signs();
-      const usualMs = usualRoundTripMs(signs);
+      const usualMs = usualRoundTrips(signs);
       const table = new Map<NodeId, Health>(
-        signs.map((each) => [each.node, healthOf(each, lapses, limits, usualMs)]),
+        signs.map((each) => [each.node, healthOf(each, lapses, limits, usualMs.get(each.site))]),
       );
       const isUp = (node: NodeId): boolean =>
         table.get(node) === 'healthy' || (table.get(node) === 'suspect' && up.has(node));

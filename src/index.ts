@@ -35,7 +35,7 @@ import type { NodeOptions } from './server/node-options.ts';
 import { Node } from './node/node.ts';
 import type { NodeParts } from './node/node-parts.ts';
 import { configWith } from './node/config/settings.ts';
-import type { Ring } from './node/ring/ring-view.ts';
+import type { Ring } from './node/ring/rings.ts';
 import { OF_THE_CLUSTER } from './node/config/live-settings.ts';
 import { parsePrefixDefaults } from './node/coordinator/prefix-defaults.ts';
 import { Incidents } from './node/telemetry/incidents.ts';

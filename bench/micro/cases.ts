@@ -27,7 +27,8 @@ import {
   write,
 } from '../../src/core/record/record.ts';
 import type { CausalContext, RecordOfKey } from '../../src/core/record/record.ts';
-import { RingView, ringOf } from '../../src/node/ring/ring-view.ts';
+import { RingView } from '../../src/node/ring/ring-view.ts';
+import { ringOf } from '../../src/node/ring/rings.ts';
 import type { ValueReply } from '../../src/wire/client-messages.ts';
 import { readCbor } from '../../src/wire/gate.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../src/wire/peer-codec.ts';
@@ -60,7 +61,7 @@ const history = [
     })),
   }),
 ];
-const ring = ringOf(placeHistory(history), new Map());
+const ring = ringOf(placeHistory(history), () => new Map(), nodeId('n0'));
 const view = new RingView(nodeId('n0'), nodeDigest, ring);
 const anyKey = turning(keys);
 const anyPartition = turning(Array.from({ length: 256 }, (_, i) => partitionId(i)));

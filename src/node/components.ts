@@ -21,6 +21,8 @@ import { ReadRepairs } from './coordinator/read-repairs.ts';
 import { Router } from './coordinator/router.ts';
 import { Scans } from './coordinator/scans.ts';
 import { Ranges } from './coordinator/ranges.ts';
+import { relayWrite } from './coordinator/site-relays.ts';
+import { SiteRequests } from './coordinator/site-requests.ts';
 import { AnnouncedFeatures } from './membership/announced-features.ts';
 import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
@@ -37,6 +39,7 @@ import { countingFailedReads } from './scrub/disk-damage.ts';
 import { META } from './storage/meta-rows.ts';
 import { RecordStore } from './storage/record-store.ts';
 import { Witness } from './storage/witness.ts';
+import { Pulls } from './streaming/pulls.ts';
 import { Rebuild } from './streaming/rebuild.ts';
 import { Incidents } from './telemetry/incidents.ts';
 import { Meters } from './telemetry/meters.ts';
@@ -68,12 +71,14 @@ export type Components = NodeBasics &
     readonly ring: RingView;
     readonly movePause: MovePause;
     readonly features: ClusterFeatures;
+    readonly announced: AnnouncedFeatures;
     readonly peers: Peers;
     readonly clocks: PeerClocks;
     readonly witness: Witness;
     readonly store: RecordStore;
     readonly completeness: Completeness;
     readonly rebuild: Rebuild;
+    readonly pulls: Pulls;
     readonly rounds: ReapRounds;
     readonly replica: Replica;
     readonly admission: AdmissionDesk;
@@ -81,6 +86,7 @@ export type Components = NodeBasics &
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
     readonly router: Router;
+    readonly sites: SiteRequests;
     readonly scans: Scans;
     readonly ranges: Ranges;
   };
@@ -228,6 +234,7 @@ export const composeComponents = (
       node: self,
       start,
       ...support,
+      site: parts.place?.site,
     }),
     featureRefusal: (hello) => {
       announced.record(hello);
@@ -242,7 +249,7 @@ export const composeComponents = (
     digests: () => [
       clocks.question(),
       { type: 'gossip.digest', digest: digestOf(map.book) },
-      map.registers.comparison(),
+      ...map.comparisons(),
     ],
     besides: (node, messages) => witness.besides(node, messages),
     receive: hooks.receive,
@@ -272,6 +279,10 @@ export const composeComponents = (
   };
   const coordinators = new CoordinatorPorts({
     ...shared,
+    minted: (request, put, minted) => {
+      if (ring.inForce.otherSites.length === 0) return;
+      relayWrite(shared, put, minted, rounds.ofRequest(request));
+    },
     madeDurable: (key) => {
       for (const owner of ring.ownersOf(key)) {
         if (owner === self) continue;
@@ -279,8 +290,10 @@ export const composeComponents = (
       }
     },
   });
+  const sites = new SiteRequests(shared);
   const router = new Router({
     ...shared,
+    sites,
     ports: coordinators,
     prefixDefaults,
     busyMs: parts.busyMs,
@@ -298,7 +311,10 @@ export const composeComponents = (
     map,
     movePause,
     rebuild,
+    pulls: new Pulls(() => tell('streams', { type: 'streams.wanted' })),
     features,
+    announced,
+    sites,
     peers,
     witness,
     coordinators,

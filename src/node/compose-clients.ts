@@ -8,6 +8,7 @@ import type { Components } from './components.ts';
 import { clientHandler } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
+import { siteRefusal } from './coordinator/refusals.ts';
 
 export type Clients = {
   /** Also serves clients in this process. */
@@ -27,6 +28,7 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     features: components.features,
     ranges: components.ranges,
     cluster: () => map.cluster,
+    siteRefusal: () => siteRefusal(map.ring),
     ring: () => ringReply(map, { ...config, prefixDefaults }),
     traced: watch?.traced.bind(watch),
   });

@@ -56,10 +56,14 @@ export const dispatcher = (
     }
   };
 
+type RecordCarrier = 'write' | 'relay' | 'site.write' | 'deliver' | 'surrender' | 'page';
+
 const carriesRecords = (
   message: PeerMessage,
-): message is Extract<PeerMessage, { type: 'write' | 'deliver' | 'surrender' | 'page' }> =>
+): message is Extract<PeerMessage, { type: RecordCarrier }> =>
   message.type === 'write' ||
+  message.type === 'relay' ||
+  message.type === 'site.write' ||
   message.type === 'deliver' ||
   message.type === 'surrender' ||
   message.type === 'page';

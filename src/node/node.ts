@@ -33,7 +33,7 @@ import type { NodeParts } from './node-parts.ts';
 import type { RecordStore } from './storage/record-store.ts';
 import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
-import type { Reply } from './peers/peers.ts';
+import type { Reply } from './peers/peers-parts.ts';
 import type { RingView } from './ring/ring-view.ts';
 import type { NodeState, Status } from './telemetry/status.ts';
 import { createSupervisor } from './supervision.ts';
@@ -54,6 +54,7 @@ export class Node {
   #state: NodeState = 'joining';
   /** Its state before a removal, which the history may still undo. */
   #asMember: 'joining' | 'serving' = 'joining';
+  #wasSiteGone = false;
   #onStopped: (() => void) | undefined;
 
   /** Throws Error if the storage belongs to another node id. */
@@ -255,6 +256,9 @@ export class Node {
       } else if (nodes.length > 0) this.#components.peers.forget(node);
     }
     if (this.#components.map.isRetired(self)) return this.#retire('the history');
+    const { isSiteGone } = this.#components.ring;
+    if (isSiteGone && !this.#wasSiteGone) this.clientPort.announceGoingAway();
+    this.#wasSiteGone = isSiteGone;
     const isStopping = this.#state === 'draining' || this.#state === 'stopped';
     if (this.#components.ring.isRemoved(self)) {
       if (!isStopping) this.#state = this.#components.ring.hasLeft(self) ? 'left' : 'removed';

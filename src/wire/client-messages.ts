@@ -83,6 +83,7 @@ export type GetRequest = {
   readonly strict: boolean;
   /** Absent: the get fails unless R answers count. */
   readonly degraded?: Degradation | undefined;
+  readonly scope?: PutCommand['scope'];
   readonly timeoutMs: number;
   /** Absent: the default of the key's prefix. */
   readonly mode?: PutCommand['mode'] | undefined;

@@ -14,11 +14,11 @@ import { ByteWriter } from '../core/base/byte-writer.ts';
 import { plainView } from '../core/base/bytes.ts';
 import { isErrorCode } from '../core/base/errors.ts';
 import type { ErrorDetails } from '../core/base/errors.ts';
-import { isFeatureName } from '../core/ring/features.ts';
-import { isPutId, isStartId } from '../core/base/ids.ts';
+import { isPutId } from '../core/base/ids.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { ListedKey } from '../core/quorum/key-page.ts';
-import type { Announcement, Founder, MembershipEvent } from '../core/ring/members.ts';
+import type { Announcement } from '../core/ring/members.ts';
+import { isSiteId } from '../core/ring/sites.ts';
 import {
   bytes,
   finite,
@@ -39,8 +39,10 @@ import {
 } from './binary.ts';
 import type { Form } from './binary.ts';
 import { decodeCbor, encodeCbor } from './cbor.ts';
+import { event, features, siteName, start } from './event-form.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
+import { SITE_SHAPES } from './site-messages.ts';
 
 /** Only a frame of a single message is larger. */
 const FRAME_BYTES_WANTED = 1024 * 1024;
@@ -74,7 +76,7 @@ const detail: Form<ErrorDetails[string]> = {
   },
 };
 
-const put = object<PutCommand>({
+const put = object<Omit<PutCommand, 'scope'>>({
   key,
   value,
   contexts: list(bytes),
@@ -104,37 +106,7 @@ const adminAnswer = variants<Extract<PeerMessage, { type: 'admin.answered' }>['a
 
 const announcement = object<Announcement>({ node, incarnation: uint, address: text });
 
-const start = textOf('a start id', isStartId);
-
-const features = list(textOf('a feature name', isFeatureName));
-
-const head = {
-  lamport: uint,
-  issuer: node,
-  life: optional(start),
-  sequence: uint,
-  issuedAtMs: finite,
-};
-const event = variants<MembershipEvent>({
-  create: {
-    ...head,
-    clusterName: text,
-    n: uint,
-    partitions: uint,
-    placement: oneOf(1),
-    founders: list(object<Founder>({ id: node, zone: text, weight: finite })),
-  },
-  join: { ...head, node, zone: text, weight: finite },
-  leave: { ...head, node },
-  remove: { ...head, node },
-  left: { ...head, node },
-  replace: { ...head, node, by: node },
-  'set-weight': { ...head, node, weight: finite },
-  'set-zone': { ...head, node, zone: text },
-  'set-n': { ...head, n: uint },
-  gone: { ...head, node },
-  enable: { ...head, features },
-});
+const site = optional(textOf('a site id', isSiteId));
 
 const record = object<KeyedRecord>({ key, record: bytes });
 const hashed = object<KeyedHash>({ key, hash: bytes });
@@ -165,6 +137,7 @@ const message = variants<PeerMessage>({
     proof: optional(bytes),
     features: optional(features),
     holdsFeatures: optional(flag),
+    site: optional(siteName),
   },
   ping: { sentAtMs: optional(finite) },
   pong: { sentAtMs: optional(finite), wallMs: optional(finite) },
@@ -174,7 +147,7 @@ const message = variants<PeerMessage>({
   written: { form: written },
   answer: { form: answer },
   refused: { request: uint, code: errorCode },
-  forward: { request: uint, put, cause },
+  forward: { request: uint, put, cause, scope: optional(oneOf('site', 'all')) },
   forwarded: { request: uint, reply: putReply },
   'gossip.digest': { digest: text },
   'gossip.known': { known: mapOf(uint), announcements: list(announcement), answer: flag },
@@ -195,8 +168,8 @@ const message = variants<PeerMessage>({
   'inspect.ask': { viewer: text, ask: plain },
   'inspect.tell': { viewer: text, tell: plain },
   proof: { proof: bytes },
-  'registers.digest': { digest: bytes },
-  'registers.known': { registers: bytes, answer: flag },
+  'registers.digest': { digest: bytes, site },
+  'registers.known': { registers: bytes, answer: flag, site },
   offer: { batch: uint, partition: uint, version: uint, entries: list(hashed) },
   'offer.answered': { batch: uint, wanted: list(uint) },
   'offer.refused': { batch: uint },
@@ -267,6 +240,7 @@ const message = variants<PeerMessage>({
     rows: list(sentRow),
     last: optional(sortKey),
   },
+  ...SITE_SHAPES,
 });
 
 /**

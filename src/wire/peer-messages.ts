@@ -2,6 +2,7 @@
  * The messages between nodes. Every protocol here survives loss, duplication and reordering:
  * answers name their request, and everything is idempotent.
  */
+import type { SiteMessage } from './site-messages.ts';
 import type { GossipMessage } from '../core/ring/gossip.ts';
 import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
@@ -35,6 +36,8 @@ export type Hello = {
   /** The cluster features that its release supports, and whether it holds them back (RULES B6). */
   readonly features?: readonly string[];
   readonly holdsFeatures?: boolean;
+  /** The site that the node was started for, if it names one. */
+  readonly site?: string | undefined;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */
@@ -98,6 +101,9 @@ export type ReplicaReply =
     }
   | { readonly type: 'refused'; readonly request: RequestId; readonly code: ErrorCode };
 
+/** `all`: the quorum of every site is asked for, not only that of the coordinator's (RULES E3). */
+export type Scope = 'site' | 'all';
+
 export type PutCommand = {
   readonly key: Key;
   readonly value: Uint8Array | 'tombstone';
@@ -115,6 +121,8 @@ export type PutCommand = {
   readonly w?: number | undefined;
   readonly dw?: number | undefined;
   readonly strict: boolean;
+  /** Absent: `site`. */
+  readonly scope?: Scope | undefined;
   readonly timeoutMs: number;
 };
 
@@ -136,7 +144,13 @@ export type FailedReply = {
 
 /** Hands a put to a node of the key's preference list, which coordinates it. */
 export type Forwarding =
-  | (Caused & { readonly type: 'forward'; readonly request: RequestId; readonly put: PutCommand })
+  | (Caused & {
+      readonly type: 'forward';
+      readonly request: RequestId;
+      readonly put: PutCommand;
+      /** The put's, which its own form has no room for. */
+      readonly scope?: Scope | undefined;
+    })
   | { readonly type: 'forwarded'; readonly request: RequestId; readonly reply: PutReply };
 
 /** Hinted handoff: delivers a batch of records to the owner they were meant for. */
@@ -225,14 +239,18 @@ export type AdminRelaying =
     };
 
 /** Gossip of who owns what right now (RULES C1); `registers` come from `encodeRegisters`. */
-export type RegisterGossip =
+export type RegisterGossip = {
+  /** The id of their site; absent for `default`. */
+  readonly site?: string;
+} & (
   | { readonly type: 'registers.digest'; readonly digest: Uint8Array }
   | {
       readonly type: 'registers.known';
       readonly registers: Uint8Array;
       /** Whether the receiver should answer with what it knows. */
       readonly answer: boolean;
-    };
+    }
+);
 
 /**
  * The partitions, as bits, that the sender owns but may not answer reads of yet, for example after
@@ -454,4 +472,5 @@ export type PeerMessage =
   | Reaping
   | LinkIdle
   | PeerDown
+  | SiteMessage
   | Heartbeat;

@@ -35,6 +35,7 @@ type SimulateFlags = {
   readonly operations?: number;
   readonly faults: string;
   readonly limits?: string;
+  readonly sites?: boolean;
   readonly onlyStrikes?: string;
   readonly onlyOperations?: string;
   readonly jobs?: number;
@@ -84,6 +85,8 @@ export const addSimulateCommand = (program: Command): void => {
     .option('--clients <count>', 'clients at once (default: 6 to 14, by seed)', integer)
     .option('--operations <count>', 'operations of a run', integer)
     .option('--faults <mix>', 'all, none, or kinds separated by commas', 'all')
+    .option('--sites', 'several sites in every run (default: in one of five)')
+    .option('--no-sites', 'one site in every run')
     .option('--limits <which>', 'roomy or tiny: size limits for version vectors and put ids')
     .option(
       '--only-strikes <numbers>',
@@ -137,6 +140,7 @@ const wishesOf = (flags: SimulateFlags): ScenarioOptions => {
   return asUsage(() => {
     const wishes = {
       ...{ nodes, n, keys, clients, operations },
+      sites: flags.sites,
       limits: parseChoice(limits, ['roomy', 'tiny']) ?? limits,
       faults: parseChoice(faults, ['all', 'none']) ?? kindsIn(faults),
       onlyStrikes: onlyStrikes === undefined ? undefined : parseList(onlyStrikes),

@@ -4,21 +4,24 @@
  * one for good once all of them do.
  */
 import type { NodeId } from '../base/ids.ts';
+import { namesSite } from './members.ts';
 import type { History } from './members.ts';
 
 /** Partitions move as streams of pages (RULES C10). */
 export const STREAMS = 'streams';
 /** Keys may be a group and a sort key, and be read in ranges (RULES G). */
 export const GROUPS = 'groups';
+/** The cluster may have several sites (RULES E). */
+export const SITES = 'sites';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS, GROUPS];
+export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES];
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS];
+const SAME_RECORDS: readonly string[] = [STREAMS, SITES];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>
@@ -27,10 +30,11 @@ export const neededForRecords = (enabled: readonly string[]): readonly string[] 
 export const isFeatureName = (name: unknown): name is string =>
   typeof name === 'string' && /^[a-z][a-z0-9-]{0,31}$/.test(name);
 
-/** The features that `history` has enabled, sorted. */
+/** The features that `history` has enabled, sorted. An event that names a site implies two. */
 export const enabledIn = (history: History): readonly string[] => {
   const named = history.flatMap((event) => (event.type === 'enable' ? event.features : []));
-  return [...new Set(named)].sort();
+  const implied = history.some(namesSite) ? [SITES, STREAMS] : [];
+  return [...new Set([...named, ...implied])].sort();
 };
 
 /** Those of `needed` that are not in `supported`. */

@@ -4,9 +4,17 @@
  */
 import { isNodeId, nodeId } from '../base/ids.ts';
 import type { NodeId, StartId } from '../base/ids.ts';
+import { DEFAULT_SITE, isSiteName, nameOfSite, newSite } from './sites.ts';
+import type { Homes, Site } from './sites.ts';
 
 /** A founder, as named in the bootstrap list. */
-export type Founder = { readonly id: NodeId; readonly zone: string; readonly weight: number };
+export type Founder = {
+  readonly id: NodeId;
+  readonly zone: string;
+  readonly weight: number;
+  /** Absent: `default`. */
+  readonly site?: string;
+};
 
 type EventHead = {
   /** 1 + the highest lamport its issuer had seen. */
@@ -33,12 +41,16 @@ export type MembershipEvent = EventHead &
         /** The version of the placement fold that this cluster runs. */
         readonly placement: 1;
         readonly founders: readonly Founder[];
+        /** Sorted by name; absent if all founders are in `default`. */
+        readonly sites?: readonly Pick<Site, 'name' | 'n'>[];
       }
     | {
         readonly type: 'join';
         readonly node: NodeId;
         readonly zone: string;
         readonly weight: number;
+        /** Absent: `default`. */
+        readonly site?: string;
       }
     | { readonly type: 'leave' | 'remove'; readonly node: NodeId }
     /** Issued by the leaving node itself: it holds nothing and will never accept anything again. */
@@ -48,7 +60,16 @@ export type MembershipEvent = EventHead &
     | { readonly type: 'replace'; readonly node: NodeId; readonly by: NodeId }
     | { readonly type: 'set-weight'; readonly node: NodeId; readonly weight: number }
     | { readonly type: 'set-zone'; readonly node: NodeId; readonly zone: string }
-    | { readonly type: 'set-n'; readonly n: number }
+    /** Without `site`: of all sites. */
+    | { readonly type: 'set-n'; readonly n: number; readonly site?: string }
+    | {
+        readonly type: 'add-site';
+        readonly site: string;
+        readonly n: number;
+        readonly nodes: readonly Omit<Founder, 'site'>[];
+      }
+    /** All nodes of the site leave, or are removed. */
+    | { readonly type: 'leave-site' | 'remove-site'; readonly site: string }
     /** Every node has announced these cluster features: from now on they may be used (B6). */
     | { readonly type: 'enable'; readonly features: readonly string[] }
   );
@@ -76,7 +97,12 @@ export type Member = {
 };
 
 export type Membership = {
+  /** Of all sites. */
   readonly members: readonly Member[];
+  /** The sites that have members, oldest first. */
+  readonly sites: readonly Site[];
+  readonly homes: Homes;
+  /** The N of a site that is given none. */
   readonly n: number;
   readonly partitions: number;
   /** Ids that can never be members again. */
@@ -108,10 +134,16 @@ export const creationEvent = (settings: {
   readonly n: number;
   readonly partitions: number;
   readonly founders: readonly Founder[];
+  /** The N of the sites in which it is not `n`. */
+  readonly siteN?: Readonly<Record<string, number>> | undefined;
 }): MembershipEvent => {
   const founders = [...settings.founders].sort((a, b) => (a.id < b.id ? -1 : 1));
   const issuer = founders[0]?.id;
   if (issuer === undefined) throw new RangeError('a cluster needs at least one founder');
+  const names = [...new Set(founders.map(({ site = DEFAULT_SITE }) => site))].sort();
+  const siteN = new Map(Object.entries(settings.siteN ?? {}));
+  const sites = names.map((name) => ({ name, n: siteN.get(name) ?? settings.n }));
+  const hasSites = names.some((name) => name !== DEFAULT_SITE);
   return {
     type: 'create',
     lamport: 1,
@@ -119,10 +151,11 @@ export const creationEvent = (settings: {
     sequence: 1,
     issuedAtMs: 0,
     clusterName: settings.clusterName,
-    n: settings.n,
+    n: hasSites ? settings.n : sites[0]!.n,
     partitions: settings.partitions,
     placement: 1,
     founders,
+    ...(hasSites && { sites }),
   };
 };
 
@@ -206,21 +239,31 @@ export const applyEvent = (
   if (event.type === 'create') {
     if (before !== undefined) return before;
     const { n, partitions, founders } = event;
-    const members = founders.map((founder): Member => ({ ...founder, seat: founder.id }));
-    return { members, n, partitions, retired: [], removed: [] };
+    const named = event.sites ?? [{ name: DEFAULT_SITE, n }];
+    const sites = named.map((site) => ({ ...site, id: site.name }));
+    const homes = new Map(founders.map(({ id, site = DEFAULT_SITE }) => [id, site]));
+    const members = founders.map(seated);
+    return { members, sites, homes, n, partitions, retired: [], removed: [] };
   }
   if (before === undefined || event.type === 'enable') return before;
-  if (event.type === 'set-n') return { ...before, n: event.n };
+  if (event.type === 'set-n') return withN(before, event.n, event.site);
+  if (event.type === 'add-site') return withSite(before, event);
+  if ('site' in event && event.type !== 'join') return withoutSite(before, event);
   if (event.type === 'left') return withoutLeaver(before, event);
   if (event.type === 'gone') return withoutReturn(before, event.node);
   const held = before.members.find(({ id }) => id === event.node);
   if (event.type === 'join') {
-    if (held !== undefined || before.retired.includes(event.node)) return before;
-    const { node: id, zone, weight } = event;
-    return { ...before, members: sorted([...before.members, { id, seat: id, zone, weight }]) };
+    if (before.homes.has(event.node)) return before;
+    const { node: id, zone, weight, site: name = DEFAULT_SITE } = event;
+    const site = siteNamed(before, name);
+    if (site !== undefined) return withMembers(before, [{ id, zone, weight }], site);
+    // Its site has gone meanwhile, on the other side of a split.
+    const former = [...before.homes.values()].findLast((home) => nameOfSite(home) === name);
+    return former === undefined ? before : withoutLoser(before, id, former);
   }
+  const home = before.homes.get(event.node) ?? before.sites[0]!.id;
   if (held === undefined) {
-    if (event.type === 'replace') return withoutLoser(before, event.by);
+    if (event.type === 'replace') return withoutLoser(before, event.by, home);
     // A leaving node may be declared dead before it has handed over what it holds.
     const leaves = before.retired.includes(event.node) && !isRemoved(before, event.node);
     if (event.type !== 'remove' || !leaves) return before;
@@ -228,9 +271,9 @@ export const applyEvent = (
     return { ...before, removed };
   }
   const others = before.members.filter((member) => member !== held);
-  // The last member stays: somebody has to own the keys.
-  const isLast = others.length === 0 && (event.type === 'leave' || event.type === 'remove');
-  if (isLast) return before;
+  // The last member of a site stays: somebody has to own the keys.
+  const isLast = !others.some(({ id }) => before.homes.get(id) === home);
+  if (isLast && (event.type === 'leave' || event.type === 'remove')) return before;
   switch (event.type) {
     case 'leave':
       return { ...before, members: others, retired: [...before.retired, held.id] };
@@ -238,10 +281,10 @@ export const applyEvent = (
       return { ...before, members: others, ...without(before, held.id) };
     case 'replace': {
       // Nor by itself: it would be a member and removed at once.
-      const isMember = before.members.some(({ id }) => id === event.by);
-      if (isMember || before.retired.includes(event.by)) return before;
+      if (before.homes.has(event.by)) return before;
       const members = sorted([...others, { ...held, id: event.by }]);
-      return { ...before, members, ...without(before, held.id) };
+      const homes = new Map(before.homes).set(event.by, home);
+      return { ...before, members, homes, ...without(before, held.id) };
     }
     case 'set-weight':
       return { ...before, members: sorted([...others, { ...held, weight: event.weight }]) };
@@ -251,17 +294,19 @@ export const applyEvent = (
 };
 
 /**
- * Parses a bootstrap list, `id[@zone][*weight]` separated by commas. Throws RangeError that names
- * the entry and what was expected.
+ * Parses a bootstrap list, `[site/]id[@zone][*weight]` separated by commas. Throws RangeError that
+ * names the entry and what was expected.
  */
 export const parseFounders = (text: string): readonly Founder[] => {
   const founders = text.split(',').map((entry): Founder => {
-    const parts = /^([^@*]+)(?:@([A-Za-z0-9._-]+))?(?:\*([0-9]+))?$/.exec(entry.trim());
-    const weight = Number(parts?.[3] ?? 1);
-    if (parts === null || !isNodeId(parts[1]) || weight < 1 || weight > 100) {
-      throw new RangeError(`expected id[@zone][*weight 1-100], found ${JSON.stringify(entry)}`);
+    const [, site = DEFAULT_SITE, id, zone = 'default', units = 1] =
+      /^(?:([^/]*)\/)?([^@*]+)(?:@([A-Za-z0-9._-]+))?(?:\*([0-9]+))?$/.exec(entry.trim()) ?? [];
+    const weight = Number(units);
+    if (!isSiteName(site) || !isNodeId(id) || weight < 1 || weight > 100) {
+      const found = JSON.stringify(entry);
+      throw new RangeError(`expected [site/]id[@zone][*weight 1-100], found ${found}`);
     }
-    return { id: nodeId(parts[1]), zone: parts[2] ?? 'default', weight };
+    return { id: nodeId(id), zone, weight, ...(site !== DEFAULT_SITE && { site }) };
   });
   const ids = new Set(founders.map(({ id }) => id));
   if (ids.size !== founders.length) throw new RangeError(`duplicate id in ${text}`);
@@ -270,6 +315,66 @@ export const parseFounders = (text: string): readonly Founder[] => {
 
 export const isRemoved = ({ removed }: Pick<Membership, 'removed'>, node: NodeId): boolean =>
   removed.some(({ id }) => id === node);
+
+export const siteNamed = ({ sites }: Pick<Membership, 'sites'>, name: string): Site | undefined =>
+  sites.find((site) => site.name === name);
+
+/** Whether only a release with the cluster feature for sites can read `event`. */
+export const namesSite = (event: UnissuedEvent | MembershipEvent): boolean =>
+  'site' in event || 'sites' in event;
+
+const seated = ({ id, zone, weight }: Founder): Member => ({ id, zone, weight, seat: id });
+
+const withMembers = (before: Membership, nodes: readonly Founder[], site: Site): Membership => ({
+  ...before,
+  members: sorted([...before.members, ...nodes.map(seated)]),
+  homes: new Map([...before.homes, ...nodes.map(({ id }) => [id, site.id] as const)]),
+});
+
+const withN = (before: Membership, n: number, name: string | undefined): Membership => {
+  if (name !== undefined && siteNamed(before, name) === undefined) return before;
+  const sites = before.sites.map((site) =>
+    (name ?? site.name) === site.name ? { ...site, n } : site,
+  );
+  return { ...before, sites, n: name === undefined ? n : before.n };
+};
+
+/** If both sides of a split have added the site, the nodes of the later event join it. */
+const withSite = (
+  before: Membership,
+  { site: name, n, nodes }: Extract<MembershipEvent, { type: 'add-site' }>,
+): Membership => {
+  const unknown = nodes.filter(({ id }) => !before.homes.has(id));
+  if (unknown.length === 0) return before;
+  const open = siteNamed(before, name);
+  if (open !== undefined) return withMembers(before, unknown, open);
+  const site = newSite(name, n, before.homes);
+  return withMembers({ ...before, sites: [...before.sites, site] }, unknown, site);
+};
+
+/** The last site stays. A site that is leaving can still be removed. */
+const withoutSite = (
+  before: Membership,
+  { type, site: name }: Extract<MembershipEvent, { type: 'leave-site' | 'remove-site' }>,
+): Membership => {
+  const open = siteNamed(before, name);
+  if (open !== undefined && before.sites.length === 1) return before;
+  const isOfSite = (node: NodeId): boolean => {
+    const home = before.homes.get(node)!;
+    return open === undefined ? nameOfSite(home) === name : home === open.id;
+  };
+  const retired = [...before.retired, ...before.members.map(({ id }) => id).filter(isOfSite)];
+  const dead =
+    type === 'leave-site' ? [] : retired.filter((id) => isOfSite(id) && !isRemoved(before, id));
+  if (open === undefined && dead.length === 0) return before;
+  return {
+    ...before,
+    members: before.members.filter(({ id }) => !isOfSite(id)),
+    sites: before.sites.filter((site) => site !== open),
+    retired,
+    removed: [...before.removed, ...dead.map((id) => ({ id, how: 'may-return' as const }))],
+  };
+};
 
 /** Retires a dead node; nobody waits for its data. */
 const without = ({ retired, removed }: Membership, id: NodeId) => ({
@@ -292,9 +397,13 @@ const withoutReturn = (before: Membership, node: NodeId): Membership => {
  * too late may hold records by then: it hands them over like one that was told to leave, and is
  * read from until it has.
  */
-const withoutLoser = (before: Membership, id: NodeId): Membership => {
-  const isKnown = before.members.some((each) => each.id === id) || before.retired.includes(id);
-  return isKnown ? before : { ...before, retired: [...before.retired, id] };
+const withoutLoser = (before: Membership, id: NodeId, home: string): Membership => {
+  if (before.homes.has(id)) return before;
+  return {
+    ...before,
+    retired: [...before.retired, id],
+    homes: new Map(before.homes).set(id, home),
+  };
 };
 
 /** Only the node itself can say that it holds nothing, even after it was declared dead. */

@@ -10,6 +10,7 @@ import { applyEvent } from './members.ts';
 import type { History, Member, Membership } from './members.ts';
 import { planOf } from './quota.ts';
 import type { Plan, Quota } from './quota.ts';
+import type { Site } from './sites.ts';
 
 /** Owners of each partition, in rank order; index = partition. */
 export type OwnerTable = readonly (readonly NodeId[])[];
@@ -17,13 +18,21 @@ export type OwnerTable = readonly (readonly NodeId[])[];
 /** The same by seat, as the fold keeps it: a seat's new node owns what the old one did. */
 export type SeatTable = readonly (readonly string[])[];
 
-export type Placement = {
-  readonly history: History;
-  readonly membership: Membership;
+/** Each site is placed by itself, over its own members (E1). */
+export type SitePlacement = {
+  readonly site: Site;
+  readonly members: readonly Member[];
   readonly seats: SeatTable;
   readonly table: OwnerTable;
-  /** The table after the creation event. */
+  /** The table after the creation event; empty for a site that was added later. */
   readonly founded: OwnerTable;
+};
+
+/** The tables beside `sites` are those of the first site. */
+export type Placement = SitePlacement & {
+  readonly history: History;
+  readonly membership: Membership;
+  readonly sites: readonly SitePlacement[];
 };
 
 /**
@@ -35,19 +44,31 @@ export const placeHistory = (history: History, earlier?: Placement): Placement |
   for (const event of history.slice(earlier?.history.length ?? 0)) {
     const membership = applyEvent(placed?.membership, event);
     if (membership === placed?.membership || membership === undefined) continue;
-    if (placed?.membership.members === membership.members && placed.membership.n === membership.n) {
-      // The same members own the same.
-      placed = { ...placed, membership };
-      continue;
-    }
-    const seats = placeSeats(placed?.seats, membership);
-    const table = tableOf(seats, membership);
-    placed = { history, membership, seats, table, founded: placed?.founded ?? table };
+    const before = placed;
+    const sites = membership.sites.map((site) => placeSite(site, membership, before));
+    placed = { ...sites[0]!, history, membership, sites };
   }
   return placed && { ...placed, history };
 };
 
-const tableOf = (seats: SeatTable, { members }: Membership): OwnerTable => {
+const placeSite = (
+  site: Site,
+  { members: all, homes, partitions }: Membership,
+  earlier: Placement | undefined,
+): SitePlacement => {
+  const members = all.filter(({ id }) => homes.get(id) === site.id);
+  const before = earlier?.sites.find((each) => each.site.id === site.id);
+  const hasSameMembers =
+    before?.members.length === members.length &&
+    members.every((member, at) => member === before.members[at]);
+  if (hasSameMembers && before.site.n === site.n) return before;
+  const seats = placeSeats(before?.seats, { members, n: site.n, partitions });
+  const table = tableOf(seats, members);
+  const founded = earlier === undefined ? table : (before?.founded ?? []);
+  return { site, members, seats, table, founded };
+};
+
+const tableOf = (seats: SeatTable, members: readonly Member[]): OwnerTable => {
   const nodeIn = new Map(members.map(({ seat, id }) => [seat, id]));
   return seats.map((owners) => owners.map((seat) => nodeIn.get(seat)!));
 };

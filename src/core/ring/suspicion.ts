@@ -10,6 +10,8 @@ export type Health = 'healthy' | 'suspect' | 'down';
 
 export type PeerSigns = {
   readonly node: NodeId;
+  /** Only for a peer in another site. */
+  readonly site?: string | undefined;
   /** `idle`: closed because neither side needed it. `none`: broken, refused or not made yet. */
   readonly link: 'open' | 'idle' | 'none';
   /** `in-use`: it owes an answer, or was sent something since its last ping. */
@@ -67,7 +69,8 @@ const clamp = (ms: number, most: number): number => Math.min(most, Math.max(0, m
  * A peer out of reach is down at once: its host refused or closed the link. Otherwise silence decides,
  * and then slowness. A question and its answer take a few turns of the event loop, and each may be
  * late, so all lapses within the silence are subtracted. A dead peer is then down after the same
- * number of ticks, however late they are.
+ * number of ticks, however late they are. `usualRoundTripMs` is that of the peer's site, and a peer in
+ * another site is given that much more time (E7).
  */
 export const healthOf = (
   signs: PeerSigns,
@@ -76,14 +79,32 @@ export const healthOf = (
   usualRoundTripMs: number | undefined,
 ): Health => {
   if (signs.link === 'none') return 'down';
-  const silentMs = attentiveMs(signs.silentMs, ownLapses);
+  const distanceMs = signs.site === undefined ? 0 : (usualRoundTripMs ?? UNMEASURED_MS);
+  const trips = signs.link === 'idle' ? ROUND_TRIPS_OF_DIAL : 1;
+  const silentMs = attentiveMs(signs.silentMs, ownLapses) - trips * distanceMs;
   if (silentMs >= limits.downAfterMs) return 'down';
   if (silentMs >= limits.suspectAfterMs) return 'suspect';
-  if (attentiveMs(signs.askedMs, ownLapses) >= limits.unansweredMs) return 'suspect';
+  const askedMs = attentiveMs(signs.askedMs, ownLapses) - trips * distanceMs;
+  if (askedMs >= limits.unansweredMs) return 'suspect';
   const { roundTripMs } = signs;
   if (roundTripMs === undefined || usualRoundTripMs === undefined) return 'healthy';
   const slowMs = Math.max(limits.slowAtLeastMs, limits.slowFactor * usualRoundTripMs);
   return roundTripMs > slowMs ? 'suspect' : 'healthy';
+};
+
+/** What a round trip to another site is taken to last before it is measured, ms. */
+const UNMEASURED_MS = 400;
+/** For the connection, TLS, the WebSocket and the greeting. */
+const ROUND_TRIPS_OF_DIAL = 5;
+
+/** What a ping usually takes to each site; to this node's own under `undefined`. */
+export const usualRoundTrips = (
+  signs: readonly PeerSigns[],
+): ReadonlyMap<string | undefined, number | undefined> => {
+  const sites = [...new Set(signs.map(({ site }) => site))];
+  return new Map(
+    sites.map((site) => [site, usualRoundTripMs(signs.filter((each) => each.site === site))]),
+  );
 };
 
 /** What a ping usually takes: the lower median over the measured peers. */

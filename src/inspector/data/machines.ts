@@ -1,5 +1,6 @@
 /** Every machine of coterie, by the name that its actors have in records. */
 import type { AnyStateMachine } from 'xstate';
+import { allSitesMachine } from '../../../actors/all-sites.ts';
 import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
 import { exchangeMachine } from '../../../actors/exchange.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
@@ -14,6 +15,7 @@ export const MACHINES = {
   put: putMachine,
   get: getMachine,
   forward: forwardMachine,
+  'all-sites': allSitesMachine,
   scan: scanMachine,
   range: rangeMachine,
   'batched-put': batchedPutMachine,

@@ -4,7 +4,7 @@ import { hexOf, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import type { Node } from '../../node/node.ts';
-import type { Ring } from '../../node/ring/ring-view.ts';
+import type { Ring } from '../../node/ring/rings.ts';
 import type { KeyPicture, RingPicture } from './records.ts';
 
 const versions = new WeakMap<object, string>();
@@ -24,7 +24,7 @@ export const ringVersionOf = (ring: Ring): string => {
 export const picturedRing = ({ ringView }: Node): RingPicture => {
   const { inForce: ring } = ringView;
   const members = ring.members.map(({ id, zone }) => ({ id, zone }));
-  for (const id of ringView.nodes()) {
+  for (const id of ringView.nodesOfSite()) {
     if (!members.some((member) => member.id === id)) members.push({ id, zone: '' });
   }
   const index = new Map(members.map(({ id }, i) => [id, i]));

@@ -15,6 +15,7 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   put: ['mint', 'write', 'sync', 'keepHint', 'reply'],
   get: ['read', 'repair', 'reply'],
   forward: ['forward', 'reply'],
+  'all-sites': ['ask', 'reply'],
   'batched-put': ['reply'],
   'batched-get': ['reply'],
   scan: ['list', 'reply'],

@@ -163,6 +163,8 @@ const callParts = (
       return ['list', String(given[1]), undefined];
     case 'readRows':
       return ['read rows', String(given[2]), undefined];
+    case 'ask':
+      return ['ask site', String(given[1]), undefined];
     case 'repair':
       return ['repair', String(given[2]), undefined];
     case 'checkHealth':

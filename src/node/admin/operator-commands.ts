@@ -73,7 +73,7 @@ export type Explained = ReturnType<typeof explanationOf>;
 /** Who holds how much of the ring, and how much is on the move. */
 const ringOf = ({ self, ring, map }: OperatorParts) => {
   const { table, target, members, partitions, n } = ring.inForce;
-  const nodes = ring.nodes().map((id) => {
+  const nodes = ring.nodesOfSite().map((id) => {
     const member = members.find((each) => each.id === id);
     return {
       id,

@@ -18,6 +18,7 @@ import type { Digest } from '../../ports/digest.ts';
 import type { KeyedRecord, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
 import type { LeafRows } from '../storage/leaf-rows.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { holdersIn } from '../ring/rings.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { encodeViews } from '../streaming/snapshot.ts';
 
@@ -101,16 +102,17 @@ export const soundHashesIn = (
 
 /** Roots of the partitions that this node and `peer` both hold, by this node's ring. */
 export const commonRoots = (
-  { self, ring, store, completeness }: DeskParts,
+  { ring, store, completeness }: DeskParts,
   peer: NodeId,
-): readonly Root[] =>
-  ring.inForce.table.flatMap((_, index): Root[] => {
+): readonly Root[] => {
+  const theirs = ring.otherSiteOf(peer) ?? ring.inForce;
+  return theirs.table.flatMap((_, index): Root[] => {
     const partition = partitionId(index);
-    const holders = ring.holdersOf(partition);
-    if (!holders.includes(self) || !holders.includes(peer)) return [];
+    if (!ring.isHolder(partition) || !holdersIn(theirs, partition).includes(peer)) return [];
     const { root } = store.forest.tree(partition);
     return [{ partition, root, complete: completeness.isComplete(partition) }];
   });
+};
 
 export const digestOfRoots = (digest: Digest, roots: readonly Root[]): Uint8Array => {
   const writer = new ByteWriter();

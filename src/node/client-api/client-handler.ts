@@ -41,6 +41,8 @@ export type ClientHandlerParts = {
   readonly self: NodeId;
   readonly cluster: () => string;
   readonly state: () => NodeState;
+  /** Why this node's site takes no requests, if so. */
+  readonly siteRefusal: () => FailedReply | undefined;
   readonly router: Router;
   readonly scans: Scans;
   readonly ranges: Ranges;
@@ -79,7 +81,7 @@ export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
     const state = parts.state();
     // Not by a stopped node: a program that follows its status would never end.
     const isAlways = state !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
-    const refusal = isAlways ? undefined : stateRefusal(state);
+    const refusal = isAlways ? undefined : (stateRefusal(state) ?? parts.siteRefusal());
     if (refusal !== undefined) reply(refusal);
     else if (!requestNeedsGroups(request) || parts.features.enabled.includes(GROUPS)) {
       handle(parts, request, reply);

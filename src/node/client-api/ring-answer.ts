@@ -1,7 +1,8 @@
-/** The ring as clients see it: the owners of each partition, and their addresses. */
+/** The ring as clients see it: the owners of each partition in this site, and their addresses. */
 import type { RingReply } from '../../wire/client-messages.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
-import type { Ring, RingView } from '../ring/ring-view.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { Ring } from '../ring/rings.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 
 /**
@@ -24,7 +25,7 @@ export const ringReply = (
   }: { readonly defaultR: number; readonly prefixDefaults: PrefixDefaults },
 ): RingReply => {
   const { ring: view } = map;
-  const nodes = view.nodes();
+  const nodes = view.isSiteGone ? [] : view.nodesOfSite();
   return {
     type: 'ring-is',
     ringVersion: ringVersionOf(map),
@@ -50,7 +51,7 @@ const ownersTold = (view: RingView): OwnersTold => {
   const { inForce: ring } = view;
   const known = told.get(ring);
   if (known !== undefined) return known;
-  const places = new Map(view.nodes().map((id, place) => [id, place]));
+  const places = new Map(view.nodesOfSite().map((id, place) => [id, place]));
   const owners = {
     // While N shrinks some partitions still have more owners.
     n: ring.table.reduce((most, { length }) => Math.max(most, length), ring.n),

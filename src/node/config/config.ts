@@ -223,6 +223,11 @@ export const LIMITS = {
     [100, 24 * HOUR_MS],
     'Interval between anti-entropy exchanges, in which a node compares its data with another. An exchange between equal replicas costs one small message.',
   ),
+  siteExchangeIntervalMs: live.ms(
+    5000,
+    [100, 24 * HOUR_MS],
+    'Interval at which a node compares its data with one node of another site, to find writes that were lost on their way. Lower values find them sooner, and cost more bytes between sites.',
+  ),
   exchangeAnswerTimeoutMs: ms(
     2000,
     [100, 600_000],

@@ -211,9 +211,9 @@ export class Batches {
   }
 }
 
-/** Conditional puts and retries go alone (A16). */
-export const mayShare = ({ onlyIf, attempt }: ResolvedPut): boolean =>
-  onlyIf === undefined && attempt === 1;
+/** Conditional puts, retries and puts for all sites go alone (A16). */
+export const mayShare = ({ onlyIf, attempt, scope }: ResolvedPut): boolean =>
+  onlyIf === undefined && attempt === 1 && scope !== 'all';
 
 const membersOf = (group: readonly AnyQueued[]): Members => group.map(({ request }) => request);
 

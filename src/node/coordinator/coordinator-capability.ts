@@ -1,36 +1,57 @@
 /** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
+import type { AdmissionDesk } from '../background/admission-desk.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import type { Nursery } from './nursery.ts';
 import type { ReadRepairs } from './read-repairs.ts';
-import { stateRefusal } from './refusals.ts';
+import { siteRefusal, stateRefusal } from './refusals.ts';
 import type { Router } from './router.ts';
 import type { Scans } from './scans.ts';
 import type { Ranges } from './ranges.ts';
+import { answerSiteQuestion } from './site-answers.ts';
+import type { SiteAnswersDependencies } from './site-answers.ts';
+import { passOn } from './site-relays.ts';
+import type { SiteRelaysDependencies } from './site-relays.ts';
+import type { SiteRequests } from './site-requests.ts';
 
-type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> & {
-  readonly router: Router;
-  readonly nursery: Nursery;
-  readonly coordinators: CoordinatorPorts;
-  readonly readRepairs: ReadRepairs;
-  readonly scans: Scans;
-  readonly ranges: Ranges;
-};
+type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
+  SiteAnswersDependencies &
+  SiteRelaysDependencies & {
+    readonly admission: Pick<AdmissionDesk, 'served'>;
+    readonly sites: SiteRequests;
+    readonly router: Router;
+    readonly nursery: Nursery;
+    readonly coordinators: CoordinatorPorts;
+    readonly readRepairs: ReadRepairs;
+    readonly scans: Scans;
+    readonly ranges: Ranges;
+  };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
   const { state, takesPart, router, nursery, coordinators, readRepairs, scans, ranges } =
     dependencies;
+  const { admission, ring, rounds, sites } = dependencies;
   return {
     messages: {
-      forward: (from, { request, put }, reply) => {
-        const refusal = stateRefusal(state());
+      forward: (from, { request, put, scope }, reply) => {
+        const refusal = stateRefusal(state()) ?? siteRefusal(ring);
         if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
-        router.forwarded(from, request, put, (result) =>
+        router.forwarded(from, request, scope === undefined ? put : { ...put, scope }, (result) =>
           reply({ type: 'forwarded', request, reply: result }),
         );
       },
+      relay: (_, message) => {
+        admission.served();
+        if (takesPart()) passOn(dependencies, message);
+      },
+      ...handling(['site.read', 'site.write'], (_, question, reply) => {
+        const isServing = state() === 'serving' && !ring.isSiteGone;
+        if (isServing) answerSiteQuestion(dependencies, question, reply);
+        else reply({ type: 'site.answer', request: question.request, round: rounds.current });
+      }),
+      'site.answer': (from, answer) => sites.answered(from, answer),
       forwarded: (from, { request, reply }) => coordinators.forwardReplied(from, request, reply),
       ...handling(['list', 'listed'], (from, message, reply) => {
         if (takesPart()) scans.receive(from, message, reply);

@@ -37,6 +37,8 @@ export type CoordinatorPortsParts = {
   readonly send: (to: NodeId, message: ReplicaRequest | Forwarding) => void;
   /** A strict write of `key` is on this node's disk: the other owners must hear how far that disk is. */
   readonly madeDurable: (key: Key) => void;
+  /** A put has its dot, and its record is on its way to the owners in this site. */
+  readonly minted: (request: RequestId, put: PutCommand, minted: Minted) => void;
 };
 
 type Decoded = ReturnType<typeof decodeForm>;
@@ -115,13 +117,15 @@ export class CoordinatorPorts {
     const { store, nursery } = this.#parts;
     const { record, over, hash, context } = minted;
     nursery.deliver(request, { type: 'replica.minted', record, over, hash, context });
+    this.#parts.minted(request, put, minted);
     if (durable === 'unawaited') return;
     const strict = put.strict ? put.key : undefined;
     store.whenDurable(put.key, this.#ackOf(request, strict), durable);
   }
 
   readonly forward: ForwardPorts = {
-    forward: (request, put, to) => this.#parts.send(to, { type: 'forward', request, put }),
+    forward: (request, put, to) =>
+      this.#parts.send(to, { type: 'forward', request, put, scope: put.scope }),
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 

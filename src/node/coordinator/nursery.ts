@@ -8,6 +8,7 @@ import { createActor } from 'xstate';
 import type { AnyActorLogic, AnyActorRef } from 'xstate';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
+import type { AllSitesEvent } from '../../../actors/all-sites.ts';
 import type { BatchedEvent } from '../../../actors/batched.ts';
 import type { ForwardEvent } from '../../../actors/forward.ts';
 import type { GetEvent } from '../../../actors/get.ts';
@@ -24,7 +25,7 @@ import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
 
 export type CoordinatorEvent =
-  PutEvent | GetEvent | ForwardEvent | ScanEvent | RangeEvent | BatchedEvent;
+  PutEvent | GetEvent | ForwardEvent | ScanEvent | RangeEvent | BatchedEvent | AllSitesEvent;
 
 export type Birth = {
   readonly logic: AnyActorLogic;

@@ -66,6 +66,7 @@ export const resolved = (
     w,
     dw: put.dw ?? Math.min(put.strict ? Math.max(dw, w) : dw, n),
     strict: put.strict,
+    scope: put.scope,
     timeoutMs: put.timeoutMs,
   };
 };

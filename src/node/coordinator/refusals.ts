@@ -2,6 +2,7 @@
 import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { FailedReply, PutCommand } from '../../wire/peer-messages.ts';
+import type { RingView } from '../ring/ring-view.ts';
 import type { NodeState } from '../telemetry/status.ts';
 
 export const failed = (
@@ -20,6 +21,19 @@ export const stateRefusal = (state: NodeState): FailedReply | undefined => {
   if (state === 'serving') return undefined;
   const code = state === 'joining' ? 'NOT_READY' : 'GOING_AWAY';
   return failed(code, `this node is ${state}`, { outcome: 'refused' });
+};
+
+/** E5, E6: a site takes no requests before it has been filled, nor once it has been told to go. */
+export const siteRefusal = (
+  ring: Pick<RingView, 'isSiteGone' | 'isSiteUnfilled'>,
+): FailedReply | undefined => {
+  if (ring.isSiteGone) {
+    return failed('GOING_AWAY', 'the site of this node is leaving the cluster', {
+      outcome: 'refused',
+    });
+  }
+  if (!ring.isSiteUnfilled) return undefined;
+  return failed('NOT_READY', 'the site of this node is still being filled', { outcome: 'refused' });
 };
 
 /** Answered until the node has stopped: what people need to look at it, or to repair it. */

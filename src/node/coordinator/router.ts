@@ -7,14 +7,15 @@
  *                                               └▶ owner elsewhere ─────▶ forward
  *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
  *
- * Requests for a hot key share their coordinators (`batches.ts`).
+ * Requests for a hot key share their coordinators (`batches.ts`). Those for all sites go on to the
+ * other sites once this one has answered (`site-requests.ts`).
  */
 import type { GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
-import type { PutPorts } from '../../../actors/put.ts';
+import type { Minted, PutPorts } from '../../../actors/put.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { LastSeen } from '../../core/collections/last-seen.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
@@ -26,11 +27,18 @@ import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { causeOf } from '../../ports/watch.ts';
-import type { FailedReply, PutCommand, PutReply, RequestId } from '../../wire/peer-messages.ts';
+import type {
+  FailedReply,
+  PutCommand,
+  PutReply,
+  RequestId,
+  Round,
+} from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../config/config.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Batches, mayShare } from './batches.ts';
 import type { BatchCounts, GetCommand, Members } from './batches.ts';
@@ -48,6 +56,7 @@ import {
   reachRefusal,
   valueRefusal,
 } from './refusals.ts';
+import type { SiteRequests } from './site-requests.ts';
 import { Throttle } from './throttle.ts';
 
 export type RouterParts = {
@@ -58,6 +67,8 @@ export type RouterParts = {
   readonly ring: RingView;
   readonly replica: Replica;
   readonly store: Pick<RecordStore, 'refusalOf'>;
+  readonly rounds: Pick<ReapRounds, 'lower'>;
+  readonly sites: Pick<SiteRequests, 'refusalOf' | 'afterPut' | 'afterGet'>;
   readonly nursery: Nursery;
   readonly ports: CoordinatorPorts;
   readonly admission: AdmissionDesk;
@@ -126,6 +137,30 @@ export class Router {
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
     const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
     this.#route(put, defaults, 'node', reply);
+  }
+
+  /** Replicates in this site a put that another site has minted in `round`, and that is buffered here. */
+  replicate(
+    asked: ClientPut,
+    minted: Minted,
+    round: Round,
+    reply: (reply: PutReply) => void,
+  ): void {
+    const { ring, ports, prefixDefaults, rounds } = this.#parts;
+    const overload = this.#overload(asked.key);
+    if (overload !== undefined) return reply(overload);
+    const put = this.#resolved(asked, defaultsOf(prefixDefaults, asked.key));
+    const refusal = quorumRefusal(put, ring.ownersOf(put.key).length, false);
+    if (refusal !== undefined) return reply(refusal);
+    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
+    rounds.lower(round);
+    this.#replicate(request, put, put.timeoutMs, ports.putOfBatch(minted));
+  }
+
+  #resolved(asked: ClientPut, defaults: KeyDefaults): ResolvedPut {
+    const { config, ring } = this.#parts;
+    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
+    return resolved(asked, usual, ring.ownersOf(asked.key).length);
   }
 
   /** Requests of clients that are not answered yet. */
@@ -203,18 +238,18 @@ export class Router {
     from: 'client' | 'node',
     reply: (reply: PutReply) => void,
   ): void {
-    const { self, clock, config, ring, nursery, store } = this.#parts;
+    const { self, clock, config, ring, nursery, sites, store } = this.#parts;
     const { partition } = ring.placeOf(asked.key);
     const owners = ring.ownersIn(partition);
-    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
-    const put = resolved(asked, usual, owners.length);
+    const put = this.#resolved(asked, defaults);
     const { w, dw } = put;
     const reachable = ring.readersIn(partition, put.strict ? 'owners' : 'anyone');
     const refusal =
       valueRefusal(put, config.valueBytesMax) ??
       expiryRefusal(put) ??
       quorumRefusal({ w, dw }, owners.length, put.strict) ??
-      reachRefusal(owners, reachable, Math.max(w, dw));
+      reachRefusal(owners, reachable, Math.max(w, dw)) ??
+      sites.refusalOf(put);
     if (refusal !== undefined) return this.#refuse('put', put.key, refusal, reply);
 
     // A node that takes no writes now, its disk being full, say, leaves them to the others.
@@ -227,14 +262,15 @@ export class Router {
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';
     const coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
-    if (coordinators.length === 0) return this.#begin(put, reply);
+    const replyOfSite = sites.afterPut(asked, reply);
+    if (coordinators.length === 0) return this.#begin(put, replyOfSite);
     const sinceMs = clock.monotonicMs();
     this.#forward({ ...put, w: asked.w, dw: asked.dw }, coordinators, (answer) => {
       const leftMs = put.timeoutMs - (clock.monotonicMs() - sinceMs);
       const isFull = answer.type === 'failed' && answer.code === 'INSUFFICIENT_STORAGE';
       // The disks of all owners within reach are full, and this one is not.
       const standsIn = isFull && full === undefined && !put.strict && leftMs > 0;
-      if (standsIn && !nursery.isFull) this.#begin({ ...put, timeoutMs: leftMs }, reply);
+      if (standsIn && !nursery.isFull) this.#begin({ ...put, timeoutMs: leftMs }, replyOfSite);
       else reply(answer);
     });
   }
@@ -347,21 +383,23 @@ export class Router {
    * A11, A12: a put that depends on the present value reads R replicas first. Last-write-wins goes
    * on if that fails; a conditional put is refused.
    */
-  #looksFirst({ key, mode, onlyIf }: PutCommand): boolean {
+  #looksFirst({ key, mode, onlyIf, scope }: PutCommand): boolean {
     if (mode !== 'last-write-wins' && onlyIf === undefined) return false;
+    if (scope === 'all') return true;
     const owners = this.#parts.ring.ownersOf(key);
     return owners.length !== 1 || owners[0] !== this.#parts.self;
   }
 
-  #lookOf({ key, strict, timeoutMs: allMs }: PutCommand): GetCommand {
+  #lookOf({ key, strict, scope, timeoutMs: allMs }: PutCommand): GetCommand {
     const timeoutMs = Math.max(1, Math.floor(Math.min(allMs / 2, LOOK_MS)));
-    return { key, r: this.#usualR(key, this.#parts.ring.ownersOf(key).length), strict, timeoutMs };
+    return { key, strict, scope, timeoutMs };
   }
 
   get(get: GetCommand, reply: (reply: GetReply) => void): void {
     const overload = this.#overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
-    if (this.#isHot(get.key)) this.#batches.get(get, this.#countedInBatch('read', get.key, reply));
+    const isBatched = get.scope !== 'all' && this.#isHot(get.key);
+    if (isBatched) this.#batches.get(get, this.#countedInBatch('read', get.key, reply));
     else this.#read(get, reply);
   }
 
@@ -373,7 +411,7 @@ export class Router {
 
   /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
   #read(get: GetCommand, reply: (reply: GetReply) => void, members?: Members): void {
-    const { clock, config, ring, nursery, ports } = this.#parts;
+    const { clock, config, ring, nursery, ports, sites } = this.#parts;
     const { partition } = ring.placeOf(get.key);
     const owners = ring.ownersIn(partition);
     const n = owners.length;
@@ -386,10 +424,14 @@ export class Router {
     const degradable = this.#degradable(get, partition);
     const tooFew = reachRefusal(owners, candidates, r);
     const refusal =
-      quorumRefusal({ r }, n, false) ?? (degradable === undefined ? tooFew : undefined);
+      quorumRefusal({ r }, n, false) ??
+      (degradable === undefined ? tooFew : undefined) ??
+      sites.refusalOf(get);
     if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
     const hear =
-      tooFew === undefined ? reply : (result: GetReply) => reply(explained(result, tooFew));
+      tooFew === undefined
+        ? sites.afterGet(get, reply)
+        : (result: GetReply) => reply(explained(result, tooFew));
     const request = ports.getReplies.expect(
       members === undefined ? this.#counted('read', get.key, hear) : hear,
     );
@@ -415,7 +457,7 @@ export class Router {
   /** A13: a get degrades only if it asks to, and neither it nor its prefix says who must answer. */
   #degradable(get: GetCommand, partition: PartitionId): Degradable | undefined {
     const { ring, prefixDefaults } = this.#parts;
-    if (get.degraded === undefined || get.strict) return undefined;
+    if (get.degraded === undefined || get.strict || get.scope === 'all') return undefined;
     if ((get.r ?? defaultsOf(prefixDefaults, get.key).r) !== undefined) return undefined;
     return { downTo: get.degraded, owners: ring.readersIn(partition, 'owners') };
   }

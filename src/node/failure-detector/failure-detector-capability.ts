@@ -5,10 +5,11 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { neighboursOf } from '../../core/ring/neighbours.ts';
-import type { Health } from '../../core/ring/suspicion.ts';
+import type { Health, PeerSigns } from '../../core/ring/suspicion.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { Ring, RingView } from '../ring/ring-view.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { Ring } from '../ring/rings.ts';
 import { gauge } from '../telemetry/metric-kinds.ts';
 
 type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'trace' | 'tell' | 'events'> & {
@@ -38,6 +39,10 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
   const isDown = (node: NodeId): boolean => ring.healthOf(node) === 'down';
   const neighbours = (): ReadonlySet<NodeId> =>
     neighboursOf(self, lists().circle, config.neighbours, isDown);
+  const withSite = (signs: PeerSigns): PeerSigns => {
+    const site = ring.otherSiteOf(signs.node)?.site.id;
+    return site === undefined ? signs : { ...signs, site };
+  };
   const watchNeighbours = (): void => {
     peers.watch(neighbours());
     // The members do not dial a node that is not in their ring.
@@ -50,7 +55,7 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
         idlePingIntervalMs: config.idlePingIntervalMs,
         limits: config.suspicion,
         ports: {
-          signs: () => peers.signsOf(lists().judged),
+          signs: () => peers.signsOf(lists().judged).map(withSite),
           monotonicMs: () => clock.monotonicMs(),
           ping: (node) => peers.send(node, { type: 'ping' }),
           publish: (table, near) => {

@@ -29,7 +29,7 @@ export class HandoffService implements HandoffPorts {
     const { store, ring, rounds, tell, send, admission, nextNumber } = this.#dependencies;
     admission.begin('handoff');
     const targets = store.hints.targets();
-    const nodes = ring.nodes();
+    const nodes = ring.nodesOfSite();
     for (const former of targets) if (!nodes.includes(former)) this.#retarget(former);
     // Suspect targets get their hints too, since a node that is merely far away stays suspect.
     const reachable = (['healthy', 'suspect'] as const).flatMap((health) =>

@@ -18,6 +18,8 @@ export class AnnouncedFeatures {
   readonly #storage: Storage;
   readonly #failed: (reason: string) => void;
   readonly #byNode: Map<NodeId, FeatureSupport>;
+  /** Not stored: it matters only while the node waits to be let in. */
+  readonly #sites = new Map<NodeId, string | undefined>();
 
   constructor(storage: Storage, failed: (reason: string) => void) {
     this.#storage = storage;
@@ -30,12 +32,21 @@ export class AnnouncedFeatures {
     return this.#byNode.get(node);
   }
 
-  record({ node, features = [], holdsFeatures = false }: Hello): void {
+  /** The site that `node` was started for, if it has named one. */
+  siteOf(node: NodeId): string | undefined {
+    return this.#sites.get(node);
+  }
+
+  record({ node, features = [], holdsFeatures = false, site }: Hello): void {
+    this.#sites.set(node, site);
     const before = this.#byNode.get(node) ?? NO_FEATURES;
     this.#byNode.delete(node);
     this.#byNode.set(node, { features, holdsFeatures });
     const [oldest] = this.#byNode.keys();
-    if (oldest !== undefined && this.#byNode.size > NODES_MAX) this.#byNode.delete(oldest);
+    if (oldest !== undefined && this.#byNode.size > NODES_MAX) {
+      this.#byNode.delete(oldest);
+      this.#sites.delete(oldest);
+    }
     if (before.features.join() === features.join() && before.holdsFeatures === holdsFeatures)
       return;
     const value = encodeCbor([...this.#byNode]);

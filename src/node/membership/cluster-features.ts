@@ -122,7 +122,7 @@ export class ClusterFeatures {
     const { self, map, clock } = this.#dependencies;
     this.#adopt(enabledIn(map.book.history));
     // Each member waits one round longer than the one before it, so that one event is the rule.
-    const rank = map.ring.inForce.members.findIndex(({ id }) => id === self);
+    const rank = map.ring.members().findIndex(({ id }) => id === self);
     const isTurn = rank >= 0 && this.#readyRounds >= rank;
     if (this.#releaseRounds > 0) this.#issue(this.#pendingWith(isHeld));
     else this.#issue(isTurn ? this.#pendingWith(() => false) : []);
@@ -211,7 +211,7 @@ export class ClusterFeatures {
   /** With the leavers. */
   #members(): readonly NodeId[] {
     const { ring } = this.#dependencies.map;
-    return [...ring.inForce.members.map(({ id }) => id), ...ring.leavers()];
+    return [...ring.members().map(({ id }) => id), ...ring.leavers()];
   }
 
   #refusal(feature: string): CoterieError {

@@ -1,6 +1,6 @@
 /**
  * What this node knows of its cluster: the membership history, the members' addresses, the
- * registers of the partitions, and the ring that follows from them. It also takes this node's steps
+ * registers of each site's partitions, and the ring that follows from them. It also takes this node's steps
  * in the registers (RULES C5).
  *
  *   history (gossip) ──┐
@@ -11,17 +11,18 @@ import { withBook } from '../../core/ring/gossip.ts';
 import type { Book, GossipMessage } from '../../core/ring/gossip.ts';
 import { hexOf, partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId, StartId } from '../../core/base/ids.ts';
-import { applyEvent, digestText, foldHistory, mergeHistories } from '../../core/ring/members.ts';
+import { SITES, enabledIn } from '../../core/ring/features.ts';
+import { digestText, foldHistory, mergeHistories, namesSite } from '../../core/ring/members.ts';
 import type {
   Announcement,
   Farewell,
-  Membership,
   MembershipChange,
   MembershipEvent,
   UnissuedEvent,
 } from '../../core/ring/members.ts';
 import { bump, dropLeavers } from '../../core/ring/registers.ts';
 import type { Register } from '../../core/ring/registers.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
@@ -31,8 +32,10 @@ import { foundingBook, loadBook } from '../storage/book-store.ts';
 import type { Founding } from '../storage/book-store.ts';
 import { Placements } from '../ring/placements.ts';
 import { RegisterStore, messagesOf } from './register-store.ts';
-import { RingView, ringOf } from '../ring/ring-view.ts';
-import type { Ring } from '../ring/ring-view.ts';
+import { RingView } from '../ring/ring-view.ts';
+import { ringOf } from '../ring/rings.ts';
+import type { Ring } from '../ring/rings.ts';
+import { refusalOf } from './void-changes.ts';
 
 export type ClusterMapParts = {
   readonly self: NodeId;
@@ -65,9 +68,10 @@ const TWIN_SILENT_MS = 10_000;
 
 export class ClusterMap {
   readonly ring: RingView;
-  readonly registers: RegisterStore;
   readonly placements = new Placements();
   readonly #parts: ClusterMapParts;
+  /** By the id of the site. */
+  readonly #registers = new Map<string, RegisterStore>();
   #announcement: Announcement;
   #book: Book;
   /** Changes issued here that are not in force yet: the next one builds on them. */
@@ -83,23 +87,32 @@ export class ClusterMap {
     const loaded = loadBook(storage);
     const known = loaded.history.length > 0 || founding === undefined;
     this.#book = withBook(known ? loaded : foundingBook(founding), [], [announcement]);
-    this.registers = new RegisterStore({
-      storage,
-      digest,
-      changed: () => this.#refresh(),
-      isCredible: (partition, register) => {
-        const isCredible = this.#mayBe(partition, register);
-        if (!isCredible) parts.ignored('register');
-        return isCredible;
-      },
-      failed: parts.failed,
-    });
     this.ring = new RingView(self, digest, this.#ring());
     this.#origin = this.#originOf(this.#book);
   }
 
   get book(): Book {
     return this.#book;
+  }
+
+  /** Those of this node's site. */
+  get registers(): RegisterStore {
+    return this.#registersOf(this.ring.inForce.site.id);
+  }
+
+  /** Asks a peer whether its registers are the same, for each site. */
+  comparisons(): readonly RegisterGossip[] {
+    const { site, otherSites } = this.ring.inForce;
+    const ids = [site.id, ...otherSites.map((other) => other.site.id)];
+    return ids.map((id) => this.#registersOf(id).comparison());
+  }
+
+  /**
+   * Takes in a peer's registers and returns the answers. Those of a site that this node does not
+   * know yet come again by gossip. Throws RangeError on nonsense.
+   */
+  hearRegisters(message: RegisterGossip): readonly RegisterGossip[] {
+    return this.#registers.get(message.site ?? DEFAULT_SITE)?.hear(message) ?? [];
   }
 
   /** Equal for all nodes of one founding; empty while this node does not know its cluster. */
@@ -187,10 +200,10 @@ export class ClusterMap {
     const event = this.nextEvent(change);
     const before = foldHistory(this.#historyWithIssued());
     if (before === undefined) return 'this node does not know its cluster yet';
-    const isMember = (node: NodeId) => before.members.some(({ id }) => id === node);
-    const isLate = event.type === 'replace' && !isMember(event.node);
-    if (isLate || applyEvent(before, event) === before) return whyVoid(before, event);
-    return event;
+    if (namesSite(event) && !enabledIn(this.#book.history).includes(SITES)) {
+      return `the cluster feature ${SITES} is not enabled yet: \`coterie features\` says why`;
+    }
+    return refusalOf(before, event) ?? event;
   }
 
   /**
@@ -205,7 +218,10 @@ export class ClusterMap {
   awaitIssued(change: MembershipChange, tell: () => void): 'awaited' | 'not issued' {
     const fields = Object.entries(change);
     const issued = this.#issued.find(({ event }) =>
-      fields.every(([name, value]) => event[name as keyof MembershipEvent] === value),
+      fields.every(
+        ([name, value]) =>
+          JSON.stringify(event[name as keyof MembershipEvent]) === JSON.stringify(value),
+      ),
     );
     issued?.awaited.push(tell);
     return issued === undefined ? 'not issued' : 'awaited';
@@ -259,28 +275,52 @@ export class ClusterMap {
   #set(steps: readonly (readonly [PartitionId, Register])[]): void {
     const registers = new Map(steps);
     if (!this.registers.adopt(registers)) return;
-    for (const message of messagesOf(registers, 'no answer')) this.#parts.broadcast(message);
+    const messages = messagesOf(registers, 'no answer', this.ring.inForce.site.id);
+    for (const message of messages) this.#parts.broadcast(message);
+  }
+
+  #registersOf(site: string): RegisterStore {
+    const { storage, digest, failed, ignored } = this.#parts;
+    const store =
+      this.#registers.get(site) ??
+      new RegisterStore({
+        site,
+        storage,
+        digest,
+        changed: () => this.#refresh(),
+        isCredible: (partition, register) => {
+          const isCredible = this.#mayBe(partition, register);
+          if (!isCredible) ignored('register');
+          return isCredible;
+        },
+        failed,
+      });
+    this.#registers.set(site, store);
+    return store;
   }
 
   /** Whether the history knows the owners. A register that is ahead of it comes again by gossip. */
   #mayBe(partition: PartitionId, { owners }: Register): boolean {
-    const { members, retired, table } = this.ring.inForce;
-    const isKnown = (node: NodeId) =>
-      members.some(({ id }) => id === node) || retired.includes(node);
-    return partition < table.length && owners.length > 0 && owners.every(isKnown);
+    const { homes, table } = this.ring.inForce;
+    return partition < table.length && owners.length > 0 && owners.every((id) => homes.has(id));
   }
 
   #refresh(): void {
-    const { history, registers } = this.ring.inForce;
+    const { inForce: ring } = this.ring;
     const placed = this.placements.of(this.#book.history);
     // A new address changes no ring, and a new ring costs time for each partition.
-    const isSame = placed?.history === history && this.registers.registers === registers;
+    const isSame =
+      placed?.history === ring.history &&
+      [ring, ...ring.otherSites].every(
+        ({ site, registers }) => this.#registersOf(site.id).registers === registers,
+      );
     if (!isSame) this.ring.replaceRing(this.#ring());
     this.#parts.changed();
   }
 
   #ring(): Ring {
-    return ringOf(this.placements.of(this.#book.history), this.registers.registers);
+    const placed = this.placements.of(this.#book.history);
+    return ringOf(placed, (site) => this.#registersOf(site).registers, this.#parts.self);
   }
 
   #originOf({ history }: Book): Origin {
@@ -293,25 +333,6 @@ export class ClusterMap {
     };
   }
 }
-
-/** Tells an operator why an event would have no effect. */
-const whyVoid = ({ members, retired }: Membership, event: MembershipEvent): string => {
-  const isMember = (node: NodeId) => members.some(({ id }) => id === node);
-  if (!('node' in event)) return `${event.type} changes nothing`;
-  if (event.type !== 'join' && !isMember(event.node)) {
-    if (!retired.includes(event.node)) return `there is no member ${event.node}`;
-    const advice = `if it died while it was leaving, \`coterie node remove ${event.node}\``;
-    return `${event.node} is no longer a member, and its place is taken: ${advice}`;
-  }
-  if (event.type === 'leave' || event.type === 'remove')
-    return 'the last member cannot leave or be removed: no node would store the keys';
-  const comer = event.type === 'replace' ? event.by : event.node;
-  if (!retired.includes(comer)) return `${comer} is a member already`;
-  // Until then it may hold what nobody else has.
-  const once = `once \`coterie status\`, asked at ${comer}, says to stop it`;
-  const advice = 'start it on an empty directory under another --id';
-  return `${comer} is leaving, has left or was removed, and its id cannot be used again: ${once}, ${advice}`;
-};
 
 type Issued = { readonly event: MembershipEvent; readonly awaited: (() => void)[] };
 type Origin = { readonly cluster: string; readonly contextSecret: Uint8Array };

@@ -74,14 +74,15 @@ const actorInputOf = ({
       if (message.type === 'gossip.digest') peers.send(to, clocks.question());
       peers.send(to, message);
       // In the same frame, since each frame wakes the peer.
-      if (message.type === 'gossip.digest') peers.send(to, map.registers.comparison());
+      if (message.type === 'gossip.digest')
+        for (const each of map.comparisons()) peers.send(to, each);
     },
     persist: (book) => saveBook(book, () => tell('membership', { type: 'book.persisted', book })),
     publish: (book) => {
       map.publish(book);
       // Registers that named members unknown until now were ignored, so it asks for them again.
       const peer = peers.anyLinked;
-      if (peer !== undefined) peers.send(peer, map.registers.comparison());
+      if (peer !== undefined) for (const each of map.comparisons()) peers.send(peer, each);
     },
   },
 });

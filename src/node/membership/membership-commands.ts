@@ -4,22 +4,27 @@
  * gossip (paper § 4.8.1).
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { hexOf, isNodeId, nodeId } from '../../core/base/ids.ts';
+import { hexOf, partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { SITES } from '../../core/ring/features.ts';
+import { namesSite } from '../../core/ring/members.ts';
 import type { MembershipChange, MembershipEvent } from '../../core/ring/members.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
-import { badArgument } from '../../wire/fields.ts';
 import type { Config } from '../config/config.ts';
-import { uintArgument } from '../capability/admin-commands.ts';
-import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
+import type { AdminArguments, AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { isMovingIn } from '../ring/rings.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import type { AnnouncedFeatures } from './announced-features.ts';
+import { changeOf } from './change-arguments.ts';
 import type { ClusterFeatures } from './cluster-features.ts';
 import type { ClusterMap } from './cluster-map.ts';
-import { absenceIn, planChange } from './membership-plan.ts';
+import { absenceIn, comersIn } from './membership-plan.ts';
 import type { MembershipPlan } from './membership-plan.ts';
 import { bytesPerPartition } from './partition-bytes.ts';
+import { lackOfCopy, planAllSites } from './site-plans.ts';
 
 export type MembershipParts = {
   readonly self: NodeId;
@@ -28,6 +33,7 @@ export type MembershipParts = {
   readonly peers: Peers;
   readonly store: RecordStore;
   readonly features: ClusterFeatures;
+  readonly announced: Pick<AnnouncedFeatures, 'siteOf'>;
   readonly digest: Digest;
   readonly config: Pick<Config, 'defaultR' | 'defaultW'>;
   /** Calls `inForce` once the event is on disk here, and no crash can undo it. */
@@ -42,18 +48,39 @@ export type ChangeResult = {
 };
 
 export const membershipCommands = (parts: MembershipParts): AdminCommands => ({
-  'membership.plan': (args, answer) => answer({ ...planOf(parts, changeOf(args)) }),
+  'membership.plan': ofChange(parts, (change, _, answer) => answer({ ...planOf(parts, change) })),
   /** `digest` of the plan that was looked at, or else `yes`. */
-  'membership.change': (args, answer) => {
-    const change = changeOf(args);
+  'membership.change': ofChange(parts, (change, args, answer) => {
     const done = (result: ChangeResult): void => answer({ ...result });
     const already = (): void => done({ already: true });
     if (isSo(parts, change)) return already();
     // A client whose connection broke before the answer asks again.
     if (parts.map.awaitIssued(change, already) === 'awaited') return;
     issue(parts, change, args, done);
-  },
+  }),
 });
+
+type Answer = Parameters<AdminCommand>[1];
+
+/** A command about the change in its arguments. One that names a site waits for that feature (B6). */
+const ofChange =
+  (
+    { announced, features, ring }: MembershipParts,
+    run: (change: MembershipChange, args: AdminArguments, answer: Answer) => void,
+  ): AdminCommand =>
+  (args, answer, timeoutMs) => {
+    const change = changeOf(args, { n: ring.inForce.n, siteOf: (node) => announced.siteOf(node) });
+    if (!namesSite(change)) return run(change, args, answer);
+    features.whenEnabled(SITES, timeoutMs, (refusal) => {
+      try {
+        if (refusal === undefined) run(change, args, answer);
+        else answer(refusal);
+      } catch (error) {
+        if (!(error instanceof CoterieError)) throw error;
+        answer(error);
+      }
+    });
+  };
 
 const isUpFor =
   ({ self, peers }: MembershipParts) =>
@@ -64,20 +91,39 @@ const planOf = (parts: MembershipParts, change: MembershipChange): MembershipPla
   const { map, ring, digest, config, store } = parts;
   const event = map.eventOf(change);
   if (typeof event === 'string') throw new CoterieError('BAD_ARGUMENT', event);
-  const joiner = change.type === 'join' ? change.node : change.type === 'replace' && change.by;
-  const refusal = joiner && parts.features.refusalOf(joiner);
-  if (refusal) throw new CoterieError('BAD_ARGUMENT', `${joiner} cannot join: ${refusal}`);
+  for (const joiner of comersIn(change)) {
+    const refusal = parts.features.refusalOf(joiner) ?? siteMismatch(parts, change, joiner);
+    if (refusal) throw new CoterieError('BAD_ARGUMENT', `${joiner} cannot join: ${refusal}`);
+  }
+  const lack = change.type === 'leave-site' && lackOfCopy(ring.inForce, change.site);
+  if (lack) throw new CoterieError('BAD_ARGUMENT', lack);
   const name = JSON.stringify([hexOf(map.historyDigest()), change]);
+  const placed = map.placements.of(map.book.history);
   const after = map.placements.of([...map.book.history, event]);
-  if (after === undefined) throw new RangeError('no cluster to change');
-  return planChange({
-    ...{ before: ring.inForce, after, change },
+  if (placed === undefined || after === undefined) throw new RangeError('no cluster to change');
+  return planAllSites({
+    ring: ring.inForce,
+    placed,
+    after,
+    change,
     digest: hexOf(digest.md5(new TextEncoder().encode(name))).slice(0, 12),
     bytesPerPartition: bytesPerPartition(store, ring.owned(), ring.inForce.partitions),
     isUp: isUpFor(parts),
-    movingNow: ring.moving().length,
+    movingIn: (site) => site.table.filter((_, each) => isMovingIn(site, partitionId(each))).length,
     usual: { r: config.defaultR, w: config.defaultW },
   });
+};
+
+/** Says so if `joiner` was started for another site than the one that `change` would put it in. */
+const siteMismatch = (
+  { announced, ring }: MembershipParts,
+  change: MembershipChange,
+  joiner: NodeId,
+): string | undefined => {
+  const named = 'site' in change ? change.site : undefined;
+  const site = change.type === 'replace' ? ring.siteNameOf(change.node) : (named ?? DEFAULT_SITE);
+  const wanted = announced.siteOf(joiner) ?? site;
+  return wanted === site ? undefined : `it was started with --site ${wanted}, not ${site}`;
 };
 
 const issue = (
@@ -106,12 +152,29 @@ const issue = (
 
 /** Whether the membership is as `change` would make it: then it was made before. */
 const isSo = ({ ring }: MembershipParts, change: MembershipChange): boolean => {
-  const { members, retired, n } = ring.inForce;
-  if (change.type === 'set-n') return n === change.n;
+  const { retired, homes } = ring.inForce;
+  const members = ring.members();
+  if (change.type === 'set-n') {
+    const sites = ring.sites().filter(({ site }) => site.name === (change.site ?? site.name));
+    return sites.length > 0 && sites.every(({ n }) => n === change.n);
+  }
+  if (!('node' in change)) {
+    const nodes = [...homes.keys()].filter((node) => ring.siteNameOf(node) === change.site);
+    if (change.type === 'add-site') {
+      return change.nodes.every(({ id }) => nodes.includes(id) && !retired.includes(id));
+    }
+    const hasGone = (node: NodeId): boolean =>
+      change.type === 'leave-site' ? retired.includes(node) : ring.isRemoved(node);
+    return nodes.length > 0 && nodes.every(hasGone);
+  }
   const member = members.find(({ id }) => id === change.node);
   switch (change.type) {
     case 'join':
-      return member?.zone === change.zone && member.weight === change.weight;
+      return (
+        member?.zone === change.zone &&
+        member.weight === change.weight &&
+        ring.siteNameOf(member.id) === (change.site ?? DEFAULT_SITE)
+      );
     case 'leave':
       return member === undefined && retired.includes(change.node);
     case 'remove':
@@ -122,41 +185,5 @@ const isSo = ({ ring }: MembershipParts, change: MembershipChange): boolean => {
       return member?.weight === change.weight;
     case 'set-zone':
       return member?.zone === change.zone;
-  }
-};
-
-/** Throws BAD_ARGUMENT. */
-const changeOf = (args: AdminArguments): MembershipChange => {
-  const { type } = args;
-  const node = (name: string): NodeId => {
-    const id = args[name];
-    if (isNodeId(id)) return nodeId(id);
-    throw badArgument(`the argument ${name}`, 'a node id', id);
-  };
-  const weight = (): number => uintArgument(args, 'weight', 101, 1) ?? 1;
-  const zone = (): string => {
-    const found = args['zone'] ?? 'default';
-    if (typeof found === 'string' && /^[A-Za-z0-9._-]{1,64}$/.test(found)) return found;
-    throw badArgument('the argument zone', '1-64 of A-Z a-z 0-9 . _ -', found);
-  };
-  switch (type) {
-    case 'join':
-      return { type, node: node('node'), zone: zone(), weight: weight() };
-    case 'leave':
-    case 'remove':
-      return { type, node: node('node') };
-    case 'replace':
-      return { type, node: node('node'), by: node('by') };
-    case 'set-weight':
-      return { type, node: node('node'), weight: weight() };
-    case 'set-zone':
-      return { type, node: node('node'), zone: zone() };
-    case 'set-n': {
-      const n = uintArgument(args, 'n', 17, 1);
-      if (n !== undefined) return { type, n };
-      throw badArgument('the argument n', 'an integer from 1 to 16', args['n']);
-    }
-    default:
-      throw badArgument('the argument type', 'a change of membership', type);
   }
 };

@@ -3,11 +3,11 @@
  * many bytes that is, and what speaks against it. It begins with who owns what now, so what earlier
  * changes still have to move is counted, too.
  */
-import type { MembershipChange } from '../../core/ring/members.ts';
+import type { Membership, MembershipChange } from '../../core/ring/members.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { tooFewPartitions } from '../../core/ring/partition-advice.ts';
-import type { OwnerTable, Placement } from '../../core/ring/placement.ts';
-import type { Ring } from '../ring/ring-view.ts';
+import type { OwnerTable } from '../../core/ring/placement.ts';
+import type { Ring } from '../ring/rings.ts';
 
 /** What one node would own, take in and give away. */
 export type NodeShare = {
@@ -36,10 +36,15 @@ export type MembershipPlan = {
 };
 
 type RingNow = Pick<Ring, 'members' | 'n' | 'table'>;
+type RingAfter = {
+  readonly membership: Pick<Membership, 'members' | 'n'>;
+  readonly table: OwnerTable;
+};
 
+/** Of one site. */
 export type PlanFacts = {
   readonly before: RingNow;
-  readonly after: Placement;
+  readonly after: RingAfter;
   readonly change: MembershipChange;
   readonly digest: string;
   /** Bytes of one partition, as the asked node knows them. */
@@ -76,13 +81,18 @@ export const absenceIn = (
   change: MembershipChange,
   isUp: PlanFacts['isUp'],
 ): string | undefined => {
-  if (change.type !== 'join' && change.type !== 'replace') return undefined;
-  const comer = change.type === 'join' ? change.node : change.by;
-  if (isUp(comer)) return undefined;
-  return `${comer} has not been seen: start it with a --seed of this cluster first`;
+  const absent = comersIn(change).find((node) => !isUp(node));
+  return absent && `${absent} has not been seen: start it with a --seed of this cluster first`;
 };
 
-const sharesOf = (before: RingNow, after: Placement): readonly NodeShare[] => {
+/** The nodes that `change` lets in. */
+export const comersIn = (change: MembershipChange): readonly NodeId[] => {
+  if (change.type === 'add-site') return change.nodes.map(({ id }) => id);
+  if (change.type === 'join') return [change.node];
+  return change.type === 'replace' ? [change.by] : [];
+};
+
+const sharesOf = (before: RingNow, after: RingAfter): readonly NodeShare[] => {
   // Who is leaving or was removed owns partitions until others do.
   const owners = [...new Set(before.table.flat())].map((id) => ({ id, zone: '', weight: 0 }));
   const known = new Map(
@@ -109,7 +119,7 @@ const sharesOf = (before: RingNow, after: Placement): readonly NodeShare[] => {
 
 const warningsOf = (
   { before, change, isUp, movingNow, usual }: PlanFacts,
-  { membership, table }: Placement,
+  { membership, table }: RingAfter,
   shares: readonly NodeShare[],
 ): readonly string[] => {
   const { members, n } = membership;
@@ -129,7 +139,7 @@ const warningsOf = (
     absenceIn(change, isUp) ?? '',
   ];
   const tooFew = tooFewPartitions(table.length, members.length, n);
-  if (tooFew !== undefined && (change.type === 'join' || change.type === 'set-n')) {
+  if (tooFew !== undefined && ['join', 'set-n', 'add-site'].includes(change.type)) {
     warnings.push(`${tooFew}, and restore a backup into it: the number cannot be changed`);
   }
   const isKnown = (node: NodeId) => before.members.some(({ id }) => id === node);
@@ -154,7 +164,7 @@ const warningsOf = (
       `fewer copies: a write that reached only W of the ${before.n} replicas may be on none of the remaining ${n}`,
     );
   }
-  if (change.type === 'set-n' && usual.r + usual.w <= change.n) {
+  if ('n' in change && usual.r + usual.w <= change.n) {
     const r = change.n - usual.w + 1;
     warnings.push(
       `a get of R = ${usual.r} may miss the last put of W = ${usual.w}, even a strict one: ` +

@@ -1,12 +1,15 @@
 /** What operators are told of the members of the cluster, and of its features. */
+import { partitionId } from '../../core/base/ids.ts';
 import { pendingText } from '../../core/ring/features.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { isMovingIn } from '../ring/rings.ts';
+import type { SiteRing } from '../ring/rings.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { gauge, one } from '../telemetry/metric-kinds.ts';
 import { NODE_STATES } from '../telemetry/status.ts';
-import type { NodeStatus, Status } from '../telemetry/status.ts';
+import type { NodeStatus, SiteStatus, Status } from '../telemetry/status.ts';
 import type { ClusterFeatures } from './cluster-features.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import { joinCommand } from './join-command.ts';
@@ -22,9 +25,10 @@ type Sources = Pick<NodeBasics, 'self' | 'state'> & {
 
 export const membershipStatus = (sources: Sources): Partial<Status> => {
   const { self, state, map, ring, store, features } = sources;
-  const { members, n, partitions } = ring.inForce;
+  const { site, n, partitions } = ring.inForce;
+  const members = new Map(ring.members().map((member) => [member.id, member]));
   const nodes = ring.nodes().map((id): NodeStatus => {
-    const member = members.find((each) => each.id === id);
+    const member = members.get(id);
     const health = ring.healthOf(id);
     const asMember = id === self ? state() : health === 'down' ? 'unknown' : 'serving';
     const asOwner = ring.isRemoved(id) ? 'removed' : 'leaving';
@@ -32,6 +36,7 @@ export const membershipStatus = (sources: Sources): Partial<Status> => {
       id,
       state: member === undefined ? asOwner : asMember,
       health,
+      site: ring.siteNameOf(id) ?? site.name,
       zone: member?.zone ?? '',
       weight: member?.weight ?? 0,
       address: map.addressOf(id),
@@ -39,8 +44,26 @@ export const membershipStatus = (sources: Sources): Partial<Status> => {
       hints: id === self ? store.hints.total : store.hints.countOf(id),
     };
   });
-  return { node: self, cluster: map.cluster, n, partitions, nodes, features: features.report() };
+  const sites = ring.sites().map(siteStatusOf);
+  const { cluster } = map;
+  return {
+    node: self,
+    cluster,
+    site: site.name,
+    sites,
+    n,
+    partitions,
+    nodes,
+    features: features.report(),
+  };
 };
+
+const siteStatusOf = (ring: SiteRing): SiteStatus => ({
+  name: ring.site.name,
+  n: ring.n,
+  members: ring.members.length,
+  moving: ring.table.filter((_, index) => isMovingIn(ring, partitionId(index))).length,
+});
 
 export const membershipNotes = (sources: Sources): readonly (string | false)[] => {
   const { self, map, ring, features, place } = sources;
@@ -50,6 +73,10 @@ export const membershipNotes = (sources: Sources): readonly (string | false)[] =
     map.twinAddress !== undefined &&
       `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
     ...features.report().pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    ring.isSiteGone &&
+      `the site ${ring.siteNameOf(self)} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
+    ring.isSiteUnfilled &&
+      `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
     members.length < n &&
       `replicas of each key: ${members.length} of ${n}; nodes: ${members.length}`,
     isWaiting &&

@@ -1,5 +1,5 @@
 /**
- * The registers of the partitions (RULES C1). A register is persisted before it comes into force,
+ * The registers of one site's partitions (RULES C1). A register is persisted before it comes into force,
  * and compared with a random peer in every round of gossip, so that no node misses a change for
  * long.
  */
@@ -10,15 +10,19 @@ import { nodeId, partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import { mergeRegisters } from '../../core/ring/registers.ts';
 import type { Register, Registers } from '../../core/ring/registers.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import type { RegisterGossip } from '../../wire/peer-messages.ts';
 import { eachEntry } from '../storage/stored.ts';
 
 /** In the members table, before the partition: the book itself lies under another name. */
-const PREFIX = 0x01;
+const prefixOf = (site: string): readonly number[] =>
+  site === DEFAULT_SITE ? [0x01] : [0x02, ...new TextEncoder().encode(site), 0x00];
 
 export type RegisterStoreParts = {
+  /** The id of the site; by default `default`. */
+  readonly site?: string;
   readonly storage: Storage;
   readonly digest: Digest;
   /** Whether to adopt what a peer says of a partition. */
@@ -30,6 +34,7 @@ export type RegisterStoreParts = {
 
 export class RegisterStore {
   readonly #parts: RegisterStoreParts;
+  readonly #site: string;
   #registers: Registers;
   /**
    * Includes registers that are not durable yet. They wait for the commit under way: a newcomer may
@@ -44,7 +49,10 @@ export class RegisterStore {
   /** Throws RangeError if the storage holds something else under these names. */
   constructor(parts: RegisterStoreParts) {
     this.#parts = parts;
-    const bounds = { from: new Uint8Array([PREFIX]), to: new Uint8Array([PREFIX + 1]) };
+    this.#site = parts.site ?? DEFAULT_SITE;
+    const prefix = prefixOf(this.#site);
+    const beyond = prefix.with(-1, prefix.at(-1)! + 1);
+    const bounds = { from: new Uint8Array(prefix), to: new Uint8Array(beyond) };
     const held = [...eachEntry(parts.storage, 'members', bounds)].flatMap(({ value }) => [
       ...decodeRegisters(value),
     ]);
@@ -71,7 +79,7 @@ export class RegisterStore {
     this.#isCommitting = true;
     this.#parts.storage.commit(
       news.map(([partition, register]): StorageOp => {
-        const key = new Uint8Array([PREFIX, partition >> 8, partition & 0xff]);
+        const key = new Uint8Array([...prefixOf(this.#site), partition >> 8, partition & 0xff]);
         const value = encodeRegisters(new Map([[partition, register]]));
         return { type: 'put', table: 'members', key, value };
       }),
@@ -89,20 +97,20 @@ export class RegisterStore {
   /** Asks a peer whether its registers are the same. */
   comparison(): Extract<RegisterGossip, { type: 'registers.digest' }> {
     this.#digest ??= this.#parts.digest.md5(encodeRegisters(this.#registers));
-    return { type: 'registers.digest', digest: this.#digest };
+    return { type: 'registers.digest', digest: this.#digest, ...siteField(this.#site) };
   }
 
   /** Takes in a peer's message and returns the answers, if any. Throws RangeError on nonsense. */
   hear(message: RegisterGossip): readonly RegisterGossip[] {
     if (message.type === 'registers.digest') {
       if (sameBytes(message.digest, this.comparison().digest)) return [];
-      return messagesOf(this.#registers, 'answer');
+      return messagesOf(this.#registers, 'answer', this.#site);
     }
     const credible = [...decodeRegisters(message.registers)].filter((each) =>
       this.#parts.isCredible(...each),
     );
     this.adopt(new Map(credible));
-    return message.answer ? messagesOf(this.#known, 'no answer') : [];
+    return message.answer ? messagesOf(this.#known, 'no answer', this.#site) : [];
   }
 }
 
@@ -113,13 +121,17 @@ const TOLD_BYTES_WANTED = 1024 * 1024;
 export const messagesOf = (
   registers: Registers,
   wanted: 'answer' | 'no answer',
+  site = DEFAULT_SITE,
 ): readonly RegisterGossip[] => {
   const parts = encodedParts(registers, TOLD_BYTES_WANTED);
   return parts.map((part, index) => {
     const answer = wanted === 'answer' && index === parts.length - 1;
-    return { type: 'registers.known', registers: part, answer };
+    return { type: 'registers.known', registers: part, answer, ...siteField(site) };
   });
 };
+
+const siteField = (site: string): { readonly site?: string } =>
+  site === DEFAULT_SITE ? {} : { site };
 
 /** Partition, version and owners of each, in order of partitions: equal registers, equal bytes. */
 export const encodeRegisters = (registers: Registers): Uint8Array =>

@@ -60,7 +60,7 @@ export class ReturnWindows {
       [...this.#waited.keys()].some((node) => !before.has(node));
     const isDue = this.#waited.size > 0 && nowMs - this.#savedAtMs >= SAVE_MS;
     if (isOther || isDue) this.#save(nowMs);
-    const rank = map.ring.inForce.members.findIndex(({ id }) => id === self);
+    const rank = map.ring.members().findIndex(({ id }) => id === self);
     if (rank < 0) return [];
     const enoughMs = config.removedReturnMs + rank * STAGGER_MS;
     return [...this.#waited].flatMap(([node, waitedMs]) => (waitedMs >= enoughMs ? [node] : []));

@@ -165,13 +165,17 @@ export class PeerLink {
     this.#wordsKnown = this.#wordsAsked;
   }
 
-  /** Sends the queue in as few frames as possible; returns how many messages were dropped. */
-  flush(bufferBytesMax: number): number {
+  /** Sends the queue in as few frames as possible; returns the messages dropped and the bytes sent. */
+  flush(bufferBytesMax: number): { readonly dropped: number; readonly bytes: number } {
     const messages = this.outbox.splice(0);
-    if (messages.length === 0) return 0;
-    if (this.connection.bufferedBytes() > bufferBytesMax) return messages.length;
-    for (const frame of encodePeerFrame(messages)) this.connection.send(frame);
-    return 0;
+    const isFull = messages.length > 0 && this.connection.bufferedBytes() > bufferBytesMax;
+    if (messages.length === 0 || isFull) return { dropped: messages.length, bytes: 0 };
+    let bytes = 0;
+    for (const frame of encodePeerFrame(messages)) {
+      bytes += frame.length;
+      this.connection.send(frame);
+    }
+    return { dropped: 0, bytes };
   }
 
   signs(nowMs: number, isNeighbour: boolean): PeerSigns {

@@ -17,20 +17,15 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import type { PeerSigns } from '../../core/ring/suspicion.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Digest } from '../../ports/digest.ts';
-import type { Connection, ConnectionEvents, Links } from '../../ports/links.ts';
-import type { Random } from '../../ports/random.ts';
-import type { Trace } from '../../ports/trace.ts';
+import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
-import type { Config } from '../config/config.ts';
 import { Dialler } from './dialler.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
-import type { PeerTrust } from './peer-greeting.ts';
 import { PeerLink, say, unlinked } from './peer-link.ts';
 import { dialFailed, dialLed } from './peer-route.ts';
 import type { Route } from './peer-route.ts';
+import type { PeersParts, Reply } from './peers-parts.ts';
 
 export const PEER_PROTOCOL = 1;
 
@@ -54,44 +49,6 @@ const GREETING_BYTES_MAX = 4096;
 /** Messages that may wait for an idle link to open again. */
 const WAITING_MAX = 8192;
 
-export type PeersParts = {
-  readonly self: NodeId;
-  readonly links: Links;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly trace: Trace;
-  readonly digest: Digest;
-  readonly config: Config;
-  readonly trust: PeerTrust;
-  readonly hello: () => Hello;
-  /** Takes note of the features in a peer's hello, and says why they do not suffice, if so. */
-  readonly featureRefusal: (hello: Hello) => string | undefined;
-  /** Called for each new link, before its first words are made. */
-  readonly met: (node: NodeId) => void;
-  /** The link to `node` is idle: what changes there is not heard until it opens again. */
-  readonly idled: (node: NodeId) => void;
-  /** The first messages on a new link, repeated with pings until they are known to have arrived. */
-  readonly firstWords: (node: NodeId) => readonly PeerMessage[];
-  /** Sent on each new link, so that a node that was away learns the present ring at once. */
-  readonly digests: () => readonly PeerMessage[];
-  /** Messages to add to a frame that holds `messages`. */
-  readonly besides: (node: NodeId, messages: readonly PeerMessage[]) => readonly PeerMessage[];
-  /**
-   * `reply` answers only the life of `from` that asked, over any link to it: its next life must not
-   * take the answer for its own.
-   */
-  readonly receive: (from: NodeId, message: PeerMessage, reply: Reply) => void;
-  readonly linksChanged: () => void;
-  /** The link to `node` is gone, and with it the answers to what it was asked. */
-  readonly lost: (node: NodeId) => void;
-  /** Whether `node` was removed too long ago to come back (RULES C8). */
-  readonly isRetired: (node: NodeId) => boolean;
-  /** The proven peer `by` says that this node was: 4410. */
-  readonly retired: (by: NodeId) => void;
-};
-
-export type Reply = (message: PeerMessage) => void;
-
 export class Peers {
   readonly #parts: PeersParts;
   readonly #links = new Map<NodeId, PeerLink>();
@@ -102,6 +59,7 @@ export class Peers {
   /** With the node at the other end, once it is known. */
   readonly #connections = new Map<Connection, NodeId | undefined>();
   readonly #met = new Set<NodeId>();
+  readonly #sentBytes = new Map<NodeId, number>();
   #dropped = 0;
   #outdated: string | undefined;
   /** The cluster of the first member that was heard: a joining node may be dialled by two. */
@@ -120,6 +78,11 @@ export class Peers {
   /** Messages lost because a link was absent or full. */
   get dropped(): number {
     return this.#dropped;
+  }
+
+  /** The bytes of the frames sent to each node since the start, without greetings. */
+  get sentBytes(): ReadonlyMap<NodeId, number> {
+    return this.#sentBytes;
   }
 
   /** The nodes whose links are open. */
@@ -255,7 +218,9 @@ export class Peers {
     if (this.#idle.get(link.node) === link) return;
     const besides = this.#parts.besides(link.node, link.outbox);
     if (besides.length > 0) link.outbox.unshift(...besides);
-    this.#dropped += link.flush(this.#parts.config.peerBufferBytesMax);
+    const { dropped, bytes } = link.flush(this.#parts.config.peerBufferBytesMax);
+    this.#dropped += dropped;
+    this.#sentBytes.set(link.node, (this.#sentBytes.get(link.node) ?? 0) + bytes);
   }
 
   #sendOnceOpen(to: NodeId, message: PeerMessage): void {

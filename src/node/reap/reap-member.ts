@@ -81,8 +81,8 @@ export class ReapMember {
     if (!sameBytes(message.history, map.historyDigest()))
       return none('it knows another membership');
     if (sinceMs === undefined) return none('it has just started');
-    if (ring.versionOf(partition) !== message.version) return none(OBJECTIONS.owners);
-    if (ring.isMoving(partition)) return none(OBJECTIONS.moving);
+    if (ring.versionInAllSites(partition) !== message.version) return none(OBJECTIONS.owners);
+    if (ring.isMovingInAnySite(partition)) return none(OBJECTIONS.moving);
     if (map.mayReturn().length > 0) return none('a removed node may still return');
     if (!ring.isOwner(partition)) {
       const agreed = message.entries.flatMap(({ key }, index) =>
@@ -111,7 +111,7 @@ export class ReapMember {
     store.change(() => {
       for (const index of agreed) {
         const rested = confirmation.entries[index];
-        if (rested === undefined || ring.isMoving(rested.slot.place.partition)) continue;
+        if (rested === undefined || ring.isMovingInAnySite(rested.slot.place.partition)) continue;
         const slot = store.open(rested.slot.key);
         if (slot.held === 'nothing' || slot.held === 'corrupt') continue;
         if (store.hashOf(slot) !== rested.hash) continue;

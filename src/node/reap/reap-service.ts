@@ -1,6 +1,6 @@
 /**
  * The ports of the reap actor (RULES A9). The leader, first owner of the records to be purged, asks
- * every member what it holds; the actor holds the open reap round and counts the answers. A member
+ * every member of every site what it holds; the actor holds the open reap round and counts the answers. A member
  * that is down, or a removed node that may still come back, blocks everything: status names it.
  */
 import type {
@@ -136,7 +136,7 @@ export class ReapService implements ReapPorts {
       batch: number,
       history: map.historyDigest(),
       partition,
-      version: ring.versionOf(partition),
+      version: ring.versionInAllSites(partition),
       entries,
     } as const;
     const keys = entries.map(({ key }) => key);
@@ -150,7 +150,7 @@ export class ReapService implements ReapPorts {
     const { self, ring, send } = this.#dependencies;
     this.#blocked = undefined;
     const message = { type: 'forget', batch: number, agreed } as const;
-    for (const owner of ring.ownersIn(partition)) {
+    for (const owner of ring.ownersInAllSites(partition)) {
       if (owner === self) this.asked(self, message, () => undefined);
       else send(owner, message);
     }
@@ -200,7 +200,7 @@ export class ReapService implements ReapPorts {
     for (const [key, its] of watch.candidates()) {
       if (entries.length >= config.reap.batchMax || bytes >= config.hintBatchBytesMax) break;
       if (its !== (partition ?? its) || before.get(its)?.has(key) === true) continue;
-      if (!ring.leads(its) || ring.isMoving(its)) continue;
+      if (!ring.leads(its) || ring.isMovingInAnySite(its)) continue;
       grown.set(its, (grown.get(its) ?? new Set(before.get(its))).add(key));
       const rested = watch.rested(key, sinceMs);
       if (rested === undefined) continue;

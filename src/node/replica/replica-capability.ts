@@ -4,6 +4,7 @@
  * replica straight from the dispatcher.
  */
 import { digestOf } from '../../core/ring/gossip.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
@@ -38,9 +39,10 @@ export const replication = (dependencies: Dependencies): Capability => {
         if (digest === digestOf(map.book)) completeness.foundEqual(from, 'history');
       },
       ...handling(['registers.digest', 'registers.known'], (from, message, reply) => {
-        const answers = map.registers.hear(message);
+        const answers = map.hearRegisters(message);
         for (const answer of answers) reply(answer);
-        if (answers.length === 0 && message.type === 'registers.digest') {
+        const isOfThisSite = (message.site ?? DEFAULT_SITE) === map.ring.inForce.site.id;
+        if (isOfThisSite && answers.length === 0 && message.type === 'registers.digest') {
           completeness.foundEqual(from, 'registers');
         }
       }),

@@ -1,6 +1,6 @@
 /**
  * The ring as this node sees it now: who owns each partition, who should (RULES C), and which nodes
- * are healthy. A change of the membership or of a register replaces the ring as a whole.
+ * are healthy. Owners are those of this node's site, unless a name says otherwise. A change of the membership or of a register replaces the ring as a whole.
  */
 import type { StrictView } from '../../../actors/put.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -12,53 +12,16 @@ import type { PreferenceEntry } from '../../core/quorum/preference.ts';
 import type { WritePlan } from '../../core/quorum/quorum.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { digestText, isRemoved } from '../../core/ring/members.ts';
-import type { History, Member, Membership } from '../../core/ring/members.ts';
-import type { OwnerTable, Placement } from '../../core/ring/placement.ts';
-import { currentOwners, newcomersOf, nextOwners } from '../../core/ring/registers.ts';
-import type { NodeFacts, Register, Registers } from '../../core/ring/registers.ts';
+import type { History, Member } from '../../core/ring/members.ts';
+import { newcomersOf, nextOwners } from '../../core/ring/registers.ts';
+import type { NodeFacts, Register } from '../../core/ring/registers.ts';
+import { nameOfSite } from '../../core/ring/sites.ts';
 import type { Health, HealthTable } from '../../core/ring/suspicion.ts';
 import { md5OfString, positionOf } from '../../core/ring/position.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { PreferenceLists } from './preference-lists.ts';
-
-export type Ring = {
-  /** The history from which members and target follow. */
-  readonly history: History;
-  /** The current owners of each partition. */
-  readonly table: OwnerTable;
-  /** The owners that the placement wants; a partition moves while the two differ. */
-  readonly target: OwnerTable;
-  readonly registers: Registers;
-  readonly members: readonly Member[];
-  /** Nodes that were declared dead or have left: nobody waits for them or asks them for records. */
-  readonly removed: Membership['removed'];
-  readonly retired: readonly NodeId[];
-  readonly partitions: number;
-  /** The cluster's N; a partition has fewer owners only while there are fewer nodes. */
-  readonly n: number;
-};
-
-/** The ring before a history is known: nobody owns anything. */
-export const NO_RING: Ring = {
-  history: [],
-  table: [],
-  target: [],
-  registers: new Map(),
-  members: [],
-  removed: [],
-  retired: [],
-  partitions: 1,
-  n: 0,
-};
-
-/** Nodes with the same history and registers have the same ring. */
-export const ringOf = (placed: Placement | undefined, registers: Registers): Ring => {
-  if (placed === undefined) return NO_RING;
-  const { history, membership, table: target, founded } = placed;
-  const { members, partitions, n, removed, retired } = membership;
-  const table = currentOwners(founded, registers, target);
-  return { history, table, target, registers, members, removed, retired, partitions, n };
-};
+import { isMovingIn, nodesIn, versionIn } from './rings.ts';
+import type { Ring, SiteRing } from './rings.ts';
 
 /** Where a key lies: its partition and its 16-byte position on the ring. */
 export type KeyPlace = {
@@ -75,7 +38,10 @@ const PLACES = 1024;
 const NOBODY: readonly NodeId[] = [];
 
 type Lists = {
+  members?: readonly Member[];
   nodes?: readonly NodeId[];
+  nodesOfSite?: readonly NodeId[];
+  isSiteUnfilled?: boolean;
   coOwners?: readonly NodeId[];
   moving?: readonly PartitionId[];
   isMoving?: readonly boolean[];
@@ -153,15 +119,51 @@ export class RingView {
     return place;
   }
 
-  /** Members, and other nodes that still own a partition. */
-  nodes(): readonly NodeId[] {
-    return (this.#lists.nodes ??= this.#nodes());
+  /** This node's site, then the others. */
+  sites(): readonly SiteRing[] {
+    return [this.#ring, ...this.#ring.otherSites];
   }
 
-  #nodes(): readonly NodeId[] {
-    const nodes = new Set(this.#ring.members.map(({ id }) => id));
-    for (const owners of this.#ring.table) for (const owner of owners) nodes.add(owner);
-    return [...nodes];
+  /** The members of all sites, in the same order on every node. */
+  members(): readonly Member[] {
+    const { members, otherSites } = this.#ring;
+    if (otherSites.length === 0) return members;
+    return (this.#lists.members ??= this.sites()
+      .flatMap((site) => site.members)
+      .toSorted((a, b) => (a.seat < b.seat ? -1 : 1)));
+  }
+
+  /** Members, and other nodes that still own a partition, in all sites. */
+  nodes(): readonly NodeId[] {
+    return (this.#lists.nodes ??= [...new Set(this.sites().flatMap(nodesIn))]);
+  }
+
+  /** Those of them in this node's site. */
+  nodesOfSite(): readonly NodeId[] {
+    return (this.#lists.nodesOfSite ??= nodesIn(this.#ring));
+  }
+
+  /** The name of the site that `node` was admitted to; undefined if it never was. */
+  siteNameOf(node: NodeId): string | undefined {
+    const home = this.#ring.homes.get(node);
+    return home && nameOfSite(home);
+  }
+
+  /** The site of `node`, unless it has none or is in this node's. */
+  otherSiteOf(node: NodeId): SiteRing | undefined {
+    const { otherSites, homes } = this.#ring;
+    return otherSites.find(({ site }) => site.id === homes.get(node));
+  }
+
+  /** E6: whether this node's site has left or was removed, so that its ring is another site's. */
+  get isSiteGone(): boolean {
+    const { homes, site } = this.#ring;
+    return (homes.get(this.#self) ?? site.id) !== site.id;
+  }
+
+  /** E5: whether this is a new site in which some partition has no owner yet. */
+  get isSiteUnfilled(): boolean {
+    return (this.#lists.isSiteUnfilled ??= this.#ring.table.some(({ length }) => length === 0));
   }
 
   /** Whether this node is one of them, and was not removed: only those hear what is said to all. */
@@ -251,9 +253,9 @@ export class RingView {
     return this.ownersIn(partition).includes(this.#self);
   }
 
-  /** Whether this node is the first of a partition's owners. */
+  /** Whether this node is the first of a partition's owners, in the first site. */
   leads(partition: PartitionId): boolean {
-    return this.ownersIn(partition)[0] === this.#self;
+    return this.#ring.isFirstSite && this.ownersIn(partition)[0] === this.#self;
   }
 
   moving(): readonly PartitionId[] {
@@ -261,11 +263,23 @@ export class RingView {
   }
 
   isMoving(partition: PartitionId): boolean {
-    this.#lists.isMoving ??= this.#ring.table.map((owners, each) => {
-      const wanted = this.targetOf(partitionId(each));
-      return owners.length !== wanted.length || owners.some((owner) => !wanted.includes(owner));
-    });
+    this.#lists.isMoving ??= this.#ring.table.map((_, each) =>
+      isMovingIn(this.#ring, partitionId(each)),
+    );
     return this.#lists.isMoving[partition] === true;
+  }
+
+  isMovingInAnySite(partition: PartitionId): boolean {
+    return this.sites().some((site) => isMovingIn(site, partition));
+  }
+
+  /** The sum of the versions of a partition's registers, which grows with a step in any site. */
+  versionInAllSites(partition: PartitionId): number {
+    return this.sites().reduce((sum, site) => sum + versionIn(site, partition), 0);
+  }
+
+  ownersInAllSites(partition: PartitionId): readonly NodeId[] {
+    return this.sites().flatMap(({ table }) => table[partition] ?? NOBODY);
   }
 
   /** Partitions this node owns. */
@@ -295,7 +309,7 @@ export class RingView {
   }
 
   /**
-   * A digest of a partition's register and the membership history. A snapshot counts only while
+   * A digest of a partition's registers in all sites and the membership history. A snapshot counts only while
    * both sides have the same digest (C3, C7). The owners alone are not enough: a target may change
    * and change back, with writes in between.
    */
@@ -309,10 +323,12 @@ export class RingView {
   #seenAs(partition: PartitionId): bigint {
     const writer = new ByteWriter();
     writer.uint64((this.#lists.historyHash ??= this.#hashOf(this.#ring.history)));
-    writer.varint(this.versionOf(partition));
-    for (const nodes of [this.ownersIn(partition), this.targetOf(partition)]) {
-      writer.varint(nodes.length);
-      for (const node of [...nodes].sort()) writer.text(node);
+    for (const site of this.sites().toSorted((a, b) => (a.site.id < b.site.id ? -1 : 1))) {
+      writer.varint(versionIn(site, partition));
+      for (const nodes of [site.table[partition] ?? NOBODY, site.target[partition] ?? NOBODY]) {
+        writer.varint(nodes.length);
+        for (const node of [...nodes].sort()) writer.text(node);
+      }
     }
     return uint64At(writer.shown(this.#digest.md5), 0);
   }
@@ -324,7 +340,7 @@ export class RingView {
   }
 
   versionOf(partition: PartitionId): number {
-    return this.#ring.registers.get(partition)?.version ?? 0;
+    return versionIn(this.#ring, partition);
   }
 
   registerOf(partition: PartitionId): Register {
@@ -364,7 +380,7 @@ export class RingView {
 
   #counts(): ReadonlyMap<NodeId, number> {
     const counts = new Map<NodeId, number>();
-    for (const owners of this.#ring.table) {
+    for (const owners of this.sites().flatMap(({ table }) => table)) {
       for (const owner of owners) counts.set(owner, (counts.get(owner) ?? 0) + 1);
     }
     return counts;

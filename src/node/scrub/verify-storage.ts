@@ -96,10 +96,10 @@ export const verifyStorage = (
   const membership = book === undefined ? undefined : foldHistory(book.history);
   if (membership === undefined) wrong('the membership history names no cluster');
   const failed = () => undefined;
-  attempt(
-    'the partition owners',
-    () => new RegisterStore({ storage, digest, isCredible: () => true, changed: failed, failed }),
-  );
+  const reading = { storage, digest, isCredible: () => true, changed: failed, failed };
+  for (const { id: site } of membership?.sites ?? []) {
+    attempt('the partition owners', () => new RegisterStore({ ...reading, site }));
+  }
   const partitions = membership?.partitions ?? 1;
   const forest = attempt('the Merkle trees', () => new Forest(storage));
   const counts = { records: 0, siblings: 0, tombstones: 0, hints: 0 };

@@ -95,6 +95,8 @@ export type Founding = {
   readonly n: number;
   readonly partitions: number;
   readonly founders: readonly Founder[];
+  /** The N of the sites in which it is not `n`. */
+  readonly siteN?: Readonly<Record<string, number>> | undefined;
 };
 
 /** The book of a founder at its first start. */

@@ -9,6 +9,8 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Admission } from '../background/admission-desk.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { enoughOwnersIn } from '../ring/rings.ts';
+import type { SiteRing } from '../ring/rings.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { Snapshot } from './snapshot.ts';
 import type { SourcePartition } from './snapshot.ts';
@@ -137,6 +139,7 @@ export class Rebuild {
       (node) => !held.has(node) && this.#dependencies.ring.healthOf(node) === 'down',
     );
     const isEnough = sources.length - down.length >= this.enoughOf(partition);
+    if (this.#needsOtherSite(partition)) return down;
     return isEnough && !this.#mayHaveForgottenMove(partition) ? [] : down;
   }
 
@@ -208,15 +211,10 @@ export class Rebuild {
     this.#review([...completeness.missing(), ...ring.arriving()]);
   }
 
-  /**
-   * N - W + 1: so many nodes include one of any W that acknowledged a write. N is the cluster's,
-   * even where fewer owners are left, since those that went may have been among the W; or the
-   * number of owners, where N was lowered.
-   */
+  /** C4: how many complete owners of this site have every acknowledged write between them. */
   enoughOf(partition: PartitionId): number {
     const { ring, defaultW } = this.#dependencies;
-    const n = Math.max(ring.inForce.n, ring.ownersIn(partition).length);
-    return n - Math.min(defaultW, n) + 1;
+    return enoughOwnersIn(ring.inForce, partition, defaultW);
   }
 
   /**
@@ -282,6 +280,7 @@ export class Rebuild {
 
   /** C4: a snapshot of N - W + 1 complete owners is enough, or one of all sources, complete or not. */
   #isFilled(partition: PartitionId): boolean {
+    if (this.#needsOtherSite(partition)) return this.#isFilledFromOtherSite(partition);
     const held = this.#heldOf(partition);
     const sources = this.#sourcesOf(partition);
     if (sources.every((source) => held.has(source))) return true;
@@ -290,8 +289,41 @@ export class Rebuild {
     return complete.length >= this.enoughOf(partition);
   }
 
+  /** E5: whether this site has turned out to have no complete owner of the partition. */
+  #needsOtherSite(partition: PartitionId): boolean {
+    const { completeness, ring } = this.#dependencies;
+    if (ring.inForce.otherSites.length === 0 || completeness.isComplete(partition)) return false;
+    const held = this.#heldOf(partition);
+    return this.#sourcesInSite(partition).every((source) => held.get(source) === false);
+  }
+
+  /** E5: C4 holds for some site that has a complete owner, or no source is left in any. */
+  #isFilledFromOtherSite(partition: PartitionId): boolean {
+    const { ring, defaultW } = this.#dependencies;
+    const held = this.#heldOf(partition);
+    const isExhausted = (site: SiteRing): boolean =>
+      this.#sourcesAt(site, partition).every((source) => held.has(source));
+    const isEnough = (site: SiteRing): boolean => {
+      const complete = this.#sourcesAt(site, partition).filter((source) => held.get(source));
+      return complete.length >= (isExhausted(site) ? 1 : enoughOwnersIn(site, partition, defaultW));
+    };
+    return ring.inForce.otherSites.some(isEnough) || ring.inForce.otherSites.every(isExhausted);
+  }
+
   /** Nodes that may have what this one lacks. */
   #sourcesOf(partition: PartitionId): readonly NodeId[] {
+    const { ring } = this.#dependencies;
+    if (!this.#needsOtherSite(partition)) return this.#sourcesInSite(partition);
+    // Later newcomers copy from the first, so that a new site's data crosses once.
+    if (!ring.isOwner(partition) && !ring.isNext(partition)) return [];
+    return ring.inForce.otherSites.flatMap((site) => this.#sourcesAt(site, partition));
+  }
+
+  #sourcesAt({ table }: SiteRing, partition: PartitionId): readonly NodeId[] {
+    return (table[partition] ?? []).filter((node) => !this.#dependencies.ring.isRemoved(node));
+  }
+
+  #sourcesInSite(partition: PartitionId): readonly NodeId[] {
     const { ring, self } = this.#dependencies;
     const asked = this.#mayHaveForgottenMove(partition)
       ? ring.holdersOf(partition)

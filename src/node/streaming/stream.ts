@@ -23,7 +23,7 @@ export type StreamParts = IntakeParts &
   Pick<DeskParts, 'ring' | 'completeness'> & {
     readonly trace: Trace;
     readonly rebuild: Pick<Rebuild, 'beginSnapshot'>;
-    readonly cursors: Cursors;
+    readonly cursors: Pick<Cursors, 'resumeAt' | 'advance'>;
   };
 
 type Answer<Type> = Extract<StreamAnswer, { readonly type: Type }>;

@@ -56,7 +56,11 @@ export const streaming = (dependencies: Dependencies): Capability => {
 };
 
 const metricsOf = ({ bytes, records, bytesLeft = 0 }: StreamReport): readonly Metric[] => [
-  total('coterie_streamed_bytes_total', 'Bytes received in streams that fill partitions.', bytes),
+  total(
+    'coterie_streamed_bytes_total',
+    'Bytes received in streams, which fill partitions or catch up with another site.',
+    bytes,
+  ),
   total('coterie_streamed_records_total', 'Records received in streams.', records),
   one(
     'coterie_stream_left_bytes',

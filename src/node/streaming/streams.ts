@@ -12,6 +12,8 @@ import type { StreamReport } from '../../core/load/stream-report.ts';
 import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { reachOf } from '../storage/stored.ts';
+import type { Cursors } from './cursors.ts';
+import type { Pull, Pulls } from './pulls.ts';
 import type { Rebuild } from './rebuild.ts';
 import { SourceLink } from './source-link.ts';
 import { StreamPace, pageBytesNow } from './stream-pace.ts';
@@ -23,6 +25,8 @@ import type { StreamParts } from './stream.ts';
 export type StreamsParts = DeskParts &
   StreamParts & {
     readonly rebuild: Rebuild;
+    readonly cursors: Cursors;
+    readonly pulls: Pulls;
     readonly send: (to: NodeId, question: StreamQuestion) => void;
     readonly tell: (event: StreamsEvent) => void;
     /** Whether this node is a member and accepts records. */
@@ -39,7 +43,16 @@ type Question = {
 type Phase =
   ({ readonly name: 'comparing' | 'paging' } & Question) | { readonly name: 'ready' | 'finishing' };
 
-type Open = { readonly stream: Stream; phase: Phase };
+type Open = {
+  readonly stream: Stream;
+  /** Undefined for a stream that fills its partition. */
+  readonly pull: Pull | undefined;
+  readonly begunAtMs: number;
+  rows: number;
+  phase: Phase;
+};
+
+const NO_CURSORS: StreamParts['cursors'] = { resumeAt: () => undefined, advance: () => undefined };
 
 /** Some streams compare or finish while others use the credits. */
 const STREAMS_PER_CREDIT = 2;
@@ -115,10 +128,10 @@ export class Streams implements StreamsPorts {
     const { stream, phase } = open;
     // Closed unless the answer turns out to be of use.
     this.#open.delete(stream.partition);
-    if (this.#mayGoOn(stream) && this.#take(stream, phase, answer)) {
+    if (this.#mayGoOn(open) && this.#take(open, phase, answer)) {
       open.phase = { name: stream.isAtEnd ? 'finishing' : 'ready' };
       this.#open.set(stream.partition, open);
-      if (stream.isAtEnd) stream.finish(() => this.#finished(stream));
+      if (stream.isAtEnd) stream.finish(() => this.#finished(open));
     }
     this.#parts.tell({ type: 'answer.heard' });
   }
@@ -144,7 +157,8 @@ export class Streams implements StreamsPorts {
     return this.#progress.report(unfilled.length, unstreamed);
   }
 
-  #take(stream: Stream, phase: Phase & Question, answer: StreamAnswer): boolean {
+  #take(open: Open, phase: Phase & Question, answer: StreamAnswer): boolean {
+    const { stream, pull } = open;
     const { admission, clock, rebuild, ring, store, tell } = this.#parts;
     const { partition, source, after } = stream;
     const { askedAtMs } = phase;
@@ -158,12 +172,14 @@ export class Streams implements StreamsPorts {
     const size = stream.take(answer);
     if (size === undefined) return false;
     this.#linkTo(source).paged(tookMs, size.weight, phase.bytesMax, admission.isAlone);
-    const isShortOfCopy = rebuild.isShortOfCopy(partition);
+    open.rows += size.rows;
+    const isShortOfCopy = this.#isShortOfCopy(open);
     this.#pace.charge({ ...size, source, askedAtMs, sourceRestMs: answer.restMs, isShortOfCopy });
     const { partitions } = ring.inForce;
     const from = after === undefined ? 0 : reachOf(after, partitions);
     const to = answer.next === undefined ? 1 : reachOf(answer.next, partitions);
-    this.#progress.count(size, askedAtMs, rebuild.hasSnapshot(partition) ? undefined : to - from);
+    const isFirst = pull === undefined && !rebuild.hasSnapshot(partition);
+    this.#progress.count(size, askedAtMs, isFirst ? to - from : undefined);
     this.#storing += 1;
     store.whenAllDurable(() => {
       this.#storing -= 1;
@@ -172,58 +188,70 @@ export class Streams implements StreamsPorts {
     return true;
   }
 
-  #finished({ partition }: Stream): void {
+  /** A pull brings what this site has no copy of. */
+  #isShortOfCopy({ stream, pull }: Open): boolean {
+    return pull !== undefined || this.#parts.rebuild.isShortOfCopy(stream.partition);
+  }
+
+  #finished({ stream: { partition }, pull, begunAtMs, rows }: Open): void {
     this.#open.delete(partition);
     this.#queue.continueWith(partition);
+    pull?.done?.(begunAtMs, rows);
     this.#parts.tell({ type: 'page.stored' });
   }
 
   /** The source's health does not count: it seems down while a large row crosses a thin link. */
-  #mayGoOn({ isVoid, partition, source }: Stream): boolean {
+  #mayGoOn({ stream: { isVoid, partition, source }, pull }: Open): boolean {
     const { rebuild, takesPart } = this.#parts;
     const isWanted = rebuild.lacks(partition, source) && !rebuild.isPaused(partition, source);
-    return !isVoid && takesPart() && isWanted;
+    return !isVoid && takesPart() && (pull !== undefined || isWanted);
   }
 
   /** Their cursors stay, and their partitions come up again with the next list. */
   #closeUnusable(nowMs: number): void {
-    for (const { stream, phase } of this.#open.values()) {
+    for (const open of this.#open.values()) {
+      const { stream, phase } = open;
       const isOverdue = 'dueAtMs' in phase && phase.dueAtMs <= nowMs;
       if (isOverdue) this.#linkTo(stream.source).silent(nowMs + this.#parts.config.lookAgainMs);
-      if (isOverdue || (phase.name === 'ready' && !this.#mayGoOn(stream))) {
+      if (isOverdue || (phase.name === 'ready' && !this.#mayGoOn(open))) {
         this.#open.delete(stream.partition);
       }
     }
   }
 
   #openMore(nowMs: number): void {
-    const { config, nextNumber, rebuild, send, takesPart } = this.#parts;
+    const { config, nextNumber, pulls, rebuild, ring, send, takesPart } = this.#parts;
     if (!rebuild.usesStreams || !takesPart()) return;
+    const isOpen = (partition: PartitionId): boolean => this.#open.has(partition);
+    const isAvoided = (source: NodeId): boolean => this.#linkTo(source).isAvoided(nowMs);
+    const isFutile = ({ partition, source }: Pull): boolean =>
+      !ring.isOwner(partition) || ring.healthOf(source) === 'down' || isAvoided(source);
     while (this.#open.size < STREAMS_PER_CREDIT * config.streams.windowPages) {
-      const choice = this.#queue.next(
-        (partition) => this.#open.has(partition),
-        (source) => this.#linkTo(source).isAvoided(nowMs),
-      );
+      const filling = this.#queue.next(isOpen, isAvoided);
+      const pull = filling === undefined ? pulls.next(isOpen, isFutile) : undefined;
+      const choice = filling ?? pull;
       if (choice === undefined) return;
-      const stream = new Stream(this.#parts, choice.partition, choice.source);
+      const parts = pull === undefined ? this.#parts : { ...this.#parts, cursors: NO_CURSORS };
+      const stream = new Stream(parts, choice.partition, choice.source);
       const question = this.#questionTo(stream.source, nextNumber(), 0, nowMs);
-      this.#open.set(stream.partition, { stream, phase: { name: 'comparing', ...question } });
+      const phase = { name: 'comparing', ...question } as const;
+      this.#open.set(stream.partition, { stream, pull, begunAtMs: nowMs, rows: 0, phase });
       send(stream.source, stream.comparison(question.request));
     }
   }
 
   #askForPages(nowMs: number): void {
-    const { config, nextNumber, rebuild, send } = this.#parts;
+    const { config, nextNumber, send } = this.#parts;
     const paging = [...this.#open.values()].flatMap(({ stream, phase }) =>
       phase.name === 'paging' ? [stream.source] : [],
     );
     this.#nextPageAtMs = Infinity;
     for (const open of this.#open.values()) {
       if (paging.length + this.#storing >= config.streams.windowPages) return;
-      const { partition, source } = open.stream;
+      const { source } = open.stream;
       if (open.phase.name !== 'ready') continue;
       if (this.#pace.isHeldBack && paging.includes(source)) continue;
-      const atMs = this.#pace.nextPageAtMs(source, rebuild.isShortOfCopy(partition));
+      const atMs = this.#pace.nextPageAtMs(source, this.#isShortOfCopy(open));
       if (atMs > nowMs) {
         this.#nextPageAtMs = Math.min(this.#nextPageAtMs, atMs);
         continue;

@@ -25,6 +25,7 @@ export type NodeStatus = {
   readonly state: NodeState | 'leaving' | 'unknown';
   /** As the answering node sees it. */
   readonly health: Health;
+  readonly site: string;
   readonly zone: string;
   readonly weight: number;
   readonly address: string;
@@ -38,7 +39,13 @@ export type Status = {
   /** The answering node. */
   readonly node: NodeId;
   readonly cluster: string;
-  /** Replicas of each key, where there are as many nodes. */
+  /** The site whose ring the answering node has. */
+  readonly site: string;
+  /** All sites, that one first. */
+  readonly sites: readonly SiteStatus[];
+  /** Replication between the answering node and each other site. */
+  readonly siteLinks: readonly SiteLinkReport[];
+  /** Replicas of each key in that site, where there are as many nodes. */
   readonly n: number;
   readonly partitions: number;
   readonly nodes: readonly NodeStatus[];
@@ -88,6 +95,26 @@ export type Status = {
   readonly features: FeaturesReport;
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
+};
+
+export type SiteStatus = {
+  readonly name: string;
+  readonly n: number;
+  readonly members: number;
+  /** Partitions whose owners are not yet those of the plan. */
+  readonly moving: number;
+};
+
+export type SiteLinkReport = {
+  /** The other site. */
+  readonly site: string;
+  /**
+   * In the partitions of which it is the first owner that is up, the answering node has everything
+   * that the other site had so many ms ago. Undefined until it has compared them since its start.
+   */
+  readonly behindMs: number | undefined;
+  /** What it has sent to nodes of that site since its start. */
+  readonly sentBytes: number;
 };
 
 export type FeaturesReport = {

@@ -11,7 +11,8 @@ import type { NodeId } from '../../core/base/ids.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import type { HintStore } from '../storage/hint-store.ts';
 import type { RecordStore } from '../storage/record-store.ts';
-import type { Ring, RingView } from '../ring/ring-view.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { Ring } from '../ring/rings.ts';
 
 export type DepartureParts = {
   readonly self: NodeId;

@@ -90,9 +90,9 @@ export const checkHints = (world: World): void => {
 
 /** 8: all nodes see the same owners of each partition: min(N, members) of them, as planned. */
 export const checkOwnership = (world: World): void => {
-  const views = servingHosts(world).map(({ node }) => node!.ringView.inForce);
-  const [first] = views;
-  for (const { table, target, members, n } of views) {
+  const views = servingHosts(world).flatMap(({ node }) => node!.ringView.sites());
+  for (const { site, table, target, members, n } of views) {
+    const first = views.find((each) => each.site.id === site.id);
     demand(
       JSON.stringify(table) === JSON.stringify(first!.table),
       'ownership',
@@ -161,11 +161,17 @@ export const checkTrees = (world: World): void => {
 export const servingHosts = (world: World): readonly Host[] =>
   world.hosts.filter(({ node }) => node?.state === 'serving');
 
-export const ownersOf = (world: World, key: string): readonly NodeId[] =>
-  servingHosts(world)[0]?.node?.ringView.ownersOf(keyOfText(key)) ?? [];
+/** In the site of `asked`, or else in all sites. */
+export const ownersOf = (world: World, key: string, asked?: Host): readonly NodeId[] => {
+  const view = (asked ?? servingHosts(world)[0])?.node?.ringView;
+  const partition = world.partitionOf(key);
+  return (
+    (asked === undefined ? view?.ownersInAllSites(partition) : view?.ownersIn(partition)) ?? []
+  );
+};
 
-export const livingOwners = (world: World, key: string): readonly Host[] => {
-  const owners = ownersOf(world, key);
+export const livingOwners = (world: World, key: string, asked?: Host): readonly Host[] => {
+  const owners = ownersOf(world, key, asked);
   return servingHosts(world).filter(({ id }) => owners.includes(id));
 };
 

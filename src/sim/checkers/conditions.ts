@@ -11,8 +11,8 @@ import type { Host } from '../world/world.ts';
 export type ConditionsParts = {
   readonly history: History;
   readonly limits: Scenario['limits'];
-  /** Whether a strict read has to see `write`, whichever R owners it asks. */
-  readonly isSeenByStrict: (write: WriteFate) => boolean;
+  /** Whether the strict read ahead of `by` has to see `write`, whichever R owners it asks. */
+  readonly isSeenByStrict: (write: WriteFate, by: WriteFate) => boolean;
   /** Whether `host` is an owner that has `write` and may answer reads of the key. */
   readonly isHeldBy: (host: Host, write: WriteFate) => boolean;
   /** Whether `host` owns the key and coordinates its puts itself. */
@@ -78,7 +78,7 @@ export class Conditions {
   #hadToBeSeen(other: WriteFate, write: WriteFate, coordinator: Host | undefined): boolean {
     if (other.outcome !== 'applied' || other.endedMs > write.startedMs) return false;
     const { isSeenByStrict, isHeldBy } = this.#parts;
-    if (write.strict && isSeenByStrict(other)) return true;
+    if (write.strict && isSeenByStrict(other, write)) return true;
     return coordinator !== undefined && isHeldBy(coordinator, other);
   }
 }

@@ -77,8 +77,8 @@ export class DegradedReads {
   }
 }
 
-const mayDegrade = ({ degraded, strict, r }: GetRequest): boolean =>
-  degraded !== undefined && !strict && r === undefined;
+const mayDegrade = ({ degraded, strict, r, scope }: GetRequest): boolean =>
+  degraded !== undefined && !strict && r === undefined && scope !== 'all';
 
 const hasOwnerAnswer = (frame: Uint8Array): boolean =>
   decodePeerFrame(frame).some((message) => message.type === 'answer' && message.role === 'owner');

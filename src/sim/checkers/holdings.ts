@@ -13,6 +13,7 @@ import type { History, WriteFate } from '../world/history.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { RingsSeen } from './rings-seen.ts';
 import type { Scenario } from '../world/scenario.ts';
+import { lastingSites } from '../world/sites.ts';
 import { PARTITIONS } from '../world/world.ts';
 import type { Host, World } from '../world/world.ts';
 
@@ -85,19 +86,29 @@ export class Holdings {
         () => `${write.name} is nowhere; there is ${there.join() || 'nothing'}`,
       );
     }
-    this.#checkOverlap(key, writes);
+    for (const site of this.#parts.rings.sitesEver()) this.#checkOverlap(key, writes, site);
   }
 
-  /** C4: of the owners that may answer reads, fewer than R lack what W owners acknowledged. */
-  #checkOverlap(key: string, writes: readonly WriteFate[]): void {
+  /**
+   * C4: of the owners that may answer reads, fewer than R lack what W owners of their site acknowledged,
+   * or those of any site before theirs was added (E5).
+   */
+  #checkOverlap(key: string, writes: readonly WriteFate[], site: string): void {
     const { history, scenario, rings, world } = this.#parts;
     if (scenario.limits === 'tiny') return;
     const { defaultR: r, defaultW: w } = scenario.config;
+    const isOwed = (write: WriteFate): boolean => {
+      const acks = write.acks.filter((node) => world.hostOf(node).site === site);
+      const isEarlier = write.endedMs < (world.siteAddedMs.get(site) ?? 0);
+      // A second added site may be filled from the first, which nothing obliges to be up to date.
+      const isOfOnlySite = world.siteAddedMs.size === 1 && lastingSites(world).length === 1;
+      return acks.length >= w || (isEarlier && isOfOnlySite && world.sitesGivenUp.size === 0);
+    };
     const strict = writes.filter(
-      (write) => write.strict && write.w >= w && !history.isForgiven(write),
+      (write) => write.strict && write.w >= w && isOwed(write) && !history.isForgiven(write),
     );
     if (strict.length === 0) return;
-    const owners = rings.ownersNow(key);
+    const owners = rings.in(site).ownersNow(key);
     const readable = servingHosts(world).filter(({ id, node, isRolledBack }) => {
       if (isRolledBack) return false;
       const view = node!.ringView;

@@ -4,7 +4,7 @@
  */
 import { keyOfText } from '../../core/base/ids.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
-import type { NodeId, PutId } from '../../core/base/ids.ts';
+import type { PutId } from '../../core/base/ids.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { listed, sameSeen, seenPuts } from '../../core/record/seen-puts.ts';
@@ -17,14 +17,19 @@ import type { SimEvent } from '../world/events.ts';
 import type { History, ReadFate, ScanFate, WriteFate } from '../world/history.ts';
 import { Holdings } from './holdings.ts';
 import { InvariantBroken, demand } from '../runtime/invariants.ts';
+import { checkQuorums } from './quorums.ts';
 import { RingsSeen } from './rings-seen.ts';
 import { mayGo } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
+import { hostsOf, lastingSites } from '../world/sites.ts';
 import { StreamChecks } from './streams.ts';
 import { Surrenders } from './surrenders.ts';
 import type { Host, World } from '../world/world.ts';
 
 const MiB = 1024 * 1024;
+
+/** Without a site, a read may have been made in any. */
+type Reader = { readonly site?: string; readonly scope?: ReadFate['scope'] };
 
 export class OnlineJudge {
   /** The first broken promise, kept here until the run looks: a node would catch a throw. */
@@ -55,7 +60,8 @@ export class OnlineJudge {
     this.#conditions = new Conditions({
       history,
       limits: scenario.limits,
-      isSeenByStrict: (write) => this.#isSeenByStrict(write, scenario.config.defaultR),
+      isSeenByStrict: (write, { scope }) =>
+        this.#isSeenByStrict(write, scenario.config.defaultR, { scope }),
       isHeldBy: (host, write) => this.#isHeldBy(host, write),
       coordinates: (host, key) =>
         !takesLittle(host, scenario) &&
@@ -76,22 +82,11 @@ export class OnlineJudge {
     via: Host,
   ): void {
     this.#try(() => {
-      const { key, name, w, byDefault, dw, strict } = write;
+      const { key } = write;
       this.#rings.look();
-      const isMet = (owners: readonly NodeId[]): boolean => {
-        const counted = (nodes: readonly NodeId[]): number =>
-          new Set(strict ? nodes.filter((node) => owners.includes(node)) : nodes).size;
-        const wanted = byDefault ? Math.min(w, owners.length) : w;
-        return counted(acks) >= wanted && counted(durable) >= dw;
-      };
-      demand(
-        this.#rings.ownersEver(key).some(isMet) && durable.every((n) => acks.includes(n)),
-        'quorums are met',
-        key,
-        () => `${name} wanted w=${w} dw=${dw}, got ${acks.join()}, durable ${durable.join()}`,
-      );
+      checkQuorums(this.#world, this.#rings, write, { acks, durable }, via);
       for (const host of this.#world.hosts) {
-        if (this.#rings.ownerSinceMs(key, host) === undefined) continue;
+        if (this.#rings.in(host.site).ownerSinceMs(key, host) === undefined) continue;
         if (durable.includes(host.id)) this.#demandOnDisk(host, write);
         if (acks.includes(host.id)) this.#demandInMemory(host, write);
       }
@@ -153,7 +148,9 @@ export class OnlineJudge {
       for (const write of this.#history.ofKey(key)) {
         if (write.outcome !== 'applied' || write.endedMs > read.startedMs) continue;
         const holder = this.#isHeldBy(host, write);
-        const overlap = read.strict && this.#isSeenByStrict(write, read.r);
+        const overlap =
+          read.strict &&
+          this.#isSeenByStrict(write, read.r, { site: host.site, scope: read.scope });
         if (!holder && !overlap) continue;
         demand(
           this.#history.isAccountedFor(write, shown),
@@ -250,22 +247,28 @@ export class OnlineJudge {
   /** Whether `host` must show a write: it acked it, lost nothing since, and may answer reads. */
   #isHeldBy(host: Host, write: WriteFate): boolean {
     const { id } = host;
-    const sinceMs = this.#rings.readableSinceMs(write.key, host);
+    const sinceMs = this.#rings.in(host.site).readableSinceMs(write.key, host);
     if (sinceMs === undefined || sinceMs > write.startedMs) return false;
     if (write.durable.includes(id)) return !this.#history.mayHaveLost(id, write, 'disk');
     return write.acks.includes(id) && !this.#history.mayHaveLost(id, write, 'memory');
   }
 
   /** Whether a strict read has to see a write, whichever `r` owners it asks: R + W > N. */
-  #isSeenByStrict(write: WriteFate, r: number): boolean {
+  #isSeenByStrict(write: WriteFate, r: number, reader: Reader = {}): boolean {
     if (write.outcome !== 'applied') return false;
     // C9: only while the ring is stable.
     if (this.#rings.restlessMs >= write.startedMs) return false;
-    const owners = this.#rings.ownersNow(write.key);
-    const enough = owners.length - Math.min(r, owners.length) + 1;
-    const holders = this.#world.hosts.filter((host) => this.#isHeldBy(host, write));
-    if (holders.length >= enough) return true;
-    return write.strict && write.w >= enough && !this.#history.hasLostDiskSince(write.startedMs);
+    const isSeenIn = (site: string): boolean => {
+      const owners = this.#rings.in(site).ownersNow(write.key);
+      const enough = owners.length - Math.min(r, owners.length) + 1;
+      const hosts = hostsOf(this.#world, site);
+      if (hosts.filter((host) => this.#isHeldBy(host, write)).length >= enough) return true;
+      const acks = Math.min(write.w, hosts.filter(({ id }) => write.acks.includes(id)).length);
+      return write.strict && acks >= enough && !this.#history.hasLostDiskSince(write.startedMs);
+    };
+    if (reader.scope === 'all' && lastingSites(this.#world).some(isSeenIn)) return true;
+    if (reader.site !== undefined) return isSeenIn(reader.site);
+    return this.#rings.sitesEver().every(isSeenIn);
   }
 
   #demandOnDisk(host: Host, write: WriteFate): void {
@@ -295,6 +298,8 @@ export class OnlineJudge {
     if (event.type === 'lost') {
       const { node, of, atMs } = event;
       this.#history.losses.push({ node, of, atMs });
+    } else if (event.type === 'destroyed') {
+      for (const node of event.nodes) this.#history.destroyed.add(node);
     } else if (event.type === 'committing') {
       this.#try(() => this.#surrenders.check(event.host, event.ops));
     } else if (event.type === 'committed') {

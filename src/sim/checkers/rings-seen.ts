@@ -5,12 +5,46 @@
  */
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import type { Ring } from '../../node/ring/ring-view.ts';
+import type { Ring } from '../../node/ring/rings.ts';
 import { servingHosts } from './checks.ts';
 import type { Host, World } from '../world/world.ts';
 
 export class RingsSeen {
+  readonly #sites: ReadonlyMap<string, SiteRingsSeen>;
+
+  constructor(world: World) {
+    this.#sites = new Map(world.hosts.map(({ site }) => [site, new SiteRingsSeen(world, site)]));
+  }
+
+  /** When a partition last moved, or nodes last disagreed, in any site, virtual ms. */
+  get restlessMs(): number {
+    return Math.max(...[...this.#sites.values()].map(({ restlessMs }) => restlessMs));
+  }
+
+  /** How often a node's ring was found changed. */
+  get changes(): number {
+    return [...this.#sites.values()].reduce((sum, { changes }) => sum + changes, 0);
+  }
+
+  /** Call it often: a ring that comes and goes between two calls is missed. */
+  look(): void {
+    for (const site of this.#sites.values()) site.look();
+  }
+
+  /** The sites that have had a member. */
+  sitesEver(): readonly string[] {
+    return [...this.#sites].flatMap(([name, { changes }]) => (changes > 0 ? [name] : []));
+  }
+
+  /** What the nodes of one site have seen of it. */
+  in(site: string): SiteRingsSeen {
+    return this.#sites.get(site)!;
+  }
+}
+
+class SiteRingsSeen {
   readonly #world: World;
+  readonly #site: string;
   readonly #seen = new Map<Host, Ring>();
   readonly #texts = new Map<Host, string>();
   /** Per partition, every list of owners that some node saw. */
@@ -27,21 +61,21 @@ export class RingsSeen {
   /** How often a node's ring was found changed. */
   changes = 0;
 
-  constructor(world: World) {
+  constructor(world: World, site: string) {
     this.#world = world;
+    this.#site = site;
   }
 
-  /** Call it often: a ring that comes and goes between two calls is missed. */
   look(): void {
     const { nowMs } = this.#world.clock;
-    const hosts = servingHosts(this.#world);
+    const hosts = this.#hosts();
     let isNew = false;
     for (const host of hosts) {
       const { inForce: ring } = host.node!.ringView;
       this.#lookAtWholes(host, nowMs);
       if (this.#seen.get(host) === ring) continue;
       this.#seen.set(host, ring);
-      const text = JSON.stringify([ring.table, ring.target]);
+      const text = JSON.stringify([ring.table, ring.target, ring.otherSites.length]);
       if (this.#texts.get(host) === text) continue;
       this.#texts.set(host, text);
       this.changes += 1;
@@ -67,7 +101,9 @@ export class RingsSeen {
   /** The owners of `key` by the newest register that a serving node has. */
   ownersNow(key: string): readonly NodeId[] {
     const partition = this.#world.partitionOf(key);
-    const views = servingHosts(this.#world).map(({ node }) => node!.ringView);
+    const views = this.#hosts().flatMap(({ node }) =>
+      node!.ringView.isSiteGone ? [] : [node!.ringView],
+    );
     const versions = views.map((view) => view.versionOf(partition));
     return views[versions.indexOf(Math.max(...versions))]?.inForce.table[partition] ?? [];
   }
@@ -82,6 +118,10 @@ export class RingsSeen {
     const since = this.#readable.get(host)?.since.get(this.#world.partitionOf(key));
     const agreed = this.ownerSinceMs(key, host);
     return since === undefined || agreed === undefined ? undefined : Math.max(since, agreed);
+  }
+
+  #hosts(): readonly Host[] {
+    return servingHosts(this.#world).filter(({ site }) => site === this.#site);
   }
 
   #lookAtWholes(host: Host, nowMs: number): void {

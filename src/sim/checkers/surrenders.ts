@@ -7,7 +7,7 @@
  */
 import { showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import type { Ring } from '../../node/ring/ring-view.ts';
+import type { Ring } from '../../node/ring/rings.ts';
 import type { Node } from '../../node/node.ts';
 import { keyOfRecordKey, nameOfHint } from '../../node/storage/stored.ts';
 import type { StorageOp } from '../../ports/storage.ts';
@@ -42,7 +42,9 @@ export class Surrenders {
     if (host.node === undefined) return;
     const { inForce: ring } = host.node.ringView;
     const before = this.#ringBefore.get(host.node) ?? ring;
-    this.#ringBefore.set(host.node, ring);
+    // A commit of the history or of registers leaves the write buffer as it is.
+    const isOfRing = ops.some(({ table }) => table === 'members');
+    this.#ringBefore.set(host.node, isOfRing ? before : ring);
     const removed = ops.filter(({ type, table }) => type === 'remove' && table === 'records');
     if (removed.length === 0) return;
     const handedOff = new Set(
@@ -65,7 +67,7 @@ export class Surrenders {
     const text = showKey(key);
     const gone = namesIn([holdings.onPlatter(host, text)], history);
     // An owner that has ceased to be one since it confirmed may have handed the record on.
-    const owners = this.#parts.rings.ownersNow(text);
+    const owners = this.#parts.rings.in(view.inForce.site.name).ownersNow(text);
     for (const id of view.inForce.table[partition]!) {
       if (!owners.includes(id) || this.#hasLostDisk(id)) continue;
       if (!before.table[partition]!.includes(id)) continue;

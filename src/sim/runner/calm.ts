@@ -27,6 +27,7 @@ import { demand } from '../runtime/invariants.ts';
 import { isMember, isWaitedFor, operator } from '../world/moves.ts';
 import type { Paths } from '../checkers/paths.ts';
 import type { Scenario } from '../world/scenario.ts';
+import { hostsOf } from '../world/sites.ts';
 import type { Stepper } from './stepper.ts';
 import type { Workload } from './workload.ts';
 import type { World } from '../world/world.ts';
@@ -43,7 +44,10 @@ const READ_MS = 1500;
 /** Some nodes never come back; each costs the durability budget a disk. */
 export const killForGood = (world: World, { leftDead }: Scenario): void => {
   if (world.givenUp > 0) return;
-  const members = world.hosts.filter((host) => isMember(world, host));
+  const all = world.hosts.filter(
+    (host) => isMember(world, host) && !world.sitesGivenUp.has(host.site),
+  );
+  const members = all.filter(({ site }) => site === all[0]!.site);
   for (const host of members.slice(0, Math.min(leftDead, members.length - 2))) {
     world.killForGood(host);
   }
@@ -124,7 +128,7 @@ const forgetSome = (stepper: Stepper, workload: Workload, { limits }: Scenario):
     servingHosts(world).some(({ node }) => {
       const { inForce: ring } = node!.ringView;
       const mayReturn = ring.removed.some(({ how }) => how === 'may-return');
-      const isDead = ring.members.some(({ id }) => world.hostOf(id).gone);
+      const isDead = node!.ringView.members().some(({ id }) => world.hostOf(id).gone);
       return mayReturn || isDead || node!.ringView.leavers().length > 0;
     });
   // A truncated write may stand beside its delete as a false sibling (A6).
@@ -164,9 +168,10 @@ export const stopAll = (stepper: Stepper): void => {
 /** Has an operator remove every dead node that others still wait for; returns their ids. */
 const removeDead = (world: World, paths: Paths): readonly NodeId[] => {
   const dead = world.hosts.filter((host) => host.gone && isWaitedFor(world, host));
-  for (const { id } of dead) {
+  for (const { id, site } of dead) {
     paths.add('the dead are removed');
-    operator(world, 0, { type: 'remove', node: id });
+    const isSiteDead = hostsOf(world, site).every((host) => host.gone || !isMember(world, host));
+    operator(world, 0, isSiteDead ? { type: 'remove-site', site } : { type: 'remove', node: id });
   }
   return dead.map(({ id }) => id);
 };
@@ -179,7 +184,7 @@ const unrestOf = (world: World, removed: ReadonlySet<NodeId>): string => {
     if (word !== '') return `${id}: ${word}`;
   }
   const views = serving.map(({ node }) => node!.ringView);
-  const members = views.flatMap(({ inForce: ring }) => ring.members.map(({ id }) => id));
+  const members = views.flatMap((view) => view.members().map(({ id }) => id));
   // A node removed by mistake hands over what it holds, too: until then keys may still change.
   const leavers = views.flatMap((view) => [
     ...view.leavers(),
@@ -191,10 +196,13 @@ const unrestOf = (world: World, removed: ReadonlySet<NodeId>): string => {
   if (stays !== undefined) return `${stays} is still a member`;
   // With N lowered, the dead may be all owners of a partition: nobody reads it until they are removed.
   const areDead = (owners: readonly NodeId[]) => owners.every((id) => world.hostOf(id).gone);
-  if (views.some(({ inForce: ring }) => ring.table.some(areDead))) {
+  if (views.some((view) => view.sites().some(({ table }) => table.some(areDead)))) {
     return 'a partition has no living owner';
   }
-  const texts = views.map(({ inForce: ring }) => JSON.stringify([ring.members, ring.table]));
+  const texts = views.map((view) => {
+    const sites = view.sites().map(({ members: its, table }) => JSON.stringify([its, table]));
+    return sites.toSorted().join();
+  });
   return new Set(texts).size === 1 ? '' : 'nodes disagree about members or owners';
 };
 
@@ -231,9 +239,10 @@ const readAll = (
     const asked = keys.slice(at, at + atOnce);
     const failures = new Map<string, string>();
     for (const [i, key] of asked.entries()) {
-      const r = livingOwners(world, key).length;
+      const host = living[i % living.length]!;
+      const r = livingOwners(world, key, host).length;
       world.ask(
-        living[i % living.length]!,
+        host,
         { type: 'get', key: keyOfText(key), r, strict: true, timeoutMs: 5000 },
         (reply) => {
           if (reply.type === 'value') {
@@ -278,8 +287,9 @@ const scanAll = (
   world.clock.advance(READ_MS);
   for (const key of keys) {
     const found = listed.get(world.partitionOf(key));
-    const lists = Math.min(config.defaultR, ownersOf(world, key).length);
-    if (livingOwners(world, key).length < lists) continue;
+    const asked = living[partitions.indexOf(world.partitionOf(key)) % living.length];
+    const lists = Math.min(config.defaultR, ownersOf(world, key, asked).length);
+    if (livingOwners(world, key, asked).length < lists) continue;
     // A value that had expired by every clock before the keys were read is in neither result.
     const mayExpire = history
       .ofKey(key)

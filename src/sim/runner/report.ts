@@ -6,7 +6,7 @@ import type { ScenarioOptions } from '../world/scenario.ts';
 const STORY_LINES_MAX = 80;
 /** Lines about nodes, the network between them, and operators. */
 const WORLD_LINE =
-  /^\d+\.\d+ (?:n\d+(?:'s| starts| dies| pauses| is | fails)|cut |clog |partition |congestion|operator |phase: )/;
+  /^\d+\.\d+ (?:n\d+(?:'s| starts| dies| pauses| is | fails)|the site |cut |clog |partition |congestion|operator |phase: )/;
 
 /** Several lines, all ended; `options` are those of the run, `more` further flags to replay it. */
 export const reportOf = (result: RunResult, options: RunOptions, more = ''): string => {
@@ -53,9 +53,11 @@ export const flagsOf = (options: ScenarioOptions): readonly string[] => {
     'only-strikes': onlyStrikes === undefined ? undefined : listOf(onlyStrikes),
     'only-operations': onlyOperations === undefined ? undefined : listOf(onlyOperations),
   };
-  return Object.entries(flags).flatMap(([name, value]) =>
+  const sites = options.sites === undefined ? [] : [options.sites ? '--sites' : '--no-sites'];
+  const valued = Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, `${value}`],
   );
+  return [...sites, ...valued];
 };
 
 /** `0-3,7`, or `none`. */

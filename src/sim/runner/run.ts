@@ -57,9 +57,20 @@ export const runSeed = (options: RunOptions): RunResult => withoutRealTime(() =>
 const run = (options: RunOptions): RunResult => {
   const { seed, digest, actorHost, watch, observe, basket, ...wishes } = options;
   const scenario = scenarioOf(seed, { ...wishes, baskets: basket !== undefined });
-  const { founders, spares, zones, n, config, network } = scenario;
+  const { founders, spares, zones, layout, n, config, network } = scenario;
   const nodes = founders + spares;
-  const world = new World({ seed, nodes, founders, zones, n, digest, config, actorHost, watch });
+  const world = new World({
+    ...layout,
+    seed,
+    nodes,
+    founders,
+    zones,
+    n,
+    digest,
+    config,
+    actorHost,
+    watch,
+  });
   const featureSupport = { features: FEATURES, holdsFeatures: scenario.holdsFeatures };
   for (const host of world.hosts) host.featureSupport = featureSupport;
   if (observe !== undefined) world.observe(observe);

@@ -173,7 +173,13 @@ export class Workload {
     const wanted = this.#clamped(r ?? this.#scenario.config.defaultR);
     const startedMs = this.#world.clock.nowMs;
     const get = { type: 'get', key: keyOfText(key), strict, timeoutMs: TRY_TIMEOUT_MS } as const;
-    const request = { ...get, r: r === undefined ? r : wanted, degraded: degradationOf(plan) };
+    const scope = this.#scopeOf(plan);
+    const request = {
+      ...get,
+      r: r === undefined ? r : wanted,
+      degraded: degradationOf(plan),
+      scope,
+    };
     this.#tries.begin({
       plan,
       from: TRIES_MAX,
@@ -184,7 +190,7 @@ export class Workload {
         const shown = this.#namesIn(reply.context);
         if (shown.length > 1) this.#count('siblings read');
         const { id: via } = host;
-        this.#judge.read({ key, via, r: wanted, strict, startedMs, values, shown });
+        this.#judge.read({ key, via, r: wanted, strict, scope, startedMs, values, shown });
       },
       done: (reply, host) => {
         if (reply?.type !== 'value') {
@@ -231,6 +237,7 @@ export class Workload {
       byDefault: isPlain,
       dw,
       strict: plan.strict,
+      scope: this.#scopeOf(plan),
       onlyIf,
       expiresAt: isMortal ? writtenAt + ttlMs : Infinity,
       tries: 0,
@@ -255,6 +262,7 @@ export class Workload {
       ...(isPlain ? {} : { w }),
       ...(isPlain && plan.dw === undefined ? {} : { dw }),
       strict: plan.strict,
+      scope: fate.scope,
       ...(onlyIf === undefined ? {} : { onlyIf }),
       ...(isMortal ? { expiresAt: fate.expiresAt } : {}),
       timeoutMs: TRY_TIMEOUT_MS,
@@ -263,6 +271,7 @@ export class Workload {
     const over = saw.length === 0 ? '' : ` over ${saw.join(' and ')}`;
     const terms =
       (plan.strict ? ' strict' : '') +
+      (fate.scope === 'all' ? ' in all sites' : '') +
       (onlyIf === undefined ? '' : ` only if ${onlyIf}`) +
       (isMortal ? ` for ${ttlMs} ms` : '');
     this.#say(plan, `${word} ${key} = ${name}${over} (w=${w} dw=${dw}${terms})${said}`);
@@ -356,6 +365,11 @@ export class Workload {
 
   #namesIn(context: Uint8Array): readonly string[] {
     return shownIn(context).map((put) => this.history.ofPut(put)?.name ?? `stranger ${put}`);
+  }
+
+  /** Where there are sites, one operation in five is for all of them. */
+  #scopeOf({ index }: OperationPlan): WriteFate['scope'] {
+    return this.#scenario.layout !== undefined && index % 5 === 0 ? 'all' : undefined;
   }
 
   #clamped(quorum: number): number {

@@ -15,6 +15,7 @@ export const INVARIANTS = {
   idle: 'a read of a converged cluster writes nothing',
   'acks are true': 'a node listed as holding a write holds it, on disk if it is listed so',
   'quorums are met': 'applied means w acks and dw durable ones, from owners if strict',
+  'requests stay in their site': 'a put waits for no other site, unless its scope is all',
   'own writes are read': 'a node that acked a write shows it in its next read',
   'strict reads see strict writes': 'R + W > N, while no disk is lost',
   'degraded reads say so':

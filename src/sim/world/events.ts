@@ -44,6 +44,8 @@ export type SimEvent =
       readonly buffered: number;
       readonly unsynced: number;
     }
+  /** The nodes of a site are about to be lost for good, all at once. */
+  | { readonly type: 'destroyed'; readonly nodes: readonly NodeId[] }
   | ({ readonly type: 'lost' } & Loss);
 
 /** Hears every event with its virtual time. */

@@ -6,6 +6,7 @@ import type { FaultName } from './fault-names.ts';
 import { CALM_NETWORK } from '../runtime/network.ts';
 import { MOVES } from './moves.ts';
 import type { Strike } from './scenario.ts';
+import { SITE_FAULTS } from './sites.ts';
 import type { Host, World } from './world.ts';
 
 export type Fault = {
@@ -263,6 +264,7 @@ export const FAULTS = {
     },
   },
   ...MOVES,
+  ...SITE_FAULTS,
 } as const satisfies Readonly<Record<FaultName, Fault>>;
 
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[];

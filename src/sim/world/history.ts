@@ -9,6 +9,7 @@ import { ByteReader } from '../../core/base/byte-reader.ts';
 import type { NodeId, PartitionId, PutId } from '../../core/base/ids.ts';
 import { readVector } from '../../core/record/record-bytes.ts';
 import { skipSeen } from '../../core/record/seen-puts.ts';
+import type { Scope } from '../../wire/peer-messages.ts';
 import type { OperationPlan, Scenario } from './scenario.ts';
 
 /** `name` is the unique value that a put writes; a delete has one, too. */
@@ -24,6 +25,7 @@ export type WriteFate = {
   readonly byDefault: boolean;
   readonly dw: number;
   readonly strict: boolean;
+  readonly scope: Scope | undefined;
   readonly onlyIf: OperationPlan['onlyIf'];
   /** Wall clock, ms; Infinity: never. */
   readonly expiresAt: number;
@@ -45,6 +47,7 @@ export type ReadFate = {
   readonly via: NodeId;
   readonly r: number;
   readonly strict: boolean;
+  readonly scope: Scope | undefined;
   readonly startedMs: number;
   /** Names of the values, in the order received. */
   readonly values: readonly string[];
@@ -79,6 +82,8 @@ export class History {
   readonly #limits: Scenario['limits'];
   readonly writes: WriteFate[] = [];
   readonly losses: Loss[] = [];
+  /** The nodes of a site that was lost as a whole. */
+  readonly destroyed = new Set<NodeId>();
   /** By key, deletes that the owners agreed to forget: they account for their past for ever. */
   readonly #forgotten = new Map<string, Set<string>>();
   /** Keys on which a write may replace one that it has not seen. */
@@ -204,18 +209,20 @@ export class History {
   /**
    * Whether the durability budget allows an applied write to be lost: since it began, as many disks
    * were lost as had it at its ack, or as N was at its lowest; or, if none had it, as many memories
-   * and disks as held it.
+   * and disks as held it. A site that was destroyed counts as if it had never had the write.
    */
   isForgiven(write: WriteFate): boolean {
-    const since = this.losses.filter(({ atMs }) => atMs >= write.startedMs);
+    const isLeft = (node: NodeId): boolean => !this.destroyed.has(node);
+    const [acks, durable] = [write.acks.filter(isLeft), write.durable.filter(isLeft)];
+    const since = this.losses.filter(({ node, atMs }) => atMs >= write.startedMs && isLeft(node));
     const disks = since.filter((loss) => loss.of === 'disk').length;
     if (disks >= this.#leastN) return true;
-    if (write.durable.length > 0) return disks >= write.durable.length;
+    if (durable.length > 0) return disks >= durable.length;
     const memories = since.filter(
       ({ node, of, atMs }) =>
         of === 'memory' && atMs < write.endedMs + BUFFERED_MS_MAX && write.acks.includes(node),
     );
-    return disks + memories.length >= write.acks.length;
+    return disks + memories.length >= acks.length;
   }
 
   hasLostDiskSince(ms: number): boolean {

@@ -4,11 +4,12 @@
  * durability budget of most writes allows.
  */
 import type { MembershipChange } from '../../core/ring/members.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Fault } from './faults.ts';
 import type { Strike } from './scenario.ts';
 import type { Host, World } from './world.ts';
 
-/** Operators leave at least this many members. */
+/** Operators leave at least this many members in a site. */
 const MEMBERS_MIN = 3;
 const REMOVED_MAX = 1;
 
@@ -20,14 +21,16 @@ export const MOVES = {
       const host = pickOf(spares(world), where);
       if (host === undefined) return;
       const weight = chance < 0.2 ? 2 : 1;
-      operator(world, other, { type: 'join', node: host.id, zone: world.zoneOf(host), weight });
+      const place = { zone: world.zoneOf(host), weight };
+      const site = host.site === DEFAULT_SITE ? {} : { site: host.site };
+      operator(world, other, { type: 'join', node: host.id, ...place, ...site });
     },
   },
   leave: {
     perSecondMax: 0.15,
     strike: (world, { where, other }) => {
       const host = pickOf(members(world), where);
-      if (host === undefined || members(world).length <= MEMBERS_MIN) return;
+      if (host === undefined || !isSpare(world, host)) return;
       operator(world, other, { type: 'leave', node: host.id });
     },
   },
@@ -36,7 +39,7 @@ export const MOVES = {
     perSecondMax: 0.08,
     strike: (world, strike) => {
       const host = pickOf(members(world), strike.where);
-      if (host === undefined || !mayLose(world) || members(world).length <= MEMBERS_MIN) return;
+      if (host === undefined || !mayLose(world) || !isSpare(world, host)) return;
       buryLater(world, host, strike, { type: 'remove', node: host.id });
     },
   },
@@ -44,7 +47,8 @@ export const MOVES = {
     perSecondMax: 0.08,
     strike: (world, strike) => {
       const host = pickOf(members(world), strike.where);
-      const by = pickOf(spares(world), strike.other);
+      const ofItsSite = spares(world).filter(({ site }) => site === host?.site);
+      const by = pickOf(ofItsSite, strike.other);
       if (host === undefined || by === undefined || !mayLose(world)) return;
       buryLater(world, host, strike, { type: 'replace', node: host.id, by: by.id });
     },
@@ -52,10 +56,12 @@ export const MOVES = {
   /** More copies of everything, or fewer; never fewer than three where there were three at first. */
   'set-n': {
     perSecondMax: 0.15,
-    strike: (world, { other, size }) => {
+    strike: (world, { where, other, size }) => {
       const n = world.n === 3 ? 3 + Math.floor(size * 3) : 1 + Math.floor(size * 5);
       const now = Math.max(...world.hosts.map(({ node }) => node?.ringView.inForce.n ?? 0));
-      if (n !== now) operator(world, other, { type: 'set-n', n });
+      const { site } = pickOf(world.hosts, where)!;
+      if (n !== now)
+        operator(world, other, { type: 'set-n', n, ...(site !== DEFAULT_SITE && { site }) });
     },
   },
   weigh: {
@@ -79,30 +85,38 @@ export const operator = (world: World, at: number, change: MembershipChange): vo
   const refusal = asked.node!.changeMembership(change);
   const goes = change.type === 'leave' || change.type === 'remove' || change.type === 'replace';
   if (goes && refusal === undefined) world.toldToGo.add(change.node);
-  const words = Object.values(change).join(' ');
+  if (change.type === 'add-site' && refusal === undefined && !world.siteAddedMs.has(change.site)) {
+    world.siteAddedMs.set(change.site, world.clock.nowMs);
+  }
+  const shown = 'nodes' in change ? { ...change, nodes: change.nodes.map(({ id }) => id) } : change;
+  const words = Object.values(shown).join(' ');
   world.say(`operator at ${asked.id}: ${words}${refusal === undefined ? '' : `: ${refusal}`}`);
 };
 
 /** Whether any node sees it as a member. */
 export const isMember = (world: World, host: Host): boolean =>
-  world.hosts.some(({ node }) => node?.ringView.inForce.members.some(({ id }) => id === host.id));
+  world.hosts.some(({ node }) => node?.ringView.members().some(({ id }) => id === host.id));
 
 /** Whether any node sees it as a member, or as an owner that still has to hand over. */
 export const isWaitedFor = (world: World, host: Host): boolean =>
-  isMember(world, host) ||
-  world.hosts.some(({ node }) =>
-    node?.ringView.inForce.table.some((owners) => owners.includes(host.id)),
-  );
+  world.hosts.some(({ node }) => node?.ringView.nodes().includes(host.id));
 
 /** Members that stay: not those told to go, though some nodes may not have heard of that. */
 const members = (world: World): readonly Host[] =>
   world.hosts.filter((host) => !host.gone && !world.toldToGo.has(host.id) && isMember(world, host));
 
+/** Whether its site has enough members without it. */
+const isSpare = (world: World, { site }: Host): boolean =>
+  members(world).filter((host) => host.site === site).length > MEMBERS_MIN;
+
 /** Nodes waiting to join; former members may not come back. */
 const spares = (world: World): readonly Host[] =>
-  world.hosts.filter(({ gone, node }) => !gone && node?.state === 'joining');
+  world.hosts.filter(
+    ({ gone, node, site }) => !gone && node?.state === 'joining' && !world.sitesGivenUp.has(site),
+  );
 
-const mayLose = ({ givenUp }: World): boolean => givenUp < REMOVED_MAX;
+const mayLose = ({ givenUp, sitesGivenUp }: World): boolean =>
+  givenUp + sitesGivenUp.size < REMOVED_MAX;
 
 const buryLater = (
   world: World,

@@ -11,6 +11,8 @@ import type { FaultName } from './fault-names.ts';
 import { FAULTS, FAULT_NAMES } from './faults.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
+import { siteLayoutOf } from './site-layout.ts';
+import type { SiteLayout } from './site-layout.ts';
 
 /** One strike of a fault. Places and sizes are fractions, so that they fit any number of nodes. */
 export type Strike = {
@@ -61,6 +63,8 @@ export type Scenario = {
   /** Nodes waiting to join. */
   readonly spares: number;
   readonly zones: number;
+  /** Undefined for a cluster that names no site. */
+  readonly layout: SiteLayout | undefined;
   /** N as the cluster is founded with. R and W of `config` overlap under it. */
   readonly n: number;
   readonly keys: readonly string[];
@@ -91,6 +95,8 @@ export type ScenarioOptions = {
   /** Nodes that found the cluster, and its first N. */
   readonly nodes?: number | undefined;
   readonly n?: number | undefined;
+  /** Whether the cluster has several sites, or gains them. By default one seed in five does. */
+  readonly sites?: boolean | undefined;
   readonly keys?: number | undefined;
   readonly clients?: number | undefined;
   readonly operations?: number | undefined;
@@ -155,7 +161,9 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     removesDead: random.fraction() < 0.5,
     hintsOnly: random.fraction() < 0.12,
   };
-  const hintsOnly = drawn.hintsOnly && options.limits !== 'tiny';
+  const hasSites =
+    options.sites ?? (isOpen(options) && randomStream(seed, 'sites').fraction() < 0.2);
+  const hintsOnly = drawn.hintsOnly && options.limits !== 'tiny' && !hasSites;
   const forgets = !hintsOnly && randomStream(seed, 'forgets').fraction() < 0.4;
   const founders = options.nodes ?? drawn.nodes;
   const { n, ...quorums } = quorumsOf(seed, options.n);
@@ -175,10 +183,13 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   const keys = options.baskets
     ? basketsOf(options.keys ?? 2)
     : keysOf(options.keys ?? (hasScans ? drawn.keys + SCANNED_KEYS : drawn.keys));
+  const spares = mayStrike(options, 'join') || mayStrike(options, 'replace') ? drawn.spares : 0;
+  const layout = hasSites ? siteLayoutOf(seed, { founders, spares, n }) : undefined;
   return {
     seed,
-    founders,
-    spares: mayStrike(options, 'join') || mayStrike(options, 'replace') ? drawn.spares : 0,
+    founders: layout?.founders ?? founders,
+    spares: layout === undefined ? spares : layout.sites.length - layout.founders,
+    layout,
     limits,
     forgets,
     clients,
@@ -187,7 +198,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     keys: [...keys, ...freshKeys],
     freshKeys,
     config: hintsOnly ? withHintsOnly(config) : config,
-    holdsFeatures: randomStream(seed, 'features').fraction() < 0.15,
+    holdsFeatures: !hasSites && randomStream(seed, 'features').fraction() < 0.15,
     network: networkOf(seed, mayStrike(options, 'network')),
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
@@ -204,6 +215,10 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     removesDead: drawn.removesDead,
   };
 };
+
+/** Whether the options leave the cluster and its faults to the seed. */
+const isOpen = ({ nodes, n, faults = 'all' }: ScenarioOptions): boolean =>
+  nodes === undefined && n === undefined && faults === 'all';
 
 /** Most clusters have the paper's N, R, W; in others W is anything from 1 to N, and R overlaps it. */
 const quorumsOf = (seed: number, wanted?: number) => {
@@ -267,6 +282,7 @@ const configOf = (
   return {
     ...DEFAULT_CONFIG,
     exchangeIntervalMs: rarely(1000, 200, 5000),
+    siteExchangeIntervalMs: 1000,
     replica: {
       ...DEFAULT_CONFIG.replica,
       ...(forgets ? RETRIES_MS : {}),

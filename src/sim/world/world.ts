@@ -6,6 +6,7 @@ import type { FeatureSupport } from '../../core/ring/features.ts';
 import { bytesOfKey, keyOfText, nodeId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { NodeParts } from '../../node/node-parts.ts';
@@ -36,6 +37,12 @@ export type WorldOptions = {
   readonly founders?: number;
   /** Nodes are assigned to this many zones in turn. */
   readonly zones?: number;
+  /** The site of each node. Default: `default`. */
+  readonly sites?: readonly string[];
+  /** The N of the founding sites in which it is not `n`. */
+  readonly siteN?: Readonly<Record<string, number>>;
+  /** How much longer a frame takes between two sites, ms. */
+  readonly siteDelayMs?: number;
   /** N as the cluster is founded with. Default: 3. */
   readonly n?: number;
   readonly partitions?: number;
@@ -55,6 +62,8 @@ export type WorldOptions = {
 /** A node's place in the world, which outlives its processes. */
 export type Host = {
   readonly id: NodeId;
+  /** Its site, or the one it will join. */
+  readonly site: string;
   /** As the network knows it. */
   name: string;
   address: string;
@@ -99,6 +108,10 @@ export class World {
   givenUp = 0;
   /** Nodes that operators told to leave or declared dead. */
   readonly toldToGo = new Set<NodeId>();
+  /** Sites that were told to leave, or destroyed. */
+  readonly sitesGivenUp = new Set<string>();
+  /** When an operator first added each site, virtual ms. */
+  readonly siteAddedMs = new Map<string, number>();
   readonly #options: WorldOptions;
   readonly #observers: Observer[] = [];
   readonly #partitionOf = new Map<string, PartitionId>();
@@ -111,6 +124,7 @@ export class World {
     this.network = new SimNetwork(this.clock, this.random('network'));
     this.hosts = Array.from({ length: options.nodes }, (_, i) => ({
       id: nodeId(`n${i + 1}`),
+      site: options.sites?.[i] ?? DEFAULT_SITE,
       name: `n${i + 1}:1`,
       address: `ws://n${i + 1}:1`,
       disk: new SimDisk(),
@@ -123,6 +137,11 @@ export class World {
     // Looked up each time: a node may move to another address.
     const named = (name: string) => this.hosts.find((host) => host.name === name);
     this.network.pausedForMs = (name) => named(name)?.clock.pausedForMs ?? 0;
+    const { siteDelayMs } = options;
+    if (siteDelayMs !== undefined) {
+      this.network.fartherMs = (from, to) =>
+        named(from)?.site === named(to)?.site ? 0 : siteDelayMs;
+    }
     this.network.observe = (from, to, frame, fate) => {
       const [sender, receiver] = [named(from), named(to)];
       if (sender === undefined || receiver === undefined) return;
@@ -158,7 +177,8 @@ export class World {
     return this.#options.n ?? 3;
   }
 
-  get #founders(): number {
+  /** How many of the hosts found the cluster. */
+  get founders(): number {
     return this.#options.founders ?? this.hosts.length;
   }
 
@@ -174,7 +194,7 @@ export class World {
   /** `newcomer`: without the founding list, so that it learns the members from its seeds. */
   start(
     host: Host,
-    as: 'founder' | 'newcomer' = this.hosts.indexOf(host) < this.#founders ? 'founder' : 'newcomer',
+    as: 'founder' | 'newcomer' = this.hosts.indexOf(host) < this.founders ? 'founder' : 'newcomer',
   ): void {
     const { digest, config = {}, partitions = PARTITIONS } = this.#options;
     const { actorHost, watch, prefixDefaults = [] } = this.#options;
@@ -207,6 +227,7 @@ export class World {
       },
       advertise: host.address,
       featureSupport: host.featureSupport,
+      place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
       seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),
       founding: as === 'newcomer' ? undefined : this.#founding(partitions),
       failed: (reason) => {
@@ -267,6 +288,16 @@ export class World {
     this.lose(host, 'disk');
   }
 
+  /** All machines of a site are gone for good. */
+  destroySite(site: string): void {
+    const hosts = this.hosts.filter((host) => host.site === site);
+    this.say(`the site ${site} is destroyed`);
+    this.sitesGivenUp.add(site);
+    this.givenUp += 1;
+    this.#tell({ type: 'destroyed', nodes: hosts.map(({ id }) => id) });
+    for (const host of hosts) this.killForGood(host);
+  }
+
   partitionOf(key: string): PartitionId {
     let partition = this.#partitionOf.get(key);
     if (partition === undefined) {
@@ -321,9 +352,14 @@ export class World {
   }
 
   #founding(partitions: number): NodeParts['founding'] {
-    const first = this.hosts.slice(0, this.#founders);
-    const founders = first.map((each) => ({ id: each.id, zone: this.zoneOf(each), weight: 1 }));
-    return { clusterName: 'sim', n: this.n, partitions, founders };
+    const first = this.hosts.slice(0, this.founders);
+    const founders = first.map((each) => ({
+      id: each.id,
+      zone: this.zoneOf(each),
+      weight: 1,
+      ...(each.site !== DEFAULT_SITE && { site: each.site }),
+    }));
+    return { clusterName: 'sim', n: this.n, siteN: this.#options.siteN, partitions, founders };
   }
 
   /** Ends every fault that is under way. */

@@ -166,7 +166,10 @@ exchanges('who fills itself is told roots that count all that was in memory', ()
   const answers: TreeAnswer[] = [];
   const durable: (() => void)[] = [];
   const store = { whenAllDurable: (task: () => void) => durable.push(task) };
-  const parts = { store, ring: { inForce: { table: [] } } } as unknown as DeskParts;
+  const parts = {
+    store,
+    ring: { inForce: { table: [] }, otherSiteOf: () => undefined },
+  } as unknown as DeskParts;
   answerTreeQuestion(parts, peer, { type: 'roots.ask', request: 1 }, (each) => answers.push(each));
   assert.equal(answers.length, 0);
   for (const task of durable) task();

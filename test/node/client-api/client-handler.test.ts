@@ -32,7 +32,7 @@ const told = (
 ): HandledReply => {
   const replies: HandledReply[] = [];
   const handler = clientHandler({
-    ...{ self: nodeId('n1'), state: () => state, status: () => ({}) },
+    ...{ self: nodeId('n1'), state: () => state, siteRefusal: () => undefined, status: () => ({}) },
     clocks: { nowMs: () => nowMs },
     router: {
       readingModeOf: () => 'causal',
@@ -73,7 +73,7 @@ handlers('a client that reads from the replicas itself gets nothing that has exp
 handlers('many requests are done when the last is answered, whichever it is', () => {
   const waiting: ((answer: object) => void)[] = [];
   const handler = clientHandler({
-    ...{ state: () => 'serving', clocks: { nowMs: () => 0 } },
+    ...{ state: () => 'serving', siteRefusal: () => undefined, clocks: { nowMs: () => 0 } },
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) => waiting.push(reply),

@@ -17,6 +17,12 @@ import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { PutCommand, PutReply } from '../../../src/wire/peer-messages.ts';
 import { suite } from '../../suite.ts';
 
+const ONE_SITE = {
+  refusalOf: () => undefined,
+  afterPut: (_: unknown, reply: unknown) => reply,
+  afterGet: (_: unknown, reply: unknown) => reply,
+};
+
 const routers = suite('the way of a put');
 
 const PLACE = { partition: 0, fingerprint: new Uint8Array(16) };
@@ -71,7 +77,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
       config: DEFAULT_CONFIG,
       store: { refusalOf: () => undefined },
     },
-    ...{ prefixDefaults: [], replica: { fastestIn: () => undefined } },
+    ...{ prefixDefaults: [], sites: ONE_SITE, replica: { fastestIn: () => undefined } },
     nursery: {
       ...{ isFull: false, alive: 0, upcoming: 1 },
       bear: (_request: number, { logic }: Birth) => born.push(logic),
@@ -92,7 +98,12 @@ routers('nor is it handed on again, though this node is no owner either', () => 
 routers('a strict put that names no disks wants as many as acks, and is no bad quorum', () => {
   const [a, b, c] = ['a', 'b', 'c'].map(nodeId);
   const router = new Router({
-    ...{ clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, prefixDefaults: [] },
+    ...{
+      clock: new LifeClock(new WorldClock()),
+      config: DEFAULT_CONFIG,
+      prefixDefaults: [],
+      sites: ONE_SITE,
+    },
     nursery: { isFull: false, alive: 0, upcoming: 1, refused: () => undefined },
     ports: { putReplies: { size: 0 }, getReplies: { size: 0 } },
     // Nobody can be reached: what is wrong with the put itself would be said first.
@@ -119,7 +130,13 @@ routers(
     const handed: [string, number][] = [];
     let input: ForwardInput | undefined;
     const router = new Router({
-      ...{ self, clock: new LifeClock(world), config: DEFAULT_CONFIG, prefixDefaults: [] },
+      ...{
+        self,
+        clock: new LifeClock(world),
+        config: DEFAULT_CONFIG,
+        prefixDefaults: [],
+        sites: ONE_SITE,
+      },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },
         bear: (_request: number, birth: { input: ForwardInput }) => (input = birth.input),
@@ -169,6 +186,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
       ...{
         prefixDefaults: [],
+        sites: ONE_SITE,
         store: { refusalOf: () => undefined },
         replica: { fastestIn: () => undefined },
       },
@@ -204,6 +222,7 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
     ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
     ...{
       prefixDefaults: [],
+      sites: ONE_SITE,
       store: { refusalOf: () => undefined },
       admission: { timed: <T>(_: string, reply: T) => reply },
     },

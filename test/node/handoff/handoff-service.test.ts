@@ -34,7 +34,7 @@ const fallback = (many, ...targets) => {
         replica: { read: () => held.record },
         admission: { begin: () => undefined, grant: () => PACE_MS },
         ring: {
-          nodes: () => [SELF, ...OWNERS],
+          nodesOfSite: () => [SELF, ...OWNERS],
           healthOf: (node) => (OWNERS.includes(node) ? 'healthy' : 'down'),
           placeOf: () => ({ partition: partitionId(0) }),
           holdersOf: () => OWNERS,

@@ -20,7 +20,7 @@ const counting = (self: NodeId = A) => {
   const removed: NodeId[] = [];
   const map = {
     mayReturn: () => [...removed],
-    ring: { inForce: { members: [A, B].map((id) => ({ id })) } },
+    ring: { members: () => [A, B].map((id) => ({ id })) },
   } as unknown as ConstructorParameters<typeof ReturnWindows>[0]['map'];
   let clock = new LifeClock(world);
   const born = (skewMs = 0): ReturnWindows => {

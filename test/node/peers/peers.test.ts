@@ -5,7 +5,7 @@ import { nodeId } from '../../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { TRUSTING } from '../../../src/node/peers/peer-greeting.ts';
 import { Peers } from '../../../src/node/peers/peers.ts';
-import type { PeersParts, Reply } from '../../../src/node/peers/peers.ts';
+import type { PeersParts, Reply } from '../../../src/node/peers/peers-parts.ts';
 import type { Connection, Links } from '../../../src/ports/links.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { SimNetwork } from '../../../src/sim/runtime/network.ts';

@@ -37,8 +37,8 @@ const member = (owner = SELF) => {
   };
   const ring = {
     isOwner: () => owner === SELF,
-    versionOf: () => sees.version,
-    isMoving: () => sees.isMoving,
+    versionInAllSites: () => sees.version,
+    isMovingInAnySite: () => sees.isMoving,
   } as unknown as RingView;
   const watch = new ReapWatch({
     clock: new LifeClock(clock),

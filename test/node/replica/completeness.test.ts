@@ -4,7 +4,7 @@ import { nodeDigest } from '../../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
 import { RingView } from '../../../src/node/ring/ring-view.ts';
-import type { Ring } from '../../../src/node/ring/ring-view.ts';
+import type { Ring } from '../../../src/node/ring/rings.ts';
 import { META } from '../../../src/node/storage/meta-rows.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { SimDisk } from '../../../src/sim/runtime/disk.ts';

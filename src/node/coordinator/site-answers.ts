@@ -1,0 +1,50 @@
+/** Reaches the quorum of this site for a request with `scope: 'all'` that began in another (RULES E3). */
+import { encodeRecord } from '../../core/record/record-bytes.ts';
+import type { SiteAnswer, SiteQuestion, SiteQuorum } from '../../wire/site-messages.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { ClientPut } from './prefix-defaults.ts';
+import type { Router } from './router.ts';
+
+export type SiteAnswersDependencies = {
+  readonly ring: RingView;
+  readonly replica: Pick<Replica, 'receive'>;
+  readonly rounds: Pick<ReapRounds, 'current'>;
+  readonly router: Pick<Router, 'get' | 'replicate'>;
+};
+
+const NO_BYTES = new Uint8Array();
+
+export const answerSiteQuestion = (
+  { ring, replica, rounds, router }: SiteAnswersDependencies,
+  question: SiteQuestion,
+  reply: (answer: SiteAnswer) => void,
+): void => {
+  const { request, key, strict, timeoutMs } = question;
+  // The round in which the read began, in case a fence goes up before it ends (A9).
+  const round = rounds.current;
+  const answer = (quorum?: SiteQuorum): void =>
+    reply({ type: 'site.answer', request, round, quorum });
+  // This site may have fewer copies than the one that asks.
+  const n = ring.ownersOf(key).length;
+  const atMostN = (wanted: number | undefined): number | undefined => wanted && Math.min(wanted, n);
+  if (question.type === 'site.read') {
+    return router.get({ key, r: atMostN(question.r), strict, timeoutMs }, (result) => {
+      if (result.type === 'failed') return answer();
+      answer({ acks: [], durable: [], record: encodeRecord(result.record, 'with-values') });
+    });
+  }
+  const { putId, record } = question;
+  const [w, dw] = [atMostN(question.w), atMostN(question.dw)];
+  // Its dot is assigned, so only its id and its quorums matter here.
+  const written = { value: NO_BYTES, contexts: [], writtenAt: 0, attempt: 1 };
+  const put: ClientPut = { key, putId, w, dw, strict, timeoutMs, scope: 'all', ...written };
+  const write = { type: 'write', request: 0, key, record, durable: false } as const;
+  replica.receive({ ...write, round: question.round }, ({ type }) => {
+    if (type !== 'written') return answer();
+    router.replicate(put, { record, context: NO_BYTES }, question.round, (result) =>
+      result.type === 'failed' ? answer() : answer({ acks: result.acks, durable: result.durable }),
+    );
+  });
+};
