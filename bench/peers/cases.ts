@@ -3,6 +3,7 @@ import { coterie } from './coterie.ts';
 import { etcd } from './etcd.ts';
 import type { System } from './system.ts';
 import { valkey } from './valkey.ts';
+import { WatchedKeys } from './watchers.ts';
 
 export type Request = {
   /** A key that exists. Keys are taken in rotation, so requests in flight have different ones. */
@@ -33,6 +34,9 @@ const expect = (holds: boolean, expected: string): void => {
 };
 
 const WAIT_MS = '5000';
+
+/** Each system's load comes from a process of its own, so they do not share this. */
+const watched = new WatchedKeys('watched');
 
 export const CASES: readonly Case[] = [
   caseOf(coterie, 'put', {
@@ -83,6 +87,21 @@ export const CASES: readonly Case[] = [
   caseOf(valkey, 'GET', {
     guarantee: 'what the primary alone has',
     run: async ({ primary }, { key }) => expect((await primary.getBuffer(key)) !== null, 'a value'),
+  }),
+  caseOf(coterie, 'watch', {
+    guarantee: 'with a watcher at another node; timed from the ack',
+    run: (client, request) =>
+      watched.lagMs(request, client.watch, (key, value) => client.overwrite(key, value)),
+  }),
+  caseOf(etcd, 'watch', {
+    guarantee: 'with a watcher at the leader; timed from the ack',
+    run: (client, request) =>
+      watched.lagMs(
+        request,
+        async (key, heard) =>
+          (await client.watch().key(key).create()).on('put', ({ value }) => heard(value)),
+        (key, value) => client.put(key).value(value).exec(),
+      ),
   }),
 ];
 

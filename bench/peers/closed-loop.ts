@@ -11,6 +11,9 @@ export type Played = {
   readonly errors: Readonly<Record<string, number>>;
 };
 
+/** A request whose figure is not its own duration resolves to this. */
+type OwnLatency = { readonly latencyMs?: number } | undefined;
+
 /** The load goes on until the last measured request has ended, so that all meet the same load. */
 export const closedLoop = async (
   inFlight: number,
@@ -32,9 +35,9 @@ export const closedLoop = async (
       requests += 1;
       if (isMeasured) measuredInFlight += 1;
       try {
-        await request(lane);
+        const result = (await request(lane)) as OwnLatency;
         const nowMs = performance.now();
-        if (isMeasured) latenciesMs.push(nowMs - startMs);
+        if (isMeasured) latenciesMs.push(result?.latencyMs ?? nowMs - startMs);
         if (nowMs <= endMs) inTime += 1;
       } catch (error) {
         const { message } = error as Error;

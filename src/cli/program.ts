@@ -19,6 +19,7 @@ const HOMES: readonly Home[] = [
     load: async () => (await import('./data/data.ts')).addDataCommands,
   },
   { names: ['range'], load: async () => (await import('./data/range.ts')).addRangeCommand },
+  { names: ['watch'], load: async () => (await import('./data/watch.ts')).addWatchCommand },
   { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
   { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
   {

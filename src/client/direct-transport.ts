@@ -2,7 +2,12 @@
  * A transport without a socket: requests go straight to a handler in this process. Bytes are copied
  * both ways, so that neither side sees the other change them later.
  */
-import type { ClientHandler, FinalReply, HandledRequest } from '../wire/client-messages.ts';
+import type {
+  ClientHandler,
+  FinalReply,
+  HandledRequest,
+  OpenWatch,
+} from '../wire/client-messages.ts';
 import { Client } from './api/client.ts';
 import type { ClientParts } from './api/client.ts';
 import { nodeHeed } from './transport/node-socket.ts';
@@ -27,6 +32,7 @@ const directTransport = (handler: ClientHandler): Transport => {
           const answer = withOwnBytesOf(reply.answer);
           if (underWay.has(ended)) part?.({ ...reply, answer });
         } else if (underWay.delete(ended)) ended({ type: 'replied', reply: withOwnBytesOf(reply) });
+        else if (reply.type === 'changes') reply.watch?.cancel();
       });
       return { cancel: () => void underWay.delete(ended) };
     },
@@ -51,9 +57,18 @@ const withOwnBytesOf = <R extends FinalReply>(reply: R): R => {
     return { ...reply, values: reply.values.map(copyOf), context: copyOf(reply.context) };
   }
   if (reply.type === 'rows') return { ...reply, rows: reply.rows.map(copyOfData) };
+  if (reply.type === 'changes') {
+    const watch = reply.watch && copying(reply.watch);
+    return { ...reply, rows: reply.rows.map(copyOfData), watch };
+  }
   if (reply.type === 'admin-is') return { ...reply, result: copyOfFields(reply.result) };
   return reply.type === 'applied' ? { ...reply, context: copyOf(reply.context) } : reply;
 };
+
+const copying = (watch: OpenWatch): OpenWatch => ({
+  next: (hear) => watch.next((reply) => hear(withOwnBytesOf(reply))),
+  cancel: () => watch.cancel(),
+});
 
 /** Not `structuredClone`, which copies the whole block that a view lies in. */
 const copyOfData = (data: unknown): unknown => {

@@ -18,6 +18,7 @@ export type {
   ScanOptions,
   UpdateOptions,
   ValueInput,
+  WatchGroupOptions,
   WriteOptions,
 } from './api/client.ts';
 export { bytes, cbor, json, text } from './datatypes/codecs.ts';
@@ -33,6 +34,7 @@ export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';
 export type { TypedClient, TypedRow, TypedValues } from './api/typed.ts';
 export type { Values } from './api/values.ts';
+export type { GroupChange, WatchedValues } from './api/watches.ts';
 export type { ConnectOptions } from './api/connect.ts';
 export type { KeyState } from '../core/record/record.ts';
 export type { RingReply } from '../wire/client-messages.ts';

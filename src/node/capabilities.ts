@@ -17,6 +17,7 @@ import { scrub } from './scrub/scrub-capability.ts';
 import { localStorage } from './storage/storage-capability.ts';
 import { streaming } from './streaming/streaming-capability.ts';
 import { transfer } from './transfer/transfer-capability.ts';
+import { watching } from './watch/watch-capability.ts';
 
 /** Their handlers run, and their notes are shown, in this order. */
 export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)[] = [
@@ -28,6 +29,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   streaming,
   coordinator,
   clientApi,
+  watching,
   background,
   handoff,
   transfer,

@@ -44,6 +44,7 @@ import { Rebuild } from './streaming/rebuild.ts';
 import { Incidents } from './telemetry/incidents.ts';
 import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
+import { Watches } from './watch/watches.ts';
 
 /** What only the node itself can do or tell. */
 export type NodeHooks = Pick<
@@ -89,6 +90,7 @@ export type Components = NodeBasics &
     readonly sites: SiteRequests;
     readonly scans: Scans;
     readonly ranges: Ranges;
+    readonly watches: Watches;
   };
 
 /** Everything that a capability can name among the things it needs. */
@@ -176,6 +178,7 @@ export const composeComponents = (
     passedMs: () => clocks.passedMs(),
     limits: config.replica,
     changed: events.recordChanged,
+    expired: events.valuesExpired,
     tellBuffer: (type) => tell('writeBuffer', { type }),
   });
   const completeness: Completeness = new Completeness({
@@ -187,6 +190,7 @@ export const composeComponents = (
     store,
     lost: (partitions) => {
       rebuild.restart(partitions);
+      events.recordsLost(partitions);
       tell('antiEntropy', { type: 'exchange.wanted' });
     },
     caughtUp: () => rebuild.reviewAll(),
@@ -299,7 +303,18 @@ export const composeComponents = (
     busyMs: parts.busyMs,
   });
   const scans = new Scans({ ...shared, readingModeOf: (key) => router.readingModeOf(key) });
+  const ranges = new Ranges({ ...shared, coordinators, prefixDefaults });
   let lastNumber = firstNumber(random);
+  const nextNumber = (): number => ++lastNumber;
+  const watches = new Watches({
+    ...shared,
+    router,
+    ranges,
+    features,
+    nextNumber,
+    state: hooks.state,
+    actorHost: parts.actorHost,
+  });
   return {
     ...hooks,
     ...shared,
@@ -320,8 +335,9 @@ export const composeComponents = (
     coordinators,
     router,
     scans,
-    ranges: new Ranges({ ...shared, coordinators, prefixDefaults }),
-    nextNumber: () => ++lastNumber,
+    ranges,
+    watches,
+    nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };
 };

@@ -27,6 +27,7 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     ...{ self, config, clocks, router, scans, replica, state, status, admin },
     features: components.features,
     ranges: components.ranges,
+    openWatch: (request, reply) => components.watches.open(request, reply),
     cluster: () => map.cluster,
     siteRefusal: () => siteRefusal(map.ring),
     ring: () => ringReply(map, { ...config, prefixDefaults }),

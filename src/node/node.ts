@@ -376,6 +376,7 @@ export class Node {
     this.#components.nursery.stop();
     this.#components.peers.close();
     this.#parts.links.close(() => undefined);
+    this.#capabilities.events.stopping();
     this.#parts.failed(reason, end);
   }
 

@@ -33,7 +33,7 @@ export const RANGE_PAGE_BYTES = 1024 * 1024;
 /** A client that coordinated its own read passes one context per replica (A3). */
 export const CONTEXTS_MAX = 16;
 
-/** Requests below 16, answers and pushes from 16. */
+/** Requests have 1 to 15 and 32 to 47; answers and pushes have 16 to 31, and those from 48. */
 export const OPS = {
   hello: 1,
   get: 2,
@@ -65,6 +65,10 @@ export const OPS = {
   'admin-is': 29,
   coming: 30,
   rows: 31,
+  watch: 32,
+  'watch-group': 33,
+  more: 34,
+  changes: 48,
 } as const;
 
 /** The first message on a connection; the range of versions is inclusive. */
@@ -134,6 +138,17 @@ export type RangeRequest = Pick<GetRequest, 'r' | 'strict' | 'mode' | 'timeoutMs
   /** Whether one owner may answer while the others are down (A13). */
   readonly degraded: boolean;
 };
+/** Both are answered with `changes`, and again after each `more`, until they fail or are cancelled. */
+export type WatchRequest = Pick<
+  RangeRequest,
+  'r' | 'strict' | 'mode' | 'timeoutMs' | 'degraded'
+> & {
+  readonly type: 'watch';
+  readonly key: Key;
+};
+export type WatchGroupRequest = Omit<RangeRequest, 'type' | 'limit'> & {
+  readonly type: 'watch-group';
+};
 export type RingRequest = { readonly type: 'ring' };
 /** Asks what this very node holds of a key, for clients that coordinate their own reads. */
 export type ReplicaGetRequest = {
@@ -155,13 +170,19 @@ export type HandledRequest =
   | ManyRequest
   | ScanRequest
   | RangeRequest
+  | WatchRequest
+  | WatchGroupRequest
   | RingRequest
   | ReplicaGetRequest
   | RepairRequest
   | AdminRequest;
-/** A `cancel` has the id of the request it ends, and no answer of its own. */
+/** A `cancel` or a `more` has the id of the request that it concerns, and no answer of its own. */
 export type ClientRequest =
-  HelloRequest | HandledRequest | { readonly type: 'ping' } | { readonly type: 'cancel' };
+  | HelloRequest
+  | HandledRequest
+  | { readonly type: 'ping' }
+  | { readonly type: 'cancel' }
+  | { readonly type: 'more' };
 
 export type WelcomeReply = {
   readonly type: 'welcome';
@@ -222,6 +243,29 @@ export type RowsReply = Pick<ValueReply, 'node' | 'degraded'> & {
   /** The `from` of the next page, or in reverse its `to`; absent after the last page. */
   readonly next?: string | undefined;
 };
+/** The state of a watched key or row; `sort` is a byte string, and empty for a plain key. */
+export type ChangedRow = Pick<ValueReply, 'state' | 'values' | 'context'> & {
+  readonly sort: string;
+};
+/** One batch of a watch. */
+export type ChangesReply = {
+  readonly type: 'changes';
+  readonly rows: readonly ChangedRow[];
+  readonly node: NodeId;
+  /** With this batch the watcher has all of the present state. */
+  readonly caughtUp: boolean;
+  /** Fewer than R owners are in reach. */
+  readonly degraded: boolean;
+  /** Comes with the first batch, and is not sent. Whoever gets it has to cancel it in the end. */
+  readonly watch?: OpenWatch | undefined;
+};
+/** Returns true if no batch can be sent now. It then calls `resume` once one can. */
+export type HoldBack = (resume: () => void) => boolean;
+export type OpenWatch = {
+  /** Asks for the next batch, after the last has come. A failure ends the watch. */
+  next(hear: (reply: ChangesReply | FailedReply) => void, holdBack?: HoldBack): void;
+  cancel(): void;
+};
 export type RingReply = {
   readonly type: 'ring-is';
   readonly ringVersion: number;
@@ -259,6 +303,7 @@ export type FinalReply =
   | DoneReply
   | KeysReply
   | RowsReply
+  | ChangesReply
   | RingReply
   | ReplicaReplyToClient;
 export type HandledReply = FinalReply | PartReply;
@@ -274,7 +319,8 @@ export type ClientHandler = {
   welcome(): Omit<WelcomeReply, 'type' | 'version'>;
   /**
    * Replies once, perhaps within this call; to a request for many with a part for each, then
-   * `done`. Nothing stops a request that has begun: who no longer wants the reply ignores it.
+   * `done`. Nothing stops a request that has begun: who no longer wants the reply ignores it, and
+   * cancels the watch that it may bring.
    */
   handle(request: HandledRequest, reply: (reply: HandledReply) => void): void;
 };

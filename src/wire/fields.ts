@@ -13,6 +13,7 @@ import {
 } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import { groupOf, isRowKey, rowKey, sortOf } from '../core/base/row-keys.ts';
+import type { KeyState } from '../core/record/record.ts';
 import { TIMEOUT_MS_MAX } from './client-messages.ts';
 
 export type Fields = readonly unknown[];
@@ -97,6 +98,12 @@ export const nodesAt = (fields: Fields, index: number): readonly NodeId[] => {
   const nodes = fields[index];
   if (Array.isArray(nodes) && nodes.every(isNodeId)) return nodes;
   throw badArgument('the nodes', 'an array of node ids', nodes);
+};
+
+export const stateAt = (fields: Fields, index: number): KeyState => {
+  const state = fields[index];
+  if (state === 'found' || state === 'deleted' || state === 'never-seen') return state;
+  throw badArgument('the state', 'found, deleted or never-seen', state);
 };
 
 export const bytesAt = (fields: Fields, index: number, what: string): Uint8Array => {

@@ -43,6 +43,7 @@ import { event, features, siteName, start } from './event-form.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SITE_SHAPES } from './site-messages.ts';
+import { watchAsk, watchTell } from './watch-forms.ts';
 
 /** Only a frame of a single message is larger. */
 const FRAME_BYTES_WANTED = 1024 * 1024;
@@ -241,6 +242,9 @@ const message = variants<PeerMessage>({
     last: optional(sortKey),
   },
   ...SITE_SHAPES,
+  'watch.ask': { session: uint, sequence: uint, ask: watchAsk },
+  'watch.tell': { session: uint, sequence: uint, tell: watchTell(failed) },
+  'watch.closed': { session: uint },
 });
 
 /**

@@ -9,6 +9,7 @@ import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
+import type { Watching } from './watch-messages.ts';
 
 /** The number of a request, unique in the life of the asking node. */
 export type RequestId = number;
@@ -473,4 +474,5 @@ export type PeerMessage =
   | LinkIdle
   | PeerDown
   | SiteMessage
+  | Watching
   | Heartbeat;

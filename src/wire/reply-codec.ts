@@ -5,9 +5,9 @@
 import { CoterieError, isErrorCode, marksOf, unreachable } from '../core/base/errors.ts';
 import type { ErrorDetails } from '../core/base/errors.ts';
 import { bytesOfKey, isNodeId } from '../core/base/ids.ts';
-import type { KeyState } from '../core/record/record.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
+import { changesOf, writeChanges } from './changes-codec.ts';
 import { OPS } from './client-messages.ts';
 import type {
   DecodedReply,
@@ -29,6 +29,7 @@ import {
   nodeAt,
   nodesAt,
   optionsAt,
+  stateAt,
   textAt,
   uintAt,
   uintOf,
@@ -79,6 +80,8 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       return;
     case 'rows':
       return writeRows(writer, id, reply);
+    case 'changes':
+      return writeChanges(writer, id, reply);
     case 'part':
       writer.array(5);
       writer.uint(OPS.part);
@@ -94,7 +97,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
 
 const fieldsOf = (
   id: number,
-  reply: Exclude<ServerReply, { type: 'value' | 'applied' | 'rows' | 'part' }>,
+  reply: Exclude<ServerReply, { type: 'value' | 'applied' | 'rows' | 'changes' | 'part' }>,
 ): readonly unknown[] => {
   switch (reply.type) {
     case 'welcome': {
@@ -289,6 +292,8 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
     }
     case OPS.rows:
       return rowsOf(fields);
+    case OPS.changes:
+      return changesOf(fields);
     case OPS['ring-is']:
       return ringOf(fields);
     case OPS['replica-is']:
@@ -335,9 +340,3 @@ const whereaboutsAt = (fields: Fields, index: number) => ({
 
 const textsOf = (item: unknown): readonly string[] =>
   Array.isArray(item) ? item.filter((text) => typeof text === 'string') : [];
-
-const stateAt = (fields: Fields, index: number): KeyState => {
-  const state = fields[index];
-  if (state === 'found' || state === 'deleted' || state === 'never-seen') return state;
-  throw badArgument('the state', 'found, deleted or never-seen', state);
-};

@@ -26,6 +26,7 @@ import type {
   RangeRequest,
   RequestLimits,
   ScanRequest,
+  WatchGroupRequest,
 } from './client-messages.ts';
 import {
   badArgument,
@@ -120,6 +121,14 @@ const requestOf = (fields: Fields, limits: RequestLimits): ClientRequest => {
       return scanOf(fields, limits);
     case OPS.range:
       return rangeOf(fields, limits);
+    case OPS.watch: {
+      const key = keyAt(fields, 2);
+      return { type: 'watch', key, ...termsOf(key, optionsAt(fields, 3), limits) };
+    }
+    case OPS['watch-group']:
+      return watchGroupOf(fields, limits);
+    case OPS.more:
+      return { type: 'more' };
     case OPS.ring:
       return { type: 'ring' };
     case OPS['replica-get']: {
@@ -228,18 +237,28 @@ const scanOf = (fields: Fields, limits: RequestLimits): ScanRequest => {
 const rangeOf = (fields: Fields, limits: RequestLimits): RangeRequest => {
   const group = checkedGroup(bytesAt(fields, 2, 'the group'));
   const options = optionsAt(fields, 3);
-  const { r, strict, mode, timeoutMs, degraded } = getOf(group, options, limits);
+  const terms = termsOf(group, options, limits);
   return {
     type: 'range',
     group,
     range: rangeIn(options),
     limit: limitIn(options, RANGE_LIMIT_MAX),
-    r,
-    strict,
-    mode,
-    timeoutMs,
-    degraded: degraded !== undefined,
+    ...terms,
   };
+};
+
+const watchGroupOf = (fields: Fields, limits: RequestLimits): WatchGroupRequest => {
+  const group = checkedGroup(bytesAt(fields, 2, 'the group'));
+  const options = optionsAt(fields, 3);
+  const range = rangeIn(options);
+  if (range.reverse) throw badArgument('the option reverse of a watch', 'false', true);
+  return { type: 'watch-group', group, range, ...termsOf(group, options, limits) };
+};
+
+/** The options of a get, for reads that degrade no further than to one owner. */
+const termsOf = (key: Key, options: Options, limits: RequestLimits) => {
+  const { r, strict, mode, timeoutMs, degraded } = getOf(key, options, limits);
+  return { r, strict, mode, timeoutMs, degraded: degraded !== undefined };
 };
 
 const limitIn = ({ limit: given }: Options, most: number): number => {

@@ -58,14 +58,18 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       if (request.groups === true) options['groups'] = true;
       return encodeCbor([OPS.scan, id, partition, after, options]);
     }
+    case 'watch':
+      setOptions(options, { ...request, degraded: request.degraded ? 'one-owner' : undefined });
+      return encodeCbor([OPS.watch, id, itemOfKey(request.key), options]);
+    case 'watch-group':
     case 'range': {
       const { from, to, reverse } = request.range;
       if (from !== '') options['from'] = bytesOfString(from);
       if (to !== undefined) options['to'] = bytesOfString(to);
       if (reverse) options['reverse'] = true;
-      options['limit'] = request.limit;
+      if (request.type === 'range') options['limit'] = request.limit;
       setOptions(options, { ...request, degraded: request.degraded ? 'one-owner' : undefined });
-      return encodeCbor([OPS.range, id, bytesOfKey(request.group), options]);
+      return encodeCbor([OPS[request.type], id, bytesOfKey(request.group), options]);
     }
     case 'replica-get':
       if (request.want === 'header') options['header'] = true;
@@ -77,6 +81,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'status':
     case 'ping':
     case 'cancel':
+    case 'more':
       return encodeCbor([OPS[request.type], id, options]);
     default:
       return unreachable(request);

@@ -166,6 +166,21 @@ it('pages through a group with a cursor, and deletes a range', async ({ page, ur
   assert.deepEqual(seen, { pages: [['item 1', 'item 2'], ['item 10']], deleted: 3 });
 });
 
+it('watches a key and a group while another client writes', async ({ page, urls }) => {
+  const seen = await page.evaluate(async (nodes) => {
+    const { connect: open, json } = globalThis.coterie;
+    const [db, other] = [open(nodes[0]), open(nodes[1])];
+    const [states, changes] = [db.watch(['room', 'a']), db.as(json()).watchGroup('room')];
+    const next = async () => [(await states.next()).value.texts(), (await changes.next()).value];
+    const first = await next();
+    await other.putJson(['room', 'a'], 7);
+    const [texts, row] = await next();
+    await Promise.all([db.close(), other.close()]);
+    return [first, texts, row.values, (await states.next()).done];
+  }, urls);
+  assert.deepEqual(seen, [[[], { caughtUp: true }], ['7'], [7], true]);
+});
+
 it('keeps carts that two pages edit at once, and Node reads them', async ({ page, urls }) => {
   const cart = await page.evaluate(async (nodes) => {
     const { addWinsMap, connect: open } = globalThis.coterie;

@@ -19,7 +19,7 @@ import cbor2
 from coterie import (
     APPLIED, CANCEL, DONE, FAILED, GET, GET_MANY, GOING_AWAY, HELLO, KEYS, PING, PONG, PUT, PUT_MANY,
     RANGE, REPAIR, REPLICA_GET, REPLICA_IS, RING, RING_CHANGED, RING_IS, SCAN, STATUS, STATUS_IS,
-    VALUE, WELCOME, Client, Failed, Put, answered,
+    VALUE, WATCH, WATCH_GROUP, WELCOME, Client, Failed, Put, answered,
 )
 
 URLS = sys.argv[1:]
@@ -320,6 +320,8 @@ async def wrong_requests_are_refused_by_name_and_the_connection_lives_on():
         ("UNKNOWN_OP", (15,)),
         ("UNKNOWN_OP", (VALUE, key)),
         ("KEY_EMPTY", (GET, b"", {})),
+        ("KEY_EMPTY", (GET, [b"", b"a"], {})),
+        ("KEY_EMPTY", (WATCH, b"", {})),
         ("KEY_EMPTY", (GET_MANY, [b"k", b""], {})),
         ("BAD_ARGUMENT", (GET_MANY, [b"k"] * 129, {})),
         ("BAD_ARGUMENT", (PUT_MANY, [], {})),
@@ -591,8 +593,47 @@ async def the_rows_of_a_group_come_in_order_page_by_page():
     assert (await db.get([group, b"b"]))[1] == [b"vb"]
     assert (await db.get(group))[1] == [b"plain"]
     await failure(db.ask(RANGE, group, {"from": b"b", "to": b"a"}), "BAD_RANGE", "refused", False)
-    await failure(db.ask(GET, [b"", b"a"], {}), "KEY_EMPTY", "refused", False)
     await failure(db.ask(GET, [group, b"s" * 1024], {}), "KEY_TOO_LONG", "refused", False)
+    await db.close()
+    await other.close()
+
+
+@check
+async def a_watch_tells_the_present_state_and_then_the_newest():
+    db, other, key = await connect(), await connect(1), fresh("watched")
+    watch = other.watch(WATCH, key)
+
+    async def state():
+        [(sort, values, context, word)], _ = await watch.__anext__()
+        assert sort == b""
+        return word, values, context
+
+    assert (await state())[:2] == ("never-seen", [])
+    context = (await db.put(Put(key, b"one"), w=3))[2]
+    await db.put(Put(key, b"two", [context]), w=3)
+    word, values, context = await state()
+    assert (word, values) == ("found", [b"two"])
+    await db.put(Put(key, None, [context]))
+    assert (await state())[:2] == ("deleted", [])
+    await watch.aclose()
+    await failure(other.watch(WATCH, key, r=9).__anext__(), "BAD_QUORUM", "refused", False)
+    await db.close()
+    await other.close()
+
+
+@check
+async def a_watch_of_a_group_lists_its_rows_and_then_tells_changes():
+    db, other, group = await connect(), await connect(1), fresh("room")
+    for sort in [b"b2", b"a", b"b1"]:
+        await db.put(Put([group, sort], sort))
+    watch = other.watch(WATCH_GROUP, group, prefix=b"b")
+    rows, caught_up = await watch.__anext__()
+    assert [row[:2] for row in rows] == [(b"b1", [b"b1"]), (b"b2", [b"b2"])] and caught_up
+    await db.put(Put([group, b"c"], b"outside"))
+    await db.put(Put([group, b"b1"], None, [rows[0][2]]))
+    rows, caught_up = await watch.__anext__()
+    assert [row[:2] for row in rows] == [(b"b1", [])] and not caught_up
+    await watch.aclose()
     await db.close()
     await other.close()
 

@@ -16,6 +16,7 @@ GOING_AWAY, RING_CHANGED = 22, 23
 GET_MANY, PUT_MANY, SCAN, RING, REPLICA_GET, REPAIR = 7, 8, 9, 10, 11, 12
 PART, DONE, KEYS, RING_IS, REPLICA_IS = 24, 25, 26, 27, 28
 RANGE, ROWS = 14, 31
+WATCH, WATCH_GROUP, MORE, CHANGES = 32, 33, 34, 48
 
 
 class Failed(Exception):
@@ -156,6 +157,21 @@ class Client:
             if reply[3] is None:
                 return
             options["to" if options.get("reverse") else "from"] = reply[3]
+
+    async def watch(self, op, key, **options):
+        """Opens a watch. Yields (rows, caught up) of each batch; raises Failed when it ends."""
+        watch_id, future = await self.start(op, key, options)
+        try:
+            while True:
+                reply = answered(await asyncio.wait_for(future, 20))
+                assert reply[0] == CHANGES
+                # A failure may come while no batch is asked for.
+                future = self.waiting[watch_id] = asyncio.get_running_loop().create_future()
+                yield [tuple(row[:4]) for row in reply[2]], reply[3].get("caughtUp", False)
+                await self.send([MORE, watch_id, {}])
+        except GeneratorExit:
+            await self.send([CANCEL, watch_id, {}])
+            assert (await asyncio.wait_for(future, 20))[0] == FAILED
 
     def cork(self, on):
         """Holds small writes back, so that several messages arrive at once."""

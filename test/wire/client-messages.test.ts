@@ -22,6 +22,14 @@ const hexOf = (frame: Uint8Array): string => Buffer.from(frame).toString('hex');
 const context = new Uint8Array([0x01, 0xc0, 0xff, 0xee]);
 const key = keyOfText('cart:alice');
 
+const WATCH_TERMS = {
+  r: undefined,
+  strict: false,
+  mode: undefined,
+  timeoutMs: 5000,
+  degraded: false,
+};
+
 const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
   ['HELLO', 1, { type: 'hello', versionMin: 1, versionMax: 1, client: 'shop/3', token: 's3cret' }],
   ['GET', 2, { type: 'get', key, r: 2, strict: false, timeoutMs: 5000 }],
@@ -127,6 +135,18 @@ const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
       degraded: false,
     },
   ],
+  ['WATCH', 14, { type: 'watch', key, ...WATCH_TERMS }],
+  [
+    'WATCH_GROUP',
+    15,
+    {
+      type: 'watch-group',
+      group: keyOfText('room:7'),
+      range: { from: 'a', to: undefined, reverse: false },
+      ...WATCH_TERMS,
+    },
+  ],
+  ['MORE', 15, { type: 'more' }],
 ];
 
 const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
@@ -218,6 +238,17 @@ const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
       type: 'rows',
       rows: [{ sort: 'alice', values: [new TextEncoder().encode('hi')], context }],
       next: 'alice\0',
+    },
+  ],
+  [
+    'CHANGES',
+    15,
+    {
+      type: 'changes',
+      rows: [{ sort: 'alice', values: [new TextEncoder().encode('hi')], context, state: 'found' }],
+      node: nodeId('n1'),
+      caughtUp: true,
+      degraded: false,
     },
   ],
   ['GOING_AWAY', 0, { type: 'going-away' }],
@@ -559,6 +590,7 @@ const REFUSALS: readonly (readonly [string, unknown, number, ErrorCode, RegExp])
     'BAD_RANGE',
     /from is after to/,
   ],
+  ['a watch in reverse', [33, 8, context, { reverse: true }], 8, 'BAD_ARGUMENT', /reverse/],
   ['a hello without versions', [1, 8], 8, 'BAD_ARGUMENT', /lowest version/],
   ['a hello without a name', [1, 8, 1, 1], 8, 'BAD_ARGUMENT', /client name/],
   ['a token that is bytes', [1, 8, 1, 1, 'c', { token: context }], 8, 'BAD_ARGUMENT', /token/],

@@ -172,6 +172,25 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'fence.up', batch: 6, agreed: [0], reason: 'the partition is moving' },
   { type: 'forget', batch: 6, agreed: [0] },
   { type: 'read', request: 7, key, want: 'with-values', cause: 'n1.7' },
+  ...[
+    { type: 'subscribe', topics: [key] },
+    { type: 'renew' },
+    ...[
+      { type: 'held', keys: [key] },
+      { type: 'get', key, r: 2, strict: true, degraded: false, timeoutMs: 50 },
+      { type: 'page', group: key, from: '', to: 'b', strict: false, degraded: true, timeoutMs: 50 },
+    ].map((read) => ({ type: 'read', request: 7, read })),
+  ].map((ask) => ({ type: 'watch.ask', session: 5, sequence: 1, ask })),
+  ...[
+    { type: 'changed', notifications: [{ key, hash: 258n }] },
+    { type: 'renewed', isFull: true },
+    { type: 'lost', partitions: [3] },
+    ...[
+      { type: 'records', entries: [{ key, record: bytes }], degraded: false, next: 'b' },
+      { type: 'failed', code: 'WATCH_LOST', message: 'm', details: {} },
+    ].map((answer) => ({ type: 'answer', request: 7, answer })),
+  ].map((tell) => ({ type: 'watch.tell', session: 5, sequence: 2, tell })),
+  { type: 'watch.closed', session: 5 },
 ];
 
 frames('every kind of message arrives as it left, in one frame and in order', () => {

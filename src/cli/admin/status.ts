@@ -59,6 +59,7 @@ export const tableOf = (status: Status): string => {
     tableText(head, byName(rows)).trimEnd(),
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
     ...hintsOf(status),
+    ...watchesOf(status),
     ...backgroundOf(status),
     reapingOf(status),
     ...status.notes.map((note) => `note: ${note}`),
@@ -93,6 +94,12 @@ const hintsOf = ({ node, nodes }: Status): readonly string[] => {
     `hints: ${node} keeps ${counted(total, 'write')} to deliver; HINTS shows for which nodes`,
   ];
 };
+
+/** An earlier release does not tell of watches. */
+const watchesOf = ({ node, watches }: Partial<Status>): readonly string[] =>
+  watches === undefined || watches.open + watches.lost === 0
+    ? []
+    : [`watches at ${node}: ${watches.open} open; ${watches.lost} had to start over`];
 
 const PRESSURE_TEXTS = {
   alone: 'no client requests',

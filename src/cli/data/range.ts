@@ -81,7 +81,7 @@ export const rowAsText = ({ sort, values }: Row): string =>
   values.map((value) => `${showBytes(sort)}\t${valueAsLine(value)}\n`).join('');
 
 /** Quotes stay as they are, so that JSON can be read. */
-const valueAsLine = (value: Uint8Array): string =>
+export const valueAsLine = (value: Uint8Array): string =>
   showBytes(value).replace(/\\./g, (escape) => (escape === '\\"' ? '"' : escape));
 
 export const rowAsJson = (row: Row): object => {

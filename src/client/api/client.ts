@@ -37,6 +37,7 @@ import type {
   RangeOptions,
   ScanOptions,
   UpdateOptions,
+  WatchGroupOptions,
   WriteOptions,
 } from './options.ts';
 import { checkEntry, checkOperationOptions } from './option-checks.ts';
@@ -50,6 +51,8 @@ import { TypedClient } from './typed.ts';
 import type { TypedValues } from './typed.ts';
 import { Updater } from './updater.ts';
 import type { Values } from './values.ts';
+import { watchGroup, watchKey } from './watches.ts';
+import type { GroupChange, WatchedValues } from './watches.ts';
 import { Writer } from './writer.ts';
 import { Ranges } from './ranges.ts';
 import type { Range } from './ranges.ts';
@@ -254,6 +257,27 @@ export class Client {
         after = next;
       } while (after !== undefined);
     }
+  }
+
+  /**
+   * Yields what `get` would: the present state, and then newer ones, until `signal` aborts or the
+   * client is closed. It may skip states, and never goes back except to one marked `reset`. Once it
+   * has begun it outlasts lost nodes and connections. The options of a get apply to its first read.
+   */
+  watch(key: KeyInput, options: GetOptions = {}): AsyncGenerator<WatchedValues, void, void> {
+    return watchKey(this.#executor, keyOf(key), options);
+  }
+
+  /**
+   * Yields the rows of `group` as `range` does, then `{ caughtUp: true }`, and then each row that
+   * changes; one that is deleted or has expired has no values. After `{ reset: true }` it starts
+   * over. Otherwise it is like `watch`.
+   */
+  watchGroup(
+    group: KeyPart,
+    options: WatchGroupOptions = {},
+  ): AsyncGenerator<GroupChange, void, void> {
+    return watchGroup(this.#executor, group, options);
   }
 
   /** Who owns which partition, as the connected node knows it. */

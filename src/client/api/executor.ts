@@ -51,6 +51,7 @@ export class Executor {
   readonly #drainMs: number;
   readonly #budget: RetryBudget;
   readonly #heed: ClientParts['heed'];
+  readonly #closers = new Set<() => void>();
   #state: 'open' | 'closing' | 'closed' = 'open';
   #underWay = 0;
   #drained = (): void => undefined;
@@ -127,6 +128,12 @@ export class Executor {
     return runOperation({ transport, clock, random, budget, events }, plan);
   }
 
+  /** Calls `end` when the client closes, unless the returned function was called before. */
+  onClose(end: () => void): () => void {
+    this.#closers.add(end);
+    return () => void this.#closers.delete(end);
+  }
+
   async close(when: 'drained' | 'now' = 'drained'): Promise<void> {
     if (when === 'drained' && this.#underWay > 0 && this.#state !== 'closed') {
       this.#state = 'closing';
@@ -135,6 +142,7 @@ export class Executor {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#drained();
+    for (const end of this.#closers) end();
     this.#transport.close();
     this.events.emit({ type: 'closed' });
   }

@@ -72,6 +72,7 @@ export type RangeOptions = GetOptions &
     /** Rows asked for at a time, 1–1,000. Each page has the whole `timeoutMs`. */
     readonly pageSize?: number | undefined;
   };
+export type WatchGroupOptions = GetOptions & RangeBounds;
 export type DeleteRangeOptions = RangeOptions & Pick<PutOptions, 'w' | 'dw'>;
 export type UpdateOptions = PutOptions & GetOptions;
 /** Merges two or more siblings, in no particular order, into one value. */

@@ -2,10 +2,12 @@
 import type { Codec } from '../datatypes/codecs.ts';
 import type { Applied, Client, GetOptions, UpdateOptions, WriteOptions } from './client.ts';
 import type { KeyInput, KeyPart } from './inputs.ts';
-import type { DeleteRangeOptions, RangeOptions } from './options.ts';
+import type { DeleteRangeOptions, RangeOptions, WatchGroupOptions } from './options.ts';
 import { withCursor } from './ranges.ts';
 import type { Range } from './ranges.ts';
 import type { Values } from './values.ts';
+import { mapped } from './watch-loop.ts';
+import type { GroupChange } from './watches.ts';
 
 /** All siblings of a key, decoded, and the context that lets a put replace them. */
 export type TypedValues<T> = {
@@ -44,6 +46,25 @@ export class TypedClient<T> {
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number }> {
     return this.#client.deleteRange(group, options);
+  }
+
+  /** Like `Client.watch`, with the siblings of each state decoded. */
+  watch(
+    key: KeyInput,
+    options: GetOptions = {},
+  ): AsyncGenerator<TypedValues<T> & { readonly reset: boolean }, void, void> {
+    const states = this.#client.watch(key, options);
+    return mapped(states, (state) => ({ ...this.#typed(state), reset: state.reset }));
+  }
+
+  /** Like `Client.watchGroup`, with the siblings of each row decoded. */
+  watchGroup(
+    group: KeyPart,
+    options: WatchGroupOptions = {},
+  ): AsyncGenerator<GroupChange<TypedRow<T>>, void, void> {
+    return mapped(this.#client.watchGroup(group, options), (change) =>
+      change.caughtUp || change.reset ? change : { sort: change.sort, ...this.#typed(change) },
+    );
   }
 
   #typed(read: Values): TypedValues<T> {

@@ -24,6 +24,7 @@ import { decodeServerReply } from '../../wire/reply-codec.ts';
 import { encodeClientRequest } from '../../wire/request-encoder.ts';
 import type { Events } from './events.ts';
 import type { KnownCluster, Mismatch } from './known-cluster.ts';
+import { RemoteWatch } from './remote-watch.ts';
 
 /** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */
 export type Socket = Pick<Connection, 'send' | 'close'>;
@@ -90,6 +91,8 @@ export class NodeConnection {
   /** Undefined if the platform refused to dial. */
   readonly #socket: Socket | undefined;
   readonly #waiting = new NumberMap<(answer: Answer) => void>();
+  /** Watches from their first batch on. They take no room, and do not keep the connection open. */
+  readonly #watches = new Map<number, RemoteWatch>();
   #lastId = HELLO_ID;
   #answers = 0;
   #inFlightMax = IN_FLIGHT_MAX;
@@ -284,8 +287,8 @@ export class NodeConnection {
   #answered(id: number, reply: HandledReply): void {
     this.#answers += 1;
     const answered = this.#waiting.get(id);
-    // The request was cancelled.
-    if (answered === undefined) return;
+    // It belongs to an open watch, or the request was cancelled.
+    if (answered === undefined) return this.#watched(id, reply);
     if (reply.type === 'part') return answered({ type: 'part', part: reply });
     this.#waiting.delete(id);
     // The others wait here, rather than be refused: as many as it took, then one more each round.
@@ -299,8 +302,24 @@ export class NodeConnection {
     if (reply.type === 'failed' && (reply.code === 'GOING_AWAY' || reply.code === 'NOT_READY')) {
       this.leave();
     }
-    answered({ type: 'replied', reply });
+    const watch = reply.type === 'changes' ? this.#openWatch(id) : undefined;
+    answered({ type: 'replied', reply: watch ? { ...reply, watch } : reply } as Answer);
     this.#closeIfDone();
+  }
+
+  #openWatch(id: number): RemoteWatch {
+    const watch = new RemoteWatch((type) => {
+      const isOpen = type === 'cancel' ? this.#watches.delete(id) : this.#watches.has(id);
+      if (isOpen) this.#socket?.send(encodeClientRequest(id, { type }));
+    });
+    this.#watches.set(id, watch);
+    return watch;
+  }
+
+  #watched(id: number, reply: HandledReply): void {
+    const watch = this.#watches.get(id);
+    if (reply.type === 'failed') this.#watches.delete(id);
+    if (reply.type === 'failed' || reply.type === 'changes') watch?.heard(reply);
   }
 
   /** Answers a request that was not sent, after `ask` has returned. */
@@ -312,7 +331,7 @@ export class NodeConnection {
   #freeId(): number {
     do {
       this.#lastId = (this.#lastId % REQUEST_ID_MAX) + 1;
-    } while (this.#waiting.has(this.#lastId));
+    } while (this.#waiting.has(this.#lastId) || this.#watches.has(this.#lastId));
     return this.#lastId;
   }
 
@@ -339,6 +358,8 @@ export class NodeConnection {
     this.#waiting.clear();
     this.#parts.closed(reason, code);
     for (const answered of left) answered({ type: 'lost', reason });
+    const lost = { type: 'failed', code: 'CONNECTION_LOST', message: reason, details: {} } as const;
+    for (const id of this.#watches.keys()) this.#watched(id, lost);
   }
 }
 

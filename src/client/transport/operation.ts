@@ -76,7 +76,16 @@ const WORTHWHILE = 0.9;
 const SILENCE = 1 / 4;
 const SILENCE_MS_MIN = 50;
 /** The requests that any node answers alike. */
-const FOR_ANY_NODE: readonly string[] = ['get', 'put', 'get-many', 'put-many', 'scan', 'range'];
+const FOR_ANY_NODE: readonly string[] = [
+  'get',
+  'put',
+  'get-many',
+  'put-many',
+  'scan',
+  'range',
+  'watch',
+  'watch-group',
+];
 
 type Try = {
   call: Call | undefined;

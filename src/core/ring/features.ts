@@ -13,15 +13,17 @@ export const STREAMS = 'streams';
 export const GROUPS = 'groups';
 /** The cluster may have several sites (RULES E). */
 export const SITES = 'sites';
+/** Nodes subscribe to changes at the owners, for the watches of their clients (RULES W). */
+export const WATCH = 'watch';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES];
+export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH];
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS, SITES];
+const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>

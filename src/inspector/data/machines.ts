@@ -10,6 +10,7 @@ import { nodeMachine } from '../../../actors/node.ts';
 import { putMachine } from '../../../actors/put.ts';
 import { scanMachine } from '../../../actors/scan.ts';
 import { rangeMachine } from '../../../actors/range.ts';
+import { watcherMachine } from '../../../actors/watcher.ts';
 
 export const MACHINES = {
   put: putMachine,
@@ -18,6 +19,7 @@ export const MACHINES = {
   'all-sites': allSitesMachine,
   scan: scanMachine,
   range: rangeMachine,
+  watcher: watcherMachine,
   'batched-put': batchedPutMachine,
   'batched-get': batchedGetMachine,
   node: nodeMachine,

@@ -21,6 +21,8 @@ export class CapabilitySet {
     peerRecovered: this.#emitter('peerRecovered'),
     healthChanged: this.#emitter('healthChanged'),
     recordChanged: this.#emitter('recordChanged'),
+    valuesExpired: this.#emitter('valuesExpired'),
+    recordsLost: this.#emitter('recordsLost'),
     recordMissed: this.#emitter('recordMissed'),
     leavesSuspected: this.#emitter('leavesSuspected'),
     stopping: this.#emitter('stopping'),

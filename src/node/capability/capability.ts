@@ -65,11 +65,15 @@ export type NodeEvents = {
   healthChanged(): void;
   /** The record of `key` has changed here, or is gone. This runs for every write. */
   recordChanged(key: Key, place: RecordPlace): void;
+  /** The bytes of expired values of `key` were dropped here, which leaves its hash as it is. */
+  valuesExpired(key: Key): void;
+  /** Records of these partitions are lost here, and will be refilled (RULES C7). */
+  recordsLost(partitions: readonly PartitionId[]): void;
   /** A read found no record of `key` here. */
   recordMissed(key: Key): void;
   /** These Merkle leaves differ from a peer's although their records do not. */
   leavesSuspected(partition: PartitionId, leaves: readonly number[]): void;
-  /** The node has begun to stop. */
+  /** The node has begun to stop, or has failed. */
   stopping(): void;
 };
 

@@ -20,6 +20,8 @@ export type ClientAccess = {
   readonly isValid: () => boolean;
   /** Why this request is refused, if it is; `unauthorized`: the token is no longer valid. */
   readonly refusalOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
+  /** The same for a request that is under way, which does not count towards the rate again. */
+  readonly denialOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
 };
 
 export type Admit = (token: string | undefined) => ClientAccess | 'unauthorized';
@@ -61,12 +63,16 @@ export const accessBy = (
     return {
       name: admitted.name,
       isValid: () => entryOf(hash) !== undefined,
+      denialOf: (request) => {
+        const entry = entryOf(hash);
+        return entry === undefined ? 'unauthorized' : denialBy(entry, needsOf(request));
+      },
       refusalOf: (request) => {
         const entry = entryOf(hash);
         if (entry === undefined) return 'unauthorized';
         const needs = needsOf(request);
-        const missing = needs.find((need) => !allows(entry.grants, need));
-        if (missing !== undefined) return forbidden(entry.name, missing);
+        const denial = denialBy(entry, needs);
+        if (denial !== undefined) return denial;
         const { requestsPerSecondMax: perSecond } = entry;
         if (perSecond === undefined) return undefined;
         // A request for many keys counts as many.
@@ -85,7 +91,12 @@ export const tooFast = (who: string, perSecond: number, retryAfterMs: number): C
     retryAfterMs,
   });
 
-const forbidden = (name: string, need: Need): CoterieError => {
+const denialBy = (
+  { name, grants }: TokenEntry,
+  needs: readonly Need[],
+): CoterieError | undefined => {
+  const need = needs.find((each) => !allows(grants, each));
+  if (need === undefined) return undefined;
   const wanted = need.type === 'role' ? need.role : 'access';
   return new CoterieError('FORBIDDEN', `the token ${name} does not grant ${wanted} here`);
 };
@@ -96,6 +107,7 @@ const needsOf = (request: HandledRequest): readonly Need[] => {
     case 'get':
     case 'replica-get':
     case 'repair':
+    case 'watch':
       return [{ type: 'role', role: 'read', key: request.key }];
     case 'put':
       return [{ type: 'role', role: 'write', key: request.key }];
@@ -103,6 +115,7 @@ const needsOf = (request: HandledRequest): readonly Need[] => {
     case 'put-many':
       return request.requests.flatMap(needsOf);
     case 'range':
+    case 'watch-group':
       return [{ type: 'role', role: 'read', key: request.group }];
     case 'scan':
       // It may show any key.

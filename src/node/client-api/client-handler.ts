@@ -22,6 +22,8 @@ import type {
   RingReply,
   RowsReply,
   ValueReply,
+  WatchGroupRequest,
+  WatchRequest,
 } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
@@ -46,6 +48,7 @@ export type ClientHandlerParts = {
   readonly router: Router;
   readonly scans: Scans;
   readonly ranges: Ranges;
+  readonly openWatch: (request: WatchRequest | WatchGroupRequest, reply: Answer) => void;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly replica: Replica;
   readonly status: () => Status;
@@ -71,6 +74,7 @@ export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
         frameBytesMax: parts.config.links.clientFrameBytesMax,
         inFlightMax: parts.config.inFlightMax,
         manyMax: MANY_MAX,
+        watchesMax: parts.config.watches.perConnectionMax,
       },
       ringVersion,
       addresses: nodes.flatMap(({ address }) => (address === '' ? [] : [address])),
@@ -119,6 +123,9 @@ const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answ
       return scans.scan(request, answer);
     case 'range':
       return parts.ranges.read(request, (page) => answer(rowsReply(parts, request, page)));
+    case 'watch':
+    case 'watch-group':
+      return parts.openWatch(request, answer);
     case 'ring':
       return answer(parts.ring());
     case 'replica-get':

@@ -17,10 +17,12 @@ import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { PROTOCOL_VERSION, PUSH_ID } from '../../wire/client-messages.ts';
 import type {
+  ChangesReply,
   ClientHandler,
   ClientRequest,
   HandledRequest,
   HelloRequest,
+  OpenWatch,
   Push,
   RequestLimits,
   ServerReply,
@@ -31,13 +33,14 @@ import type { Config } from '../config/config.ts';
 import { ALWAYS_ANSWERED } from '../coordinator/refusals.ts';
 import { tooFast } from './client-access.ts';
 import type { Admit, ClientAccess } from './client-access.ts';
+import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
 
 export type ClientPortParts = {
   readonly clock: Clock;
   readonly config: RequestLimits &
     Pick<
       Config,
-      'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs'
+      'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs' | 'watches'
     >;
   readonly handler: ClientHandler;
   /** What the bearer of a token may do; if absent, all clients may do everything. */
@@ -113,9 +116,9 @@ export class ClientPort {
     this.#push({ type: 'ring-changed', ringVersion, addresses });
   }
 
-  /** Closes connections whose token is no longer valid, also idle ones. */
+  /** Closes connections whose token is no longer valid, also idle ones, and ends forbidden watches. */
   checkTokens(): void {
-    for (const session of this.#sessions) session.checkToken();
+    for (const session of this.#sessions) session.checkAccess();
   }
 
   /**
@@ -139,6 +142,7 @@ class Session implements ConnectionEvents {
   readonly #port: Pick<ClientPort, 'state' | 'behind'>;
   readonly #gone: () => void;
   readonly #inFlight = new NumberMap<HandledRequest>();
+  readonly #watches: ConnectionWatches;
   #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
   readonly #silence: Timer;
   readonly #rate: Rate;
@@ -163,6 +167,12 @@ class Session implements ConnectionEvents {
     this.#gone = gone;
     const { clock, config } = parts;
     this.#rate = new Rate(config.requestsPerSecondMax, clock.monotonicMs());
+    this.#watches = new ConnectionWatches({
+      clock,
+      isBehind: () => this.#isBehind,
+      denialOf: (request) => this.#denialOf(request),
+      send: (id, reply) => this.#send(id, reply),
+    });
     this.#silence = clock.setTimeout(
       () => this.#close(CLIENT_CLOSE.silent, 'HELLO was expected'),
       config.helloTimeoutMs,
@@ -186,6 +196,7 @@ class Session implements ConnectionEvents {
     this.#state = 'closing';
     this.#parts.clock.clearTimeout(this.#silence);
     this.#inFlight.clear();
+    this.#watches.close();
     this.#gone();
   }
 
@@ -195,6 +206,11 @@ class Session implements ConnectionEvents {
 
   checkToken(): void {
     if (this.#access?.isValid() === false) this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+  }
+
+  checkAccess(): void {
+    this.checkToken();
+    this.#watches.checkGrants();
   }
 
   checkTime(originMs: number): void {
@@ -210,6 +226,7 @@ class Session implements ConnectionEvents {
       return this.#refuse(id, new CoterieError('BAD_ARGUMENT', message));
     }
     if (request.type === 'cancel') return this.#cancel(id);
+    if (request.type === 'more') return this.#watches.more(id);
     const refusal = this.#refusalOf(id, request.type);
     if (refusal !== undefined) return this.#turnAway(id, request, refusal);
     if (request.type === 'ping') {
@@ -258,7 +275,7 @@ class Session implements ConnectionEvents {
     const { inFlightMax } = this.#parts.config;
     const tooMany = this.#rateRefusal();
     if (tooMany !== undefined) return tooMany;
-    if (this.#inFlight.has(id)) {
+    if (this.#isInUse(id)) {
       return new CoterieError('DUPLICATE_REQUEST', `the id ${id} is in flight already`);
     }
     // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
@@ -292,9 +309,11 @@ class Session implements ConnectionEvents {
     this.#inFlight.set(id, request);
     const answer = (reply: ServerReply): void => {
       // The request may be cancelled, and its id in use again.
-      if (this.#inFlight.get(id) !== request) return;
+      const watch = reply.type === 'changes' ? reply.watch : undefined;
+      if (this.#inFlight.get(id) !== request) return watch?.cancel();
       if (reply.type !== 'part') this.#inFlight.delete(id);
-      this.#send(id, this.#paced(reply));
+      if (watch === undefined) this.#send(id, this.#paced(reply));
+      else this.#keep(id, request, watch, reply as ChangesReply);
     };
     try {
       this.#parts.handler.handle(request, answer);
@@ -303,6 +322,27 @@ class Session implements ConnectionEvents {
       this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
       answer(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
     }
+  }
+
+  /** From its first batch on, a watch does not count as a request in flight. */
+  #keep(id: number, request: HandledRequest, watch: OpenWatch, first: ChangesReply): void {
+    const { perConnectionMax } = this.#parts.config.watches;
+    const isFull = this.#watches.size >= perConnectionMax;
+    if (!isFull && !this.#isOwedMuch) return this.#watches.add(id, request, watch, first);
+    watch.cancel();
+    this.#send(id, isFull ? failedReply(tooManyWatches(perConnectionMax)) : READ_FIRST);
+  }
+
+  /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
+  #denialOf(request: HandledRequest): CoterieError | undefined {
+    const denial = this.#access?.denialOf(request);
+    if (denial !== 'unauthorized') return denial;
+    this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    return new CoterieError('FORBIDDEN', 'the token is no longer valid');
+  }
+
+  #isInUse(id: number): boolean {
+    return this.#inFlight.has(id) || this.#watches.has(id);
   }
 
   /**
@@ -335,16 +375,17 @@ class Session implements ConnectionEvents {
   }
 
   #cancel(id: number): void {
-    if (!this.#inFlight.has(id)) return;
-    this.#inFlight.delete(id);
-    this.#refuse(id, new CoterieError('CANCELLED', 'cancelled by its client'));
+    if (!this.#isInUse(id)) return;
+    const error = new CoterieError('CANCELLED', 'cancelled by its client');
+    if (this.#inFlight.delete(id)) this.#refuse(id, error);
+    else this.#watches.end(id, error);
   }
 
   #refuse(id: number, error: CoterieError): void {
     const isStranger = this.#state === 'awaiting-hello';
     if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.#cut();
     // Under the id of a request in flight it would pass for its answer.
-    else this.#send(this.#inFlight.has(id) ? PUSH_ID : id, failedReply(error));
+    else this.#send(this.#isInUse(id) ? PUSH_ID : id, failedReply(error));
   }
 
   #send(id: number, reply: ServerReply): void {

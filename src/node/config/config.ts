@@ -147,6 +147,23 @@ export const LIMITS = {
     [MiB, 4 * GiB],
     'Unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together have 16 times as much unread.',
   ),
+  watches: {
+    perConnectionMax: live.count(
+      16_384,
+      [0, 1_000_000],
+      'Most open watches on one client connection. Further ones fail with `TOO_MANY_WATCHES`.',
+    ),
+    perNodeMax: live.count(
+      100_000,
+      [0, 10_000_000],
+      'Most watches that clients have open at this node. Further ones fail with `TOO_MANY_WATCHES`.',
+    ),
+    changedRowsMax: live.count(
+      10_000,
+      [2, 1_000_000],
+      "Changed rows that may wait for a group's watcher; with more it is reset. Also the rows whose expiry it is told at once; it learns of the others with the next sweep (`reap.intervalMs`).",
+    ),
+  },
   peerBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],

@@ -9,7 +9,7 @@ const isOfRow = ({ key }: { readonly key: Key }): boolean => isRowKey(key);
 export const requestNeedsGroups = (request: HandledRequest): boolean => {
   if ('key' in request) return isOfRow(request);
   if (request.type === 'scan') return request.groups === true;
-  if (request.type === 'range') return true;
+  if (request.type === 'range' || request.type === 'watch-group') return true;
   return 'requests' in request && request.requests.some(isOfRow);
 };
 

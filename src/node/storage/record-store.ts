@@ -65,6 +65,8 @@ export type RecordStoreParts = {
   readonly limits: ReplicaLimits;
   /** The record of `key` has changed, or is gone. */
   readonly changed: (key: Key, place: Place) => void;
+  /** The bytes of expired values of `key` were dropped. */
+  readonly expired?: (key: Key) => void;
   /** Called only while no commit is under way: after one the write buffer looks by itself. */
   readonly tellBuffer: (event: BufferEvent) => void;
 };
@@ -252,7 +254,9 @@ export class RecordStore {
     if (typeof slot.held === 'string') return;
     const { record: held, me } = slot.held;
     const record = withoutExpired(held, passedMs);
-    if (record !== held) this.change(() => this.#replace(slot, { record, me }, false));
+    if (record === held) return;
+    this.change(() => this.#replace(slot, { record, me }, false));
+    this.#parts.expired?.(key);
   }
 
   #replace(

@@ -53,6 +53,7 @@ export type Status = {
   readonly coordinators: number;
   /** Connections of clients. */
   readonly clients: number;
+  readonly watches: WatchReport;
   /** Records in memory that are not on its disk yet. */
   readonly buffered: number;
   /** Messages to other nodes that were dropped since the start, because a link was lost or full. */
@@ -115,6 +116,17 @@ export type SiteLinkReport = {
   readonly behindMs: number | undefined;
   /** What it has sent to nodes of that site since its start. */
   readonly sentBytes: number;
+};
+
+export type WatchReport = {
+  /** Watches that clients have open at the answering node. */
+  readonly open: number;
+  /** Keys and groups that it owns, and that are watched at some node. */
+  readonly topics: number;
+  /** States of keys and rows that it has sent since the start. */
+  readonly sent: number;
+  /** Watches that it has ended since the start, so that their clients had to start over. */
+  readonly lost: number;
 };
 
 export type FeaturesReport = {

@@ -1,0 +1,110 @@
+/** `coterie watch`: a key, a row or a group, and then its changes. */
+import { once } from 'node:events';
+import type { Command } from 'commander';
+import type { Client, GetOptions, Values } from '../../client/index.ts';
+import { showBytes } from '../../core/base/ids.ts';
+import { integer, usage } from '../shared/exit.ts';
+import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import { note } from '../shared/terminal.ts';
+import { print, valuesAsJson, withClient, withConnection } from './data.ts';
+import type { ConnectionFlags } from './data.ts';
+import { boundsFrom, rowAsJson, valueAsLine, withBounds } from './range.ts';
+import type { BoundFlags } from './range.ts';
+
+type WatchFlags = ConnectionFlags &
+  BoundFlags & {
+    readonly group?: boolean;
+    readonly r?: number;
+    readonly strict?: boolean;
+    readonly degraded?: boolean;
+  };
+
+/** One line of output in both forms, and the state that it shows, if any. */
+type Line = { readonly json: object; readonly text: string; readonly state?: Values };
+
+const RESET = '(reset)';
+
+export const addWatchCommand = (program: Command): void => {
+  const examples = ['watch cart:alice', 'watch room:7 --sort alice', 'watch room:7 --group --json'];
+  const command = program
+    .command('watch')
+    .argument('<key>')
+    .addOption(sortOption())
+    .option('--group', 'all rows of the group <key>, or those within --from, --to and --prefix');
+  withConnection(withBounds(command), ...examples)
+    .description('print a line for the present state and for each newer one, until interrupted')
+    .option('--r <r>', 'replicas that must answer the first read', integer)
+    .option('--strict', 'count only the owners of the key, not fallback nodes')
+    .option('--no-degraded', 'fail rather than begin with one owner while the others are down')
+    .addOption(escapedOption())
+    .action((key: string, flags: WatchFlags) => {
+      checkFlags(flags);
+      return withClient(flags, (client) => printLines(client, key, flags));
+    });
+};
+
+const checkFlags = ({ group, sort, from, to, prefix }: WatchFlags): void => {
+  if (group === true && sort !== undefined) throw usage('give --group or --sort, not both');
+  if (group !== true && (from ?? to ?? prefix) !== undefined) {
+    throw usage('--from, --to and --prefix choose rows of a group: add --group');
+  }
+};
+
+const printLines = async (client: Client, key: string, flags: WatchFlags): Promise<void> => {
+  const stop = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
+  const { signal } = stop;
+  const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded, signal };
+  const linesOf = flags.group === true ? linesOfGroup : linesOfKey;
+  let wasDegraded = false;
+  let isInterrupted = false;
+  client.on((event) => {
+    if (event.type !== 'retrying' || isInterrupted) return;
+    isInterrupted = true;
+    note(`${event.code}: trying again`);
+  });
+  for await (const { json, text, state } of linesOf(client, key, flags, options)) {
+    isInterrupted = false;
+    if (state?.degraded === true && !wasDegraded) {
+      note('degraded: too few owners are in reach, so newer writes may be missing');
+    }
+    wasDegraded = state?.degraded ?? wasDegraded;
+    if (flags.json === true) print(json);
+    else process.stdout.write(`${text}\n`);
+    // While the reader is slow, changes collapse at the node and do not pile up here.
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+  }
+};
+
+async function* linesOfKey(
+  client: Client,
+  key: string,
+  flags: WatchFlags,
+  options: GetOptions,
+): AsyncGenerator<Line> {
+  for await (const state of client.watch(keyOrRowFrom(key, flags), options)) {
+    const json = { ...valuesAsJson(state), reset: state.reset || undefined };
+    yield { json, text: (state.reset ? `${RESET}\n` : '') + textOf(state), state };
+  }
+}
+
+async function* linesOfGroup(
+  client: Client,
+  group: string,
+  flags: WatchFlags,
+  options: GetOptions,
+): AsyncGenerator<Line> {
+  const changes = client.watchGroup(keyFrom(group, flags), { ...boundsFrom(flags), ...options });
+  for await (const change of changes) {
+    if (change.reset) yield { json: change, text: RESET };
+    else if (change.caughtUp) yield { json: change, text: '(caught up)' };
+    else {
+      const text = `${showBytes(change.sort)}\t${textOf(change)}`;
+      yield { json: rowAsJson(change), text, state: change };
+    }
+  }
+}
+
+/** The siblings, escaped and separated by tabs. */
+const textOf = ({ values, state }: Values): string =>
+  values.length === 0 ? `(${state})` : values.map(valueAsLine).join('\t');

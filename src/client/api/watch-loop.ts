@@ -1,0 +1,95 @@
+/**
+ * Keeps a watch open (RULES W1). Within one watch the node never goes back to an older state. When
+ * a watch is lost, with its connection or at the node, a new one is opened, and its first batch is
+ * marked as a reset.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ChangesReply, OpenWatch } from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { endedBy } from '../transport/events.ts';
+import { jitteredMs } from '../transport/operation.ts';
+import type { BuildRequest, Executor } from './executor.ts';
+import type { OperationOptions } from './options.ts';
+import { pause } from './pause.ts';
+import { expected } from './requests.ts';
+
+/** A watch that has lasted this long is opened again without a longer pause. */
+const STABLE_MS = 5000;
+
+const mayPass = ({ details, retryable }: CoterieError): boolean =>
+  (details['retryable'] ?? retryable) === true;
+
+/**
+ * Yields what `itemsOf` makes of each batch, until `signal` aborts or the client is closed. It throws
+ * if the first batch does not come in time, and later only on errors that a retry cannot mend.
+ */
+export const keepWatching = <Item>(
+  executor: Executor,
+  build: BuildRequest,
+  options: OperationOptions,
+  itemsOf: (changes: ChangesReply, reset: boolean) => readonly Item[],
+): AsyncGenerator<Item, void, void> => {
+  const { clock, random, events } = executor;
+  const { signal } = executor.timed(options);
+  const over = new AbortController();
+  let watch: OpenWatch | undefined;
+  let wake: ((reply?: ChangesReply | FailedReply) => void) | undefined;
+  const end = (): void => {
+    over.abort();
+    watch?.cancel();
+    watch = undefined;
+    wake?.();
+  };
+  const next = async (): Promise<ChangesReply | undefined> => {
+    const reply = await new Promise<ChangesReply | FailedReply | undefined>((resolve) => {
+      wake = resolve;
+      if (watch === undefined) resolve(undefined);
+      else watch.next(resolve);
+    });
+    if (reply?.type === 'failed') throw new CoterieError(reply.code, reply.message, reply.details);
+    return reply;
+  };
+  const items = (async function* () {
+    const off = executor.onClose(end);
+    signal?.addEventListener('abort', end);
+    if (signal?.aborted === true) end();
+    try {
+      for (let failures = 0; !over.signal.aborted;) {
+        let openedAtMs = Infinity;
+        try {
+          const first = await executor.one(build, { ...options, signal: over.signal });
+          let changes: ChangesReply | undefined = expected(first, 'changes');
+          watch = changes.watch;
+          openedAtMs = clock.monotonicMs();
+          for (let reset = failures > 0; changes !== undefined; reset = false) {
+            for (const item of itemsOf(changes, reset)) if (!over.signal.aborted) yield item;
+            changes = over.signal.aborted ? undefined : await next();
+          }
+        } catch (error) {
+          if (over.signal.aborted) return;
+          const hasBegun = failures > 0 || openedAtMs < Infinity;
+          if (!(error instanceof CoterieError) || !hasBegun || !mayPass(error)) throw error;
+          failures = clock.monotonicMs() - openedAtMs > STABLE_MS ? 1 : failures + 1;
+          events.emit({ type: 'retrying', attempt: failures, code: error.code });
+          await pause(clock, jitteredMs(random, failures), over.signal);
+        }
+      }
+    } finally {
+      end();
+      off();
+      signal?.removeEventListener('abort', end);
+    }
+  })();
+  return endedBy(items, end);
+};
+
+/** What `change` makes of each item. Its `return` does not wait for the next one, either. */
+export const mapped = <From, To>(
+  items: AsyncGenerator<From, void, void>,
+  change: (item: From) => To,
+): AsyncGenerator<To, void, void> => {
+  const changed = (async function* () {
+    for await (const item of items) yield change(item);
+  })();
+  return endedBy(changed, () => void items.return());
+};

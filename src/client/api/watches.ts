@@ -1,0 +1,77 @@
+/** Watches of a key and of a group, and what they yield. */
+import { CoterieError } from '../../core/base/errors.ts';
+import { bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { ChangedRow, ChangesReply, ValueReply } from '../../wire/client-messages.ts';
+import type { Executor } from './executor.ts';
+import type { KeyPart } from './inputs.ts';
+import type { GetOptions, RangeOptions, WatchGroupOptions } from './options.ts';
+import { Row, groupRangeOf } from './ranges.ts';
+import { newGet } from './requests.ts';
+import { Values } from './values.ts';
+import { keepWatching } from './watch-loop.ts';
+
+/** What a get would return, as a watch yields it. */
+export class WatchedValues extends Values {
+  /** The watch was lost and is open again. This is the present state, even if that is older. */
+  readonly reset: boolean;
+
+  constructor(reply: ValueReply, reset: boolean) {
+    super(reply);
+    this.reset = reset;
+  }
+}
+
+/** A row, which has no values if it is gone, or one of two marks. */
+export type GroupChange<R = Row> =
+  | (R & { readonly caughtUp?: undefined; readonly reset?: undefined })
+  /** All present rows have been yielded; changes follow. */
+  | { readonly caughtUp: true; readonly reset?: undefined }
+  /** Discard all rows. The present ones follow, and then `caughtUp` again. */
+  | { readonly reset: true; readonly caughtUp?: undefined };
+
+const replyOf = (row: ChangedRow, { node, degraded }: ChangesReply): ValueReply =>
+  ({ ...row, type: 'value', node, degraded }) as ValueReply;
+
+const termsOf = (key: Key, options: GetOptions) => {
+  const { r, strict, degraded, mode } = newGet(key, options, 'one-owner');
+  return { r, strict, mode, degraded: degraded !== undefined };
+};
+
+export const watchKey = (
+  executor: Executor,
+  key: Key,
+  options: GetOptions,
+): AsyncGenerator<WatchedValues, void, void> => {
+  const request = { type: 'watch', key, ...termsOf(key, options) } as const;
+  return keepWatching(
+    executor,
+    (timeoutMs) => ({ ...request, timeoutMs }),
+    options,
+    (changes, reset) => changes.rows.map((row) => new WatchedValues(replyOf(row, changes), reset)),
+  );
+};
+
+export const watchGroup = (
+  executor: Executor,
+  name: KeyPart,
+  options: WatchGroupOptions,
+): AsyncGenerator<GroupChange, void, void> => {
+  for (const option of ['reverse', 'limit', 'cursor'] as const) {
+    if (((options as RangeOptions)[option] ?? false) === false) continue;
+    const message = `${option} is not an option of watchGroup: it takes from, to and prefix`;
+    throw new CoterieError('BAD_ARGUMENT', message);
+  }
+  const { group, range } = groupRangeOf(name, options);
+  const request = { type: 'watch-group', group, range, ...termsOf(group, options) } as const;
+  return keepWatching<GroupChange>(
+    executor,
+    (timeoutMs) => ({ ...request, timeoutMs }),
+    options,
+    (changes, reset) => [
+      ...(reset ? [{ reset }] : []),
+      ...changes.rows.map((row) => new Row(bytesOfString(row.sort), replyOf(row, changes))),
+      ...(changes.caughtUp ? [{ caughtUp: true } as const] : []),
+    ],
+  );
+};

@@ -1,0 +1,55 @@
+/** Lets clients watch keys and groups (RULES W). Their requests come from the client handler. */
+import { handling } from '../capability/capability.ts';
+import type { Capability } from '../capability/capability.ts';
+import { counter, one, total } from '../telemetry/metric-kinds.ts';
+import type { Watches } from './watches.ts';
+
+type Dependencies = { readonly watches: Watches };
+
+export const watching = ({ watches }: Dependencies): Capability => {
+  const { publisher, subscriptions } = watches;
+  return {
+    messages: handling(['watch.ask', 'watch.tell', 'watch.closed'], (from, message, reply) =>
+      watches.receive(from, message, reply),
+    ),
+    on: {
+      recordChanged: (key) => publisher.changed(key, 'written'),
+      valuesExpired: (key) => publisher.changed(key, 'expired'),
+      recordsLost: (partitions) => publisher.lost(partitions),
+      ringChanged: () => {
+        publisher.ringChanged();
+        subscriptions.followRing();
+      },
+      healthChanged: () => subscriptions.followRing(),
+      peerLost: (node) => {
+        publisher.forget(node);
+        subscriptions.closed(node, `the link to ${node} was lost`);
+      },
+      housekeeping: () => watches.round(),
+      stopping: () => watches.stop(),
+    },
+    status: () => ({ watches: watches.report() }),
+    metrics: () => {
+      const { open, topics, sent } = watches.report();
+      return [
+        one('coterie_watches', 'Watches that clients have open at this node.', open),
+        one(
+          'coterie_watch_topics',
+          'Keys and groups that this node owns and that are watched at some node.',
+          topics,
+        ),
+        total(
+          'coterie_watch_notifications_total',
+          'Changes of records that this node, as an owner, has told to nodes with watchers.',
+          publisher.notified,
+        ),
+        total('coterie_watch_states_total', 'States of keys and rows sent to watchers.', sent),
+        counter(
+          'coterie_watches_lost_total',
+          'Watches that this node ended, so that their clients had to start over: the anchor was lost, the client was too slow, the clock was put back, or the node was stopping.',
+          Object.entries(watches.lost).map(([cause, value]) => ({ labels: { cause }, value })),
+        ),
+      ];
+    },
+  };
+};

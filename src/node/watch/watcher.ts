@@ -1,0 +1,271 @@
+/**
+ * One watch at the node that its client is connected to. It keeps the keys that have changed, and
+ * turns the anchor's records into what a get would show. `actors/watcher.ts` decides when.
+ */
+import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
+import {
+  keyStateOf,
+  shownSiblings,
+  shownValues,
+  withoutExpired,
+} from '../../core/record/record.ts';
+import type { Mint, RecordOfKey } from '../../core/record/record.ts';
+import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { WatchRead } from '../../wire/watch-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { failed } from '../coordinator/refusals.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { Expiries } from './expiries.ts';
+import type { Listener, ReadResult, ReadRow, ReadRows, Subscriptions } from './subscriptions.ts';
+import type { Watched } from './watched.ts';
+
+export type WatcherActor = { start(): unknown; send(event: WatcherEvent): void };
+
+/** Why a watch has ended. */
+export type Ending = 'cancelled' | 'refused' | 'anchor' | 'slow' | 'clock' | 'stopping';
+
+/** Shared by all watchers of a node. */
+export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> & {
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly subscriptions: Subscriptions;
+  readonly actorOf: (input: WatcherInput, crashed: () => void) => WatcherActor;
+  /** Whether fewer than R owners of `topic` are in reach. */
+  readonly isDegraded: (topic: Key) => boolean;
+  readonly sent: (rows: number) => void;
+  readonly ended: (watcher: Watcher, why: Ending) => void;
+};
+
+type Hear = (reply: ChangesReply | FailedReply) => void;
+
+const BATCH_ROWS_MAX = 256;
+
+export class Watcher implements Listener, WatcherPorts {
+  anchor: NodeId | undefined;
+  readonly #dependencies: WatcherDependencies;
+  readonly #watched: Watched;
+  readonly #mode: Mint['mode'];
+  /** Keys that have changed at the anchor since they were last read. */
+  readonly #changed = new Set<Key>();
+  #actor: WatcherActor | undefined;
+  #expiries: Expiries | undefined;
+  /** The latest expiry by which a value was left out. */
+  #expiredUpToMs = -Infinity;
+  /** Set while the client waits for a batch. */
+  #hear: Hear | undefined;
+  #holdBack: HoldBack | undefined;
+  #withdrawRead: (() => void) | undefined;
+  #isOpen = false;
+  #ending: Ending | undefined;
+  #failure: FailedReply | undefined;
+
+  constructor(dependencies: WatcherDependencies, watched: Watched, mode: Mint['mode']) {
+    this.#dependencies = dependencies;
+    this.#watched = watched;
+    this.#mode = mode;
+  }
+
+  get topic(): Key {
+    return this.#watched.topic;
+  }
+
+  /** Subscribes, then reads. Calls `hear` once: with the first batch and the watch, or a failure. */
+  start(timeoutMs: number, hear: Hear): void {
+    const { subscriptions, actorOf } = this.#dependencies;
+    this.#hear = hear;
+    const owners = subscriptions.add(this);
+    if (owners.length === 0) {
+      const details = { outcome: 'refused', wanted: 1, got: 0 };
+      return this.end(failed('QUORUM_NOT_MET', 'no owner can be reached', details));
+    }
+    const crashed = (): void => this.end(failed('INTERNAL', 'the watcher crashed'));
+    this.#actor = actorOf({ owners, ports: this, timeoutMs }, crashed);
+    this.#actor.start();
+  }
+
+  stop(why: Ending, failure: FailedReply): void {
+    this.#ending ??= why;
+    this.#send({ type: 'watch.ended', failure });
+  }
+
+  /** Call when the time by which values expire has jumped. */
+  clockJumped(): void {
+    if (this.#dependencies.clocks.nowMs() < this.#expiredUpToMs) this.#stopForClock();
+    else this.#expiries?.look();
+  }
+
+  note(key: Key, change: 'written' | 'dropped'): void {
+    if (change === 'dropped' && this.#expiries?.hasOverflowed !== true) return;
+    if (this.#watched.includes(key)) this.#changed.add(key);
+  }
+
+  wake(): void {
+    const { changedRowsMax } = this.#dependencies.config.watches;
+    if (this.#changed.size > changedRowsMax) {
+      const message = `more than ${changedRowsMax} changed rows waited for this watcher`;
+      this.stop('slow', failed('WATCH_LOST', message, { changedRowsMax }));
+    } else if (this.#changed.size > 0) this.#send({ type: 'rows.changed' });
+  }
+
+  loseAnchor(why: string): void {
+    this.#withdrawRead?.();
+    this.#send({ type: 'anchor.failed', failure: failed('WATCH_LOST', why) });
+  }
+
+  open(owner: NodeId): void {
+    this.anchor = owner;
+    this.#changed.clear();
+    if (this.#dependencies.subscriptions.isSubscribed(this.topic, owner)) this.read();
+    else this.loseAnchor(`${owner} is out of reach`);
+  }
+
+  hasWork(): boolean {
+    return this.#changed.size > 0 || this.#watched.unlisted !== undefined;
+  }
+
+  read(): void {
+    if (this.#isHeldBack()) return;
+    const { subscriptions } = this.#dependencies;
+    // The actor may not have heard yet that the anchor is lost.
+    if (!subscriptions.isSubscribed(this.topic, this.anchor!)) return;
+    const read = this.#nextRead();
+    let isAnswered = false;
+    const withdraw = subscriptions.read(this.anchor!, read, (result) => {
+      isAnswered = true;
+      this.#withdrawRead = undefined;
+      this.#answered(read, result);
+    });
+    if (!isAnswered) this.#withdrawRead = withdraw;
+  }
+
+  end(failure: FailedReply): void {
+    if (this.#failure !== undefined) return;
+    const { subscriptions, ended } = this.#dependencies;
+    const why = this.#ending ?? (this.#isOpen ? 'anchor' : 'refused');
+    this.#failure = failure;
+    this.#withdrawRead?.();
+    this.#expiries?.clear();
+    this.#changed.clear();
+    subscriptions.delete(this);
+    ended(this, why);
+    this.#reply(failure);
+  }
+
+  /** Changes wait until all present rows are listed, unless so many might end the watch. */
+  #nextRead(): WatchRead {
+    const { unlisted } = this.#watched;
+    if (unlisted !== undefined) {
+      for (const key of this.#changed) if (!this.#watched.hasListed(key)) this.#changed.delete(key);
+      const { changedRowsMax } = this.#dependencies.config.watches;
+      if (this.#changed.size <= changedRowsMax / 2) return unlisted;
+    }
+    const keys: Key[] = [];
+    for (const key of this.#changed) if (keys.push(key) === BATCH_ROWS_MAX) break;
+    return { type: 'held', keys };
+  }
+
+  #answered(read: WatchRead, result: ReadResult): void {
+    if (result.type === 'failed') return this.#send({ type: 'anchor.failed', failure: result });
+    if (this.#isHeldBack()) return;
+    const nowMs = this.#dependencies.clocks.nowMs();
+    if (nowMs < this.#expiredUpToMs) return this.#stopForClock();
+    const isListing = read.type !== 'held';
+    const rows = result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []);
+    if (isListing) this.#watched.listed(result);
+    else if (rows.length === 0) return this.#send({ type: 'batch.none' });
+    this.#deliver(rows, result, isListing);
+  }
+
+  #deliver(rows: readonly ChangedRow[], result: ReadRows, isListing: boolean): void {
+    const { self, isDegraded, sent } = this.#dependencies;
+    const changes: ChangesReply = {
+      type: 'changes',
+      rows,
+      node: self,
+      caughtUp: isListing && this.#watched.unlisted === undefined,
+      degraded: isListing ? result.degraded : isDegraded(this.topic),
+      watch: this.#isOpen ? undefined : this.#handle(),
+    };
+    this.#isOpen = true;
+    sent(rows.length);
+    // Taken first: the actor may go on at once, and must not find a client that waits.
+    const hear = this.#hear;
+    this.#hear = undefined;
+    this.#send({ type: 'batch.sent' });
+    hear?.(changes);
+  }
+
+  /** The row as the client gets it, if it is news. Its next expiry is noted either way. */
+  #shown(row: ReadRow, nowMs: number, isListing: boolean): ChangedRow | undefined {
+    const { key, context } = row;
+    const record = withoutExpired(row.record, nowMs);
+    this.#changed.delete(key);
+    this.#noteExpiries(key, record, nowMs);
+    const shown = shownSiblings(record, this.#mode);
+    if (!this.#watched.isNews(record, shown, isListing)) return undefined;
+    const values = shownValues(record, this.#mode);
+    const sort = isRowKey(key) ? sortOf(key) : '';
+    return { sort, state: keyStateOf(record, values), values, context };
+  }
+
+  #noteExpiries(key: Key, { siblings }: RecordOfKey, nowMs: number): void {
+    let nextMs = Infinity;
+    for (const { value, expiresAt = Infinity } of siblings) {
+      if (expiresAt <= nowMs) this.#expiredUpToMs = Math.max(this.#expiredUpToMs, expiresAt);
+      else if (value instanceof Uint8Array) nextMs = Math.min(nextMs, expiresAt);
+    }
+    if (nextMs < Infinity) this.#expiries ??= this.#newExpiries();
+    this.#expiries?.set(key, nextMs);
+  }
+
+  #newExpiries(): Expiries {
+    const { clock, clocks, config } = this.#dependencies;
+    return new Expiries({
+      clock,
+      nowMs: () => clocks.nowMs(),
+      keysMax: () => config.watches.changedRowsMax,
+      expired: (keys) => {
+        for (const key of keys) this.#changed.add(key);
+        this.wake();
+      },
+    });
+  }
+
+  /** A value that was shown as expired would come back. */
+  #stopForClock(): void {
+    this.stop('clock', failed('WATCH_LOST', 'the clock of this node was put back'));
+  }
+
+  #isHeldBack(): boolean {
+    if (this.#holdBack?.(() => this.#send({ type: 'client.ready' })) !== true) return false;
+    this.#send({ type: 'batch.held' });
+    return true;
+  }
+
+  #handle(): OpenWatch {
+    return {
+      next: (hear, holdBack) => {
+        if (this.#failure !== undefined) return hear(this.#failure);
+        this.#hear = hear;
+        this.#holdBack = holdBack;
+        this.#send({ type: 'client.asked' });
+      },
+      cancel: () => {
+        this.#hear = undefined;
+        this.stop('cancelled', failed('CANCELLED', 'cancelled by its client'));
+      },
+    };
+  }
+
+  #reply(failure: FailedReply): void {
+    const hear = this.#hear;
+    this.#hear = undefined;
+    hear?.(failure);
+  }
+
+  #send(event: WatcherEvent): void {
+    if (this.#failure === undefined) this.#actor?.send(event);
+  }
+}
