@@ -19,7 +19,6 @@ import { clientOver } from './client/direct-transport.ts';
 import { Stamps } from './client/api/stamps.ts';
 import { FEATURES } from './core/ring/features.ts';
 import type { NodeId } from './core/base/ids.ts';
-import { tooFewPartitions } from './core/ring/partition-advice.ts';
 import { isPartitionCount } from './core/ring/ring.ts';
 import { claimDataDirectory, claimOf } from './server/data-directory.ts';
 import { storyCommands } from './inspector/story-commands.ts';
@@ -35,18 +34,16 @@ import type { NodeOptions } from './server/node-options.ts';
 import { Node } from './node/node.ts';
 import type { NodeParts } from './node/node-parts.ts';
 import { configWith } from './node/config/settings.ts';
-import type { Ring } from './node/ring/rings.ts';
-import { OF_THE_CLUSTER } from './node/config/live-settings.ts';
 import { parsePrefixDefaults } from './node/coordinator/prefix-defaults.ts';
 import { Incidents } from './node/telemetry/incidents.ts';
 import { rateLimitedTrace } from './node/telemetry/log-rate.ts';
-import { joinCommand } from './node/membership/join-command.ts';
 import type { Status } from './node/telemetry/status.ts';
 import { doubtsOfOptions, readOptions } from './server/option-values.ts';
 import type { Clock } from './ports/clock.ts';
 import type { SecurityFiles } from './ports/credentials.ts';
 import type { Storage } from './ports/storage.ts';
 import type { Trace } from './ports/trace.ts';
+import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 
 export { CoterieError } from './core/base/errors.ts';
@@ -146,7 +143,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       incidents,
       commands: { ...faultCommands(id, faults), ...storyCommands(id, inspector?.recorder) },
       advertise: options.advertise ?? url,
-      place: { zone: options.zone, weight: options.weight },
+      place: { site: options.site, zone: options.zone, weight: options.weight },
       watch: inspector?.recorder,
       seeds,
       stopping: options.stopping,
@@ -162,7 +159,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
           ? undefined
           : accessBy(() => credentials.tokens(), { clock: systemClock, digest: nodeDigest }),
       prefixDefaults,
-      founding: founders && { clusterName, n, partitions, founders },
+      founding: founders && { clusterName, n, partitions, founders, siteN: options.siteN },
       failed: (reason, end) => {
         // With `onFailure` the process goes on, and has the files open until it calls `stop`.
         if (options.onFailure === undefined) unlock();
@@ -227,40 +224,6 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     storage?.close(() => undefined);
     unlock();
     throw error;
-  }
-};
-
-const warnOfPartitions = ({ partitions, members, n }: Ring, trace: Trace): void => {
-  const why = tooFewPartitions(partitions, members.length, n);
-  if (why !== undefined) trace.log('warn', 'cluster.few-partitions', { why });
-};
-
-/** Warns of settings that are ignored because the cluster decides on them. */
-const warnOfSettled = (ring: Ring, id: NodeId, options: NodeOptions, trace: Trace): void => {
-  const { n, partitions, members, retired, history } = ring;
-  const { zone = 'default', weight = 1 } = options;
-  const member = members.find((each) => each.id === id);
-  const warn = (
-    setting: 'n' | 'partitions' | 'zone' | 'weight',
-    inForce: unknown,
-    why = OF_THE_CLUSTER[setting],
-  ): void => {
-    const asked = options[setting];
-    if (asked === undefined || asked === inForce) return;
-    trace.log('warn', 'cluster.settled', { setting, asked, inForce, why });
-  };
-  if (history.length > 0) {
-    warn('n', n);
-    warn('partitions', partitions);
-  }
-  if (member !== undefined) {
-    warn('zone', member.zone, `${OF_THE_CLUSTER['zone']} ${id} ${zone}`);
-    warn('weight', member.weight, `${OF_THE_CLUSTER['weight']} ${id} ${weight}`);
-  } else if (!retired.includes(id)) {
-    // It may be a member all the same, and have lost its disk.
-    const join = `a new member gets it by ${joinCommand(id, options)}`;
-    warn('zone', undefined, join);
-    warn('weight', undefined, join);
   }
 };
 

@@ -3,8 +3,9 @@ import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { systemRandom } from '../adapters/system-random.ts';
 import { hexOf, nodeId } from '../core/base/ids.ts';
 import type { NodeId } from '../core/base/ids.ts';
-import { parseFounders } from '../core/ring/members.ts';
+import { foldHistory, parseFounders } from '../core/ring/members.ts';
 import type { Founder, History } from '../core/ring/members.ts';
+import { DEFAULT_SITE, nameOfSite } from '../core/ring/sites.ts';
 import type { NodeOptions } from './node-options.ts';
 import { formatFault, loadBook, loadIdentity } from '../node/storage/book-store.ts';
 import type { Storage } from '../ports/storage.ts';
@@ -17,6 +18,9 @@ export type Claim = {
   /** The founders in --bootstrap. */
   readonly founders: readonly Founder[] | undefined;
   readonly seeds: readonly string[];
+  readonly site: string | undefined;
+  /** The sites that --site-n names. */
+  readonly sitesWithN: readonly string[];
   /** Of a node that founds a cluster alone. */
   readonly zone: string;
   readonly weight: number;
@@ -24,25 +28,43 @@ export type Claim = {
 };
 
 /**
- * Throws RangeError for an invalid id or list of founders, and for a node that is not listed and
- * has no seeds: it would be alone.
+ * Throws RangeError for an invalid id or list of founders, for a site other than the list says,
+ * and for a node that is not listed and has no seeds: it would be alone.
  */
 export const claimOf = (
   options: Pick<
     NodeOptions,
-    'dataDir' | 'id' | 'bootstrap' | 'seeds' | 'zone' | 'weight' | 'clusterName'
+    'dataDir' | 'id' | 'bootstrap' | 'seeds' | 'site' | 'siteN' | 'zone' | 'weight' | 'clusterName'
   >,
 ): Claim => {
   const id = options.id === undefined ? undefined : nodeId(options.id);
   const founders = options.bootstrap === undefined ? undefined : parseFounders(options.bootstrap);
-  const { dataDir, seeds = [], zone = 'default', weight = 1, clusterName } = options;
+  const {
+    dataDir,
+    seeds = [],
+    site,
+    siteN = {},
+    zone = 'default',
+    weight = 1,
+    clusterName,
+  } = options;
   if (id !== undefined && seeds.length === 0 && !isListed(founders, id)) {
     const choice =
       'list it to make it one of the first nodes, or give --seed to have it join later';
     throw new RangeError(`--bootstrap does not list ${id}: ${choice}`);
   }
-  return { dataDir, id, founders, seeds, zone, weight, clusterName };
+  const listed = founders?.find((founder) => founder.id === id);
+  if (listed !== undefined && site !== undefined && site !== siteOf(listed)) {
+    throw new RangeError(
+      `--site is ${site}, but --bootstrap puts ${id} in the site ${siteOf(listed)}: ` +
+        `leave --site out, or list the node as ${site}/${id} on all first nodes of a new cluster`,
+    );
+  }
+  const sitesWithN = Object.keys(siteN);
+  return { dataDir, id, founders, seeds, site, sitesWithN, zone, weight, clusterName };
 };
+
+const siteOf = ({ site = DEFAULT_SITE }: Founder): string => site;
 
 const isListed = (founders: readonly Founder[] | undefined, id: NodeId): boolean =>
   founders === undefined || founders.some((founder) => founder.id === id);
@@ -50,11 +72,11 @@ const isListed = (founders: readonly Founder[] | undefined, id: NodeId): boolean
 /**
  * Returns the id of the node that starts on `storage`, and the founders if it has to found its
  * cluster now. Throws RangeError if founders are listed and the node does not say which it is,
- * DataDirectoryError for damaged data, and for that of another node, another cluster or a later format.
+ * DataDirectoryError for damaged data, and for that of another node, site or cluster, or of a later format.
  */
 export const claimDataDirectory = (
   storage: Storage,
-  { dataDir, id: wanted, founders, seeds, zone, weight, clusterName }: Claim,
+  { dataDir, id: wanted, founders, seeds, site, sitesWithN, zone, weight, clusterName }: Claim,
 ): { readonly id: NodeId; readonly founders: readonly Founder[] | undefined } => {
   const earlier = readStored(dataDir, () => loadIdentity(storage));
   const id = wanted ?? nodeId(earlier?.id ?? randomId());
@@ -67,10 +89,26 @@ export const claimDataDirectory = (
   if (unreadable !== undefined) throw foreign(dataDir, unreadable);
   const owner = earlier?.id ?? id;
   if (owner !== id) throw foreign(dataDir, `it belongs to node ${owner}, not to ${id}`);
+  const home = foldHistory(history)?.homes.get(id);
+  if (site !== undefined && home !== undefined && site !== nameOfSite(home)) {
+    const found = `it belongs to the site ${nameOfSite(home)}, not to ${site}`;
+    throw foreign(
+      dataDir,
+      `${found}: a node keeps its site, so leave --site out or start a new node`,
+    );
+  }
   // All nodes may be started with the same list: those not on it join later.
   if (history.length > 0 || !isListed(founders, id)) return { id, founders: undefined };
-  const alone = () => parseFounders(`${id}@${zone}*${weight}`);
-  return { id, founders: founders ?? (seeds.length === 0 ? alone() : undefined) };
+  if (founders === undefined && seeds.length > 0) return { id, founders };
+  const first = founders ?? parseFounders(`${site ?? DEFAULT_SITE}/${id}@${zone}*${weight}`);
+  const sites = new Set(first.map(siteOf));
+  const stray = sitesWithN.find((name) => !sites.has(name));
+  if (stray !== undefined) {
+    throw new RangeError(
+      `--site-n names the site ${stray}, but the first nodes are in ${[...sites].join(', ')}`,
+    );
+  }
+  return { id, founders: first };
 };
 
 /** Throws if the directory holds the history of a cluster other than the options say. */
@@ -82,7 +120,11 @@ const refuseOtherCluster = (
 ): void => {
   const created = history.find((event) => event.type === 'create');
   if (created?.type !== 'create') return;
-  const idsOf = (founders: readonly Founder[]) => [...founders.map(({ id }) => id)].sort().join();
+  const idsOf = (founders: readonly Founder[]) =>
+    founders
+      .map(({ id, site }) => (site === undefined ? id : `${site}/${id}`))
+      .sort()
+      .join();
   const founders = idsOf(created.founders);
   if (asked !== undefined && idsOf(asked) !== founders) {
     throw foreign(dataDir, `it holds the cluster of ${founders}, not of ${idsOf(asked)}`);

@@ -28,12 +28,18 @@ export type NodeOptions = {
   /** `ws://host:port` where others reach this node; by default where it listens. */
   readonly advertise?: string | undefined;
   /**
-   * Founds a cluster at the first start: `id[@zone][*weight],…`, the same text on each founder. A
-   * node that is not listed may have it too if it has `seeds`: it waits until it may join.
+   * Founds a cluster at the first start: `[site/]id[@zone][*weight],…`, the same text on each
+   * founder. A node that is not listed may have it too if it has `seeds`: it waits until it may join.
    */
   readonly bootstrap?: string | undefined;
   /** `ws://host:port` of other nodes. A node with only seeds never founds a cluster. */
   readonly seeds?: readonly string[] | undefined;
+  /**
+   * The site (data centre) of this node, which never changes. A node that founds a cluster alone
+   * founds it in this site, and one with `seeds` is let into no other. Founders have theirs from
+   * `bootstrap`.
+   */
+  readonly site?: string | undefined;
   /**
    * Failure domain and share of a node that founds a cluster alone; others have theirs from
    * `bootstrap` or `coterie node join`. Where the cluster has settled on another, the log says so.
@@ -44,6 +50,8 @@ export type NodeOptions = {
   readonly clusterName?: string | undefined;
   /** Replicas of each key when the cluster is founded (default 3). */
   readonly n?: number | undefined;
+  /** The N of the sites in which it is not `n`, when the cluster is founded: `{ us: 2 }`. */
+  readonly siteN?: Readonly<Record<string, number>> | undefined;
   /** Partitions of the ring, a power of two, fixed when the cluster is founded (default 256). */
   readonly partitions?: number | undefined;
   /** Default: `info`. */
@@ -97,10 +105,12 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   advertise: 'text',
   bootstrap: 'text',
   seeds: 'texts',
+  site: 'text',
   zone: 'text',
   weight: 'any',
   clusterName: 'text',
   n: 'any',
+  siteN: 'any',
   partitions: 'any',
   logLevel: LOG_LEVELS,
   logTo: 'any',

@@ -1,5 +1,6 @@
 /** Reads the options of `startNode` as leniently as flags: `'INFO'`, `'localhost:7400'`, `'~/data'`. */
 import { isUnexpanded, userPath } from '../adapters/user-path.ts';
+import { parseSiteN } from '../core/input/site-n.ts';
 import { parseBoolean, parseChoice, parseList } from '../core/input/words.ts';
 import { checkOptions } from './node-options.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -19,7 +20,9 @@ const SETTING_OF = {
   logKeys: 'logKeys',
   showValues: 'showValues',
   insecure: 'insecure',
+  site: 'site',
   n: 'n',
+  siteN: 'siteN',
   partitions: 'partitions',
   weight: 'weight',
 } as const satisfies Partial<Record<keyof NodeOptions, string>>;
@@ -39,6 +42,7 @@ export const readOptions = (given: NodeOptions): NodeOptions => {
   }
   const options: NodeOptions = {
     ...(read as NodeOptions),
+    siteN: parseSiteN(read['siteN']),
     // In an array a prefix is taken as it is, with any space before it.
     defaults:
       typeof given.defaults === 'string' ? parseList(given.defaults, 'phrases') : given.defaults,

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { startNode } from '../../index.ts';
 import type { NodeOptions, RunningNode } from '../../index.ts';
 import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
+import { parseSiteN } from '../../core/input/site-n.ts';
 import { parseFounders } from '../../core/ring/members.ts';
 import type { LOG_LEVELS } from '../../node/config/options.ts';
 import { configFrom } from '../../node/config/settings.ts';
@@ -48,7 +49,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
   const texts = Object.fromEntries(values) as { readonly [name: string]: string | undefined };
   const lists = Object.fromEntries(values) as { readonly [name: string]: readonly string[] };
   const numbers = Object.fromEntries(values) as { readonly [name: string]: number | undefined };
-  const { id, data, listen, admin, advertise, bootstrap, zone } = texts;
+  const { id, data, listen, admin, advertise, bootstrap, site, zone } = texts;
   const weight = numbers['weight'];
   if (data === undefined) throw usage('--data: a data directory is needed');
   if (bootstrap !== undefined) checkOwnEntry(bootstrap, { id, zone, weight });
@@ -73,9 +74,10 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
       secretFile: texts['secretFile'],
       tokensFile: texts['tokensFile'],
     },
-    ...{ id, listen, admin, advertise, bootstrap, zone, weight },
+    ...{ id, listen, admin, advertise, bootstrap, site, zone, weight },
     clusterName: texts['cluster'],
     n: numbers['n'],
+    siteN: parseSiteN(texts['siteN']),
     partitions: numbers['partitions'],
     hosts: lists['hosts']!.length === 0 ? undefined : lists['hosts'],
   };
@@ -126,7 +128,8 @@ const checkOwnEntry = (
   if (id === undefined) throw usage('--bootstrap lists nodes by their ids: give --id');
   if (own === undefined) return;
   if ((zone ?? own.zone) !== own.zone || (weight ?? own.weight) !== own.weight) {
-    const wanted = `${own.id}@${zone ?? own.zone}*${weight ?? own.weight}`;
+    const inSite = own.site === undefined ? '' : `${own.site}/`;
+    const wanted = `${inSite}${own.id}@${zone ?? own.zone}*${weight ?? own.weight}`;
     throw usage(
       `--zone and --weight disagree with --bootstrap: list this node as ${wanted} on all first nodes ` +
         'of a new cluster; in a running one leave both out, and change them by `coterie node`',

@@ -4,7 +4,7 @@
  */
 import { isNodeId, nodeId } from '../base/ids.ts';
 import type { NodeId, StartId } from '../base/ids.ts';
-import { DEFAULT_SITE, isSiteName, nameOfSite, newSite } from './sites.ts';
+import { DEFAULT_SITE, SITE_NAME_SHAPE, isSiteName, nameOfSite, newSite } from './sites.ts';
 import type { Homes, Site } from './sites.ts';
 
 /** A founder, as named in the bootstrap list. */
@@ -304,7 +304,8 @@ export const parseFounders = (text: string): readonly Founder[] => {
     const weight = Number(units);
     if (!isSiteName(site) || !isNodeId(id) || weight < 1 || weight > 100) {
       const found = JSON.stringify(entry);
-      throw new RangeError(`expected [site/]id[@zone][*weight 1-100], found ${found}`);
+      const why = isSiteName(site) ? '' : `: the name of a site is ${SITE_NAME_SHAPE}`;
+      throw new RangeError(`expected [site/]id[@zone][*weight 1-100], found ${found}${why}`);
     }
     return { id: nodeId(id), zone, weight, ...(site !== DEFAULT_SITE && { site }) };
   });

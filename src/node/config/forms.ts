@@ -6,7 +6,9 @@ import {
   parseOrigin,
   placeText,
 } from '../../core/input/addresses.ts';
+import { parseSiteN, siteNText } from '../../core/input/site-n.ts';
 import { parseBoolean, parseList } from '../../core/input/words.ts';
+import { SITE_NAME_SHAPE, isSiteName } from '../../core/ring/sites.ts';
 
 /** What an address without a scheme gets: `wss` on a node that has a certificate. */
 export type Scheme = 'ws' | 'wss';
@@ -46,8 +48,22 @@ export const FORMS: Readonly<Record<string, Form>> = {
   },
   seed: NODE_ADDRESS,
   bootstrap: {
-    expected: 'a list of id[@zone][*weight]',
+    expected: 'a list of [site/]id[@zone][*weight]',
     read: (raw) => parseList(raw)?.join(',') || undefined,
+  },
+  site: {
+    expected: `the name of a site (${SITE_NAME_SHAPE})`,
+    read: (raw) => {
+      const name = typeof raw === 'string' ? raw.trim() : raw;
+      return isSiteName(name) ? name : undefined;
+    },
+  },
+  siteN: {
+    expected: 'a list such as eu=3,us=2, with each site once and N from 1 to 16',
+    read: (raw) => {
+      const siteN = parseSiteN(raw);
+      return siteN && siteNText(siteN);
+    },
   },
   origins: { expected: 'an origin such as https://shop.example, with no *', read: parseOrigin },
   hosts: { expected: 'a name such as db.example, with no *', read: parseHostName },

@@ -31,6 +31,8 @@ const AT_FOUNDING = 'is fixed when the cluster is created';
 /** What no restart changes either. */
 export const OF_THE_CLUSTER: Readonly<Record<string, string>> = {
   n: 'is changed by coterie node set-n',
+  siteN: 'is changed by coterie node set-n --site',
+  site: 'is fixed when the node joins',
   zone: 'is changed by coterie node set-zone',
   weight: 'is changed by coterie node set-weight',
   partitions: AT_FOUNDING,

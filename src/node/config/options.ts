@@ -53,9 +53,12 @@ export const OPTIONS = {
     'ws:// or wss:// address at which other nodes and clients reach this node. Default: the listen address.',
   ),
   bootstrap: text(
-    'The first nodes of a new cluster: id[@zone][*weight],… Give each of them the same list. Ignored after the first start.',
+    'The first nodes of a new cluster: [site/]id[@zone][*weight],… Give each of them the same list. Ignored after the first start.',
   ),
   seed: list('ws:// addresses of other nodes to contact. Seeds alone never create a cluster.'),
+  site: text(
+    'Site (data centre) of this node; it never changes. Must match the bootstrap list if that names the node. A later node is let into this site only.',
+  ),
   zone: text(
     'Zone (rack or other failure domain) of a node listed in bootstrap; must match that list. Later nodes use `coterie node join --zone`.',
   ),
@@ -68,6 +71,9 @@ export const OPTIONS = {
     'N: the number of replicas of each key in a new cluster (default 3). Change it later with `coterie node set-n`.',
     1,
     16,
+  ),
+  siteN: text(
+    'N of the sites of a new cluster in which it is not n: eu=3,us=2. Change it later with `coterie node set-n --site`.',
   ),
   partitions: count(
     'Number of partitions in a new cluster: a power of two (default 256). It cannot be changed later.',
