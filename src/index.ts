@@ -24,8 +24,10 @@ import { claimDataDirectory, claimOf } from './server/data-directory.ts';
 import { storyCommands } from './inspector/story-commands.ts';
 import { faultCommands } from './inspector/fault-commands.ts';
 import { Faults } from './inspector/faults.ts';
+import type { KnownSites } from './inspector/faults.ts';
 import { createInspector } from './inspector/inspector.ts';
 import type { Inspector } from './inspector/inspector.ts';
+import { pipedLinks } from './inspector/peer-pipes.ts';
 import { RECORDER_LIMITS } from './inspector/recorder/recorder.ts';
 import { hostsOf, isLoopback, parseListen } from './server/listen.ts';
 import { accessBy } from './node/client-api/client-access.ts';
@@ -41,6 +43,7 @@ import type { Status } from './node/telemetry/status.ts';
 import { doubtsOfOptions, readOptions } from './server/option-values.ts';
 import type { Clock } from './ports/clock.ts';
 import type { SecurityFiles } from './ports/credentials.ts';
+import type { Links } from './ports/links.ts';
 import type { Storage } from './ports/storage.ts';
 import type { Trace } from './ports/trace.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
@@ -100,7 +103,11 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>
       incidents.add('logLinesDropped'),
     );
-    const faults = faultsOf(id, options);
+    const sites: KnownSites = {
+      names: () => node.ringView.sites().map(({ site }) => site.name),
+      siteOf: (each) => node.ringView.siteNameOf(each as NodeId),
+    };
+    const faults = faultsOf(id, options, sites);
     const inspector = inspectorOf(id, options, faults, config);
     const spared = rateLimitedTrace(log, systemClock);
     const trace = inspector?.recorder.listening(spared) ?? spared;
@@ -137,7 +144,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       random: systemRandom,
       digest: nodeDigest,
       storage: faults?.storage(storage) ?? storage,
-      links: faults?.links(links) ?? links,
+      links: withSiteDelay(faults?.links(links) ?? links, id, sites, config.links.siteDelayMs),
       trace,
       logLevels: log.levels,
       incidents,
@@ -168,7 +175,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       },
     };
     // It loads what the last life stored: trees, registers, what it knew of its peers.
-    const node = readStored(options.dataDir, () => new Node(parts));
+    const node: Node = readStored(options.dataDir, () => new Node(parts));
     warnOfSettled(node.ringView.inForce, id, options, trace);
     if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
@@ -249,12 +256,30 @@ const clockOfClients = (node: Node): Clock => {
 };
 
 /** Faults are allowed only if the inspector's page cannot be reached from other machines. */
-const faultsOf = (self: NodeId, { faults, admin }: NodeOptions): Faults | undefined => {
+const faultsOf = (
+  self: NodeId,
+  { faults, admin }: NodeOptions,
+  sites: KnownSites,
+): Faults | undefined => {
   if (faults === undefined) return undefined;
   if (admin === undefined || admin === 'off' || !isLoopback(parseListen(admin, 'admin').host)) {
     throw new RangeError('allow-faults: only with an admin listener on loopback');
   }
-  return new Faults(self, systemClock, faults === 'allowed' ? undefined : faults);
+  return new Faults(self, systemClock, faults === 'allowed' ? undefined : faults, sites);
+};
+
+const withSiteDelay = (
+  links: Links,
+  self: NodeId,
+  { siteOf }: KnownSites,
+  delayMs: number,
+): Links => {
+  if (delayMs === 0) return links;
+  const delayMsOf = (peer: string): number => {
+    const [ours, theirs] = [siteOf(self), siteOf(peer)];
+    return ours === undefined || theirs === undefined || ours === theirs ? 0 : delayMs;
+  };
+  return pipedLinks(links, { clock: systemClock, delayMsOf });
 };
 
 const inspectorOf = (

@@ -10,6 +10,7 @@
 import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import { keyOfHex } from '../core/base/key-text.ts';
+import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import type { Node } from '../node/node.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
@@ -128,7 +129,7 @@ export class Desk {
     }
   }
 
-  /** An added node is started and joined; a leaving one hands over first and stops by itself. */
+  /** An added node is started and joins this node's site; a leaving one hands over first and stops by itself. */
   #apply(faults: Faults, fault: Fault, done: (refusal?: string) => void): void {
     const { node } = this.#parts;
     if (fault.type === 'leave') {
@@ -137,7 +138,9 @@ export class Desk {
     const added = fault.type === 'add' ? nodeId(fault.node) : undefined;
     const refusal = faults.apply(fault, (refused) => {
       if (refused !== undefined || added === undefined) return done(refused);
-      done(node.changeMembership({ type: 'join', node: added, zone: 'default', weight: 1 }));
+      const { name: site } = node.ringView.inForce.site;
+      const place = { zone: 'default', weight: 1, ...(site !== DEFAULT_SITE && { site }) };
+      done(node.changeMembership({ type: 'join', node: added, ...place }));
     });
     if (refusal !== undefined) done(refusal);
   }

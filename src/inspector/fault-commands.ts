@@ -7,7 +7,15 @@ import { PROCESS_FAULTS } from './faults.ts';
 import type { Faults } from './faults.ts';
 import type { Fault } from './data/records.ts';
 
-const TYPES: readonly string[] = ['cut', 'heal', 'slow-disk', 'skew', ...PROCESS_FAULTS];
+const TYPES: readonly string[] = [
+  'cut',
+  'heal',
+  'cut-site',
+  'heal-site',
+  'slow-disk',
+  'skew',
+  ...PROCESS_FAULTS,
+];
 
 /** `faults` undefined: the commands only say why they do nothing. */
 export const faultCommands = (self: NodeId, faults: Faults | undefined): AdminCommands => {

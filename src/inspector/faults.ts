@@ -5,10 +5,10 @@
  */
 import type { NodeId } from '../core/base/ids.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Connection, ConnectionEvents, Links } from '../ports/links.ts';
+import type { Links } from '../ports/links.ts';
 import type { CommitResult, Storage } from '../ports/storage.ts';
-import { decodePeerFrame } from '../wire/peer-codec.ts';
-import type { Fault, FaultsView, ProcessFault, ProcessHost } from './data/records.ts';
+import type { Fault, FaultsView, ProcessFault, ProcessHost, SiteFault } from './data/records.ts';
+import { pipedLinks } from './peer-pipes.ts';
 
 const DELAY_MS_MAX = 5000;
 const SKEW_MS_MAX = 24 * 3600 * 1000;
@@ -17,24 +17,43 @@ const ANSWER_MS = 50;
 /** Of type string, since a page may send anything. */
 export const PROCESS_FAULTS = 'kill pause resume restart wipe add'.split(' ');
 
+const NO_PARENT = 'this node was not started by coterie cluster';
+
+/** What the node knows of the sites of its cluster. */
+export type KnownSites = {
+  readonly names: () => readonly string[];
+  readonly siteOf: (node: string) => string | undefined;
+};
+
+const NO_SITES: KnownSites = { names: () => [], siteOf: () => undefined };
+
 export class Faults {
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #host: ProcessHost | undefined;
+  readonly #sites: KnownSites;
   readonly #cutTo = new Set<string>();
   #diskDelayMs = 0;
   #skewMs = 0;
 
   /** `clock` is the real one; without `host` processes cannot be killed from here. */
-  constructor(self: NodeId, clock: Clock, host: ProcessHost | undefined) {
+  constructor(
+    self: NodeId,
+    clock: Clock,
+    host: ProcessHost | undefined,
+    sites: KnownSites = NO_SITES,
+  ) {
     this.#self = self;
     this.#clock = clock;
     this.#host = host;
+    this.#sites = sites;
   }
 
   view(): FaultsView {
+    const cutSites = this.#host?.cutSites?.() ?? [];
     return {
       cutTo: [...this.#cutTo],
+      ...(cutSites.length > 0 && { cutSites }),
       diskDelayMs: this.#diskDelayMs,
       skewMs: this.#skewMs,
       processes: this.#host?.states() ?? [],
@@ -54,6 +73,9 @@ export class Faults {
       case 'heal':
         this.#cutTo.delete(fault.peer);
         break;
+      case 'cut-site':
+      case 'heal-site':
+        return this.#applyToSite(fault, done);
       case 'slow-disk': {
         const { delayMs } = fault;
         if (!within(delayMs, 0, DELAY_MS_MAX)) return `expected a delay of 0-${DELAY_MS_MAX} ms`;
@@ -114,29 +136,33 @@ export class Faults {
 
   /** A network in which frames from and to some nodes vanish, as if a cable were cut. */
   links(links: Links): Links {
-    return {
-      dial: (address, purpose, events) => {
-        if (purpose !== 'peer') return links.dial(address, purpose, events);
-        const pipe = new Pipe(this.#cutTo);
-        return pipe.between(links.dial(address, purpose, pipe.heard(events)));
-      },
-      listen: (accept) =>
-        links.listen((connection, purpose) => {
-          if (purpose !== 'peer') return accept(connection, purpose);
-          const pipe = new Pipe(this.#cutTo);
-          return pipe.heard(accept(pipe.between(connection), purpose));
-        }),
-      close: (done) => links.close(done),
-    };
+    return pipedLinks(links, { clock: this.#clock, isCut: (peer) => this.#isCut(peer) });
+  }
+
+  #isCut(peer: string): boolean {
+    if (this.#cutTo.has(peer)) return true;
+    const cutSites = this.#host?.cutSites?.() ?? [];
+    if (cutSites.length === 0) return false;
+    const [ours, theirs] = [this.#sites.siteOf(this.#self), this.#sites.siteOf(peer)];
+    return ours !== theirs && cutSites.some((site) => site === ours || site === theirs);
+  }
+
+  /** The parent keeps the cut for all nodes, so that it can be healed from either side. */
+  #applyToSite({ type, site }: SiteFault, done: (refusal?: string) => void): string | undefined {
+    const host = this.#host;
+    if (host?.cutSites === undefined) return NO_PARENT;
+    const known = this.#sites.names();
+    if (!known.includes(site) && !host.cutSites().includes(site)) {
+      return `${String(site)} is not a site of this cluster: there are ${known.join(', ')}`;
+    }
+    return host.apply({ type, site }, done);
   }
 
   #applyToProcess(fault: ProcessFault, done: (refusal?: string) => void): string | undefined {
     if (!PROCESS_FAULTS.includes(fault.type)) return 'no such fault';
     const host = this.#host;
     const known = host?.states().map(({ id }) => id) ?? [];
-    if (host === undefined || known.length === 0) {
-      return 'this node was not started by coterie cluster';
-    }
+    if (host === undefined || known.length === 0) return NO_PARENT;
     const node = String(fault.node);
     if (fault.type !== 'add' && !known.includes(node)) {
       return `${node} is not a process of this cluster: there are ${known.join(', ')}`;
@@ -149,62 +175,6 @@ export class Faults {
     return undefined;
   }
 }
-
-/** One connection, whose peer is known once it has said hello. */
-class Pipe {
-  readonly #cutTo: ReadonlySet<string>;
-  #peer: string | undefined;
-
-  constructor(cutTo: ReadonlySet<string>) {
-    this.#cutTo = cutTo;
-  }
-
-  between(connection: Connection): Connection {
-    return {
-      remote: connection.remote,
-      // Known only after the handshake.
-      get names() {
-        return connection.names;
-      },
-      get distrust() {
-        return connection.distrust;
-      },
-      send: (frame) => {
-        if (!this.#isCut()) connection.send(frame);
-      },
-      greeted: () => connection.greeted(),
-      bufferedBytes: () => connection.bufferedBytes(),
-      close: (code, reason) => connection.close(code, reason),
-      terminate: () => connection.terminate(),
-    };
-  }
-
-  heard(events: ConnectionEvents): ConnectionEvents {
-    return {
-      opened: () => events.opened(),
-      received: (frame) => {
-        this.#peer ??= senderOf(frame);
-        if (!this.#isCut()) events.received(frame);
-      },
-      closed: (code, reason) => events.closed(code, reason),
-    };
-  }
-
-  #isCut(): boolean {
-    return this.#peer !== undefined && this.#cutTo.has(this.#peer);
-  }
-}
-
-/** The node that says hello in `frame`. */
-const senderOf = (frame: Uint8Array): string | undefined => {
-  try {
-    const hello = decodePeerFrame(frame).find(({ type }) => type === 'hello');
-    return hello?.type === 'hello' ? hello.node : undefined;
-  } catch {
-    // Malformed frames are refused further up.
-    return undefined;
-  }
-};
 
 const within = (value: unknown, least: number, most: number): value is number =>
   typeof value === 'number' && value >= least && value <= most;

@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { nodeId } from '../../src/core/base/ids.ts';
 import { Faults } from '../../src/inspector/faults.ts';
+import { pipedLinks } from '../../src/inspector/peer-pipes.ts';
 import type { ProcessHost } from '../../src/inspector/data/records.ts';
 import type { Fault, ProcessFault } from '../../src/inspector/data/records.ts';
 import { withWriteLog } from '../../src/node/storage/write-log.ts';
@@ -54,7 +55,12 @@ const wire = () => {
     },
     close: (done) => done(),
   };
-  return { sent, links, arrive: (frame: Uint8Array) => inner!.received(frame) };
+  return {
+    sent,
+    links,
+    arrive: (frame: Uint8Array) => inner!.received(frame),
+    end: () => inner!.closed(1006, ''),
+  };
 };
 
 faults('a cut link swallows frames both ways, as soon as it is known who is there', () => {
@@ -96,6 +102,53 @@ faults('while a link is cut, a new connection gets no further than hello', () =>
   broken.apply({ type: 'heal', peer: 'n2' });
   arrive(hello('n2'));
   assert.equal(heard, 1);
+});
+
+faults('a site that is cut off loses its links to other sites, and keeps its own', () => {
+  const homes = { n1: 'eu', n2: 'eu', n3: 'us', n4: 'ap' };
+  const sites = { names: () => ['eu', 'us', 'ap'], siteOf: (node) => homes[node] };
+  let cut = [];
+  const host = { apply: ({ site }) => void (cut = [site]), states: () => [], cutSites: () => cut };
+  const broken = new Faults(nodeId('n1'), world().life, host, sites);
+  const heardFrom = () =>
+    ['n2', 'n3', 'n4'].filter((peer) => {
+      const { links, arrive } = wire();
+      let isHeard = false;
+      broken.links(links).listen(() => ({ received: () => (isHeard = true) }));
+      arrive(hello(peer));
+      return isHeard;
+    });
+  broken.apply({ type: 'cut-site', site: 'us' });
+  assert.deepEqual(heardFrom(), ['n2', 'n4']);
+  broken.apply({ type: 'cut-site', site: 'eu' });
+  assert.deepEqual(heardFrom(), ['n2']);
+  assert.match(broken.apply({ type: 'cut-site', site: 'x' }), /there are eu, us, ap/);
+});
+
+faults('delayed frames arrive whole and in order, and the close after them', () => {
+  const { clock, life } = world();
+  const { links, arrive, end } = wire();
+  const heard = [];
+  const events = { received: (frame) => heard.push(frame[0]), closed: () => heard.push('closed') };
+  const connection = pipedLinks(links, { clock: life, delayMsOf: () => 40 }).dial(
+    '',
+    'peer',
+    events,
+  );
+  arrive(hello('n2'));
+  connection.greeted();
+  heard.length = 0;
+  const reused = new Uint8Array(1);
+  for (const byte of [1, 2, 3]) {
+    arrive(reused.fill(byte));
+    clock.advance(10);
+  }
+  end();
+  assert.deepEqual(heard, []);
+  clock.advance(25);
+  assert.deepEqual(heard, [1, 2]);
+  clock.advance(25);
+  assert.deepEqual(heard, [1, 2, 3, 'closed']);
 });
 
 faults('a slow disk answers late and in order, and closing waits for nobody', () => {

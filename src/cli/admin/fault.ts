@@ -33,6 +33,20 @@ const FAULTS: readonly {
     faultOf: (peer) => ({ type: 'heal', peer }),
   },
   {
+    name: 'cut-site',
+    argument: '<site>',
+    does: 'cut a site of `coterie cluster` off from all others',
+    example: 'fault cut-site us',
+    faultOf: (site) => ({ type: 'cut-site', site }),
+  },
+  {
+    name: 'heal-site',
+    argument: '<site>',
+    does: 'undo the cut of a site',
+    example: 'fault heal-site us',
+    faultOf: (site) => ({ type: 'heal-site', site }),
+  },
+  {
     name: 'slow-disk',
     argument: '<ms>',
     does: 'delay every commit of the node by this much; 0 ends it',
@@ -97,9 +111,10 @@ const number = (text: string): number => {
   return value;
 };
 
-const textOf = ({ node, cutTo, diskDelayMs, skewMs, processes }: Shown): string => {
+const textOf = ({ node, cutTo, cutSites = [], diskDelayMs, skewMs, processes }: Shown): string => {
   const broken = [
     ...cutTo.map((peer) => `cut from ${peer}`),
+    ...cutSites.map((site) => `site ${site} is cut off`),
     ...(diskDelayMs === 0 ? [] : [`disk ${diskDelayMs} ms slower`]),
     ...(skewMs === 0 ? [] : [`clock off by ${skewMs} ms`]),
   ];

@@ -1,19 +1,24 @@
 /** `coterie cluster`: several nodes as child processes on this machine, with one readable log. */
 import { relative } from 'node:path';
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import { DroppedLines, standardOutput } from '../../adapters/log-output.ts';
 import { connect } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
 import { LOG_LEVELS } from '../../node/config/options.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { oneOf } from '../shared/flag-values.ts';
+import { durationIn, oneOf } from '../shared/flag-values.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
+import { siteOfEachNode } from './site-sizes.ts';
 import { statusOf } from '../admin/operator.ts';
 import { printable } from '../shared/terminal.ts';
 
 type ClusterFlags = {
   readonly nodes: number;
+  /** The site of each node. */
+  readonly sites?: readonly string[];
+  readonly siteDelay?: number;
   readonly data: string;
   readonly port: number;
   readonly json?: boolean;
@@ -22,13 +27,22 @@ type ClusterFlags = {
   readonly logLevel: string;
 };
 
+type Member = Seat & { readonly site: string };
+
 const READY_TIMEOUT_MS = 30_000;
+const SITE_DELAY_MS_MAX = 1000;
 
 export const addClusterCommand = (program: Command): void => {
   program
     .command('cluster')
     .description('run a cluster of real processes on this machine until Ctrl-C')
     .option('--nodes <count>', 'how many nodes', integer, 3)
+    .addOption(
+      new Option('--sites <sites>', 'several sites, each with so many nodes: eu=3,us=3')
+        .argParser(siteOfEachNode)
+        .conflicts('nodes'),
+    )
+    .option('--site-delay <duration>', 'delay between sites, one way', durationIn('ms'))
     .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
@@ -38,11 +52,20 @@ export const addClusterCommand = (program: Command): void => {
     )
     .option('--show-values', 'let the inspector show the contents of values')
     .option('--json', 'print one line of JSON when all nodes are ready, and no log')
-    .addHelpText('after', '\nExample:\n  coterie cluster --nodes 3 --data ./data\n')
+    .addHelpText(
+      'after',
+      '\nExample:\n  coterie cluster --nodes 3 --data ./data\n  coterie cluster --sites eu=3,us=3 --site-delay 40ms\n',
+    )
     .action(runCluster);
 };
 
-const runCluster = async (flags: ClusterFlags): Promise<void> => {
+const runCluster = async (given: ClusterFlags): Promise<void> => {
+  const { sites = [], siteDelay = 0 } = given;
+  const flags = sites.length === 0 ? given : { ...given, nodes: sites.length };
+  if (sites.length > 64) throw usage(`--sites has at most 64 nodes in all, found ${sites.length}`);
+  if (siteDelay > 0 && sites.length === 0) throw usage('--site-delay needs --sites');
+  if (siteDelay > SITE_DELAY_MS_MAX)
+    throw usage(`--site-delay is at most 1s, found ${siteDelay}ms`);
   if (flags.nodes < 1 || flags.nodes > 64) throw usage(`--nodes is 1-64, found ${flags.nodes}`);
   if (flags.port < 0 || flags.port + flags.nodes > 65536) {
     throw usage(`--port is 0-65535 with room for ${flags.nodes} nodes, found ${flags.port}`);
@@ -53,6 +76,8 @@ const runCluster = async (flags: ClusterFlags): Promise<void> => {
   );
   const cluster = await LocalCluster.start({
     founders: flags.nodes,
+    sites,
+    siteDelayMs: Math.round(siteDelay),
     data: flags.data,
     port: flags.port,
     logLevel: flags.logLevel,
@@ -108,7 +133,7 @@ const readable = (id: string, line: string): string => {
  * founders are asked, even those that have left: other nodes with a folder may never have been
  * admitted.
  */
-const allServe = async (cluster: LocalCluster, founders: number): Promise<readonly Seat[]> => {
+const allServe = async (cluster: LocalCluster, founders: number): Promise<readonly Member[]> => {
   const deadlineMs = Date.now() + READY_TIMEOUT_MS;
   const seats = cluster.seats;
   let members: Status['nodes'] = [];
@@ -133,15 +158,18 @@ const allServe = async (cluster: LocalCluster, founders: number): Promise<readon
       await client.close();
     }
   }
-  return seats.filter(({ id }) => members.some((member) => member.id === id));
+  return seats.flatMap((seat) =>
+    members.filter(({ id }) => id === seat.id).map(({ site }) => ({ ...seat, site })),
+  );
 };
 
 const serves = ({ state, health }: Status['nodes'][number]): boolean =>
   state === 'serving' && health === 'healthy';
 
-const announce = (seats: readonly Seat[], { json }: ClusterFlags): void => {
-  const nodes = seats.map(({ id, url, inspector, process: child }) => ({
+const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
+  const nodes = seats.map(({ id, site, url, inspector, process: child }) => ({
     id,
+    site,
     pid: child?.pid,
     url,
     inspector,
@@ -152,11 +180,15 @@ const announce = (seats: readonly Seat[], { json }: ClusterFlags): void => {
   }
   const me = `node ${relative(process.cwd(), process.argv[1] ?? 'coterie')}`;
   const url = nodes[0]!.url;
+  const hasSites = nodes.some(({ site }) => site !== nodes[0]!.site);
+  const placeOf = (site: string): string => (hasSites ? `site ${site}, ` : '');
   standardOutput('stdout').write(
     [
       '',
       'The cluster is ready. Nodes:',
-      ...nodes.map((node) => `  ${node.id}  ${node.url}  (process ${node.pid})`),
+      ...nodes.map(
+        (node) => `  ${node.id}  ${node.url}  (${placeOf(node.site)}process ${node.pid})`,
+      ),
       `Inspector: ${nodes[0]!.inspector}`,
       'Try, in another terminal:',
       `  ${me} put cart:alice milk --url ${url}`,

@@ -1,6 +1,6 @@
 /**
  * Runs the processes of `coterie cluster`: starts and watches them and, if faults are allowed,
- * kills, pauses, wipes and restarts them at a node's request.
+ * kills, pauses, wipes and restarts them, and cuts sites off, at a node's request.
  */
 import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -10,13 +10,17 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { holderOfDataDirectory, lockDataDirectory } from '../../adapters/data-lock.ts';
-import type { ProcessFault, ProcessState } from '../../inspector/data/records.ts';
+import type { ProcessFault, ProcessState, SiteFault } from '../../inspector/data/records.ts';
 import { freePorts } from './free-ports.ts';
 import { NODE_FLAGS } from './node-flags.ts';
 
 export type LocalClusterOptions = {
   /** Number of founders: n1, n2, … */
   readonly founders: number;
+  /** The site of each founder; empty for a cluster that names none. */
+  readonly sites: readonly string[];
+  /** One way, between nodes of different sites. */
+  readonly siteDelayMs: number;
   readonly data: string;
   /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher. */
   readonly port: number;
@@ -49,6 +53,7 @@ export class LocalCluster {
   readonly #options: LocalClusterOptions;
   readonly #seats: Seat[] = [];
   readonly #gone: (() => void)[] = [];
+  readonly #cutSites = new Set<string>();
   #leaving = false;
   /** Faults are applied one by one: nodes expect the answers in order. */
   #applying = Promise.resolve();
@@ -128,12 +133,14 @@ export class LocalCluster {
   }
 
   #spawn(seat: Seat): void {
-    const { data, logLevel, founders, faults, values, log } = this.#options;
+    const { data, logLevel, founders, sites, siteDelayMs, faults, values, log } = this.#options;
     const { id, url, admin } = seat;
     const args = ['start', '--id', id, '--data', join(data, id), '--listen', url.slice(5)];
     args.push('--log-level', logLevel, '--admin', `${HOST}:${admin}`);
     const ids = this.#seats.slice(0, founders).map((each) => each.id);
-    if (ids.includes(id)) args.push('--bootstrap', ids.join(','));
+    const listed = ids.map((each, i) => (sites.length === 0 ? each : `${sites[i]}/${each}`));
+    if (ids.includes(id)) args.push('--bootstrap', listed.join(','));
+    if (siteDelayMs > 0) args.push('--links-site-delay-ms', String(siteDelayMs));
     for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
     if (faults === 'allowed') args.push('--allow-faults');
     if (values === 'shown') args.push('--show-values');
@@ -167,7 +174,7 @@ export class LocalCluster {
     });
   }
 
-  async #applyFor(asker: ChildProcess, fault: ProcessFault): Promise<void> {
+  async #applyFor(asker: ChildProcess, fault: ProcessFault | SiteFault): Promise<void> {
     const refused = await this.#apply(fault).then(
       () => ({}),
       (error: Error) => ({ refusal: error.message }),
@@ -189,8 +196,10 @@ export class LocalCluster {
   }
 
   /** Applies a fault that a node's inspector asks for; ignores pointless ones. Rejects with why not. */
-  async #apply({ type, node }: ProcessFault): Promise<void> {
+  async #apply(fault: ProcessFault | SiteFault): Promise<void> {
     if (this.#leaving || this.#options.faults === 'refused') return;
+    if ('site' in fault) return this.#applyToSite(fault);
+    const { type, node } = fault;
     const seat = this.#seats.find(({ id }) => id === node);
     const holder = seat && seat.process === undefined ? this.#holderOf(seat) : undefined;
     if (holder !== undefined) {
@@ -219,6 +228,12 @@ export class LocalCluster {
     }
   }
 
+  #applyToSite({ type, site }: SiteFault): void {
+    if (type === 'cut-site') this.#cutSites.add(site);
+    else this.#cutSites.delete(site);
+    this.#tellAll();
+  }
+
   async #add(id: string, known: Seat | undefined): Promise<void> {
     if (known?.process !== undefined || !/^n\d{1,3}$/.test(id)) return;
     if (known === undefined && this.#seats.length >= NODES_MAX) return;
@@ -238,8 +253,12 @@ export class LocalCluster {
 
   #say(seat: Seat, state: ProcessState['state']): void {
     seat.state = state;
-    const processes = this.#states();
-    for (const { process: child } of this.#seats) this.#send(child, { processes });
+    this.#tellAll();
+  }
+
+  #tellAll(): void {
+    const message = { processes: this.#states(), cutSites: [...this.#cutSites] };
+    for (const { process: child } of this.#seats) this.#send(child, message);
   }
 
   #states(): readonly ProcessState[] {
@@ -264,11 +283,12 @@ export class LocalCluster {
  */
 export type ClusterMessage = {
   readonly processes?: readonly ProcessState[];
+  readonly cutSites?: readonly string[];
   readonly applied?: true;
   readonly refusal?: string;
 };
 
-type Message = { readonly inspector?: string; readonly fault?: ProcessFault };
+type Message = { readonly inspector?: string; readonly fault?: ProcessFault | SiteFault };
 
 /** Empties a data directory under its lock. Throws DataDirectoryError if it is in use. */
 const wipe = (dataDir: string): void => {

@@ -96,10 +96,12 @@ const checkedDefaults = (texts: readonly string[]): readonly string[] => {
 const parentAsHost = (): 'allowed' | ProcessHost => {
   if (process.send === undefined) return 'allowed';
   let states: readonly ProcessState[] = [];
+  let cut: readonly string[] = [];
   /** Called in the order of the faults they wait for. */
   const waiting: ((refusal?: string) => void)[] = [];
-  process.on('message', ({ processes, applied, refusal }: ClusterMessage) => {
+  process.on('message', ({ processes, cutSites, applied, refusal }: ClusterMessage) => {
     states = processes ?? states;
+    cut = cutSites ?? cut;
     if (applied === true) waiting.shift()?.(refusal);
   });
   // Or listening to the parent would keep this process alive, even if the node cannot start.
@@ -111,6 +113,7 @@ const parentAsHost = (): 'allowed' | ProcessHost => {
       return undefined;
     },
     states: () => states,
+    cutSites: () => cut,
   };
 };
 

@@ -168,6 +168,8 @@ export type KeyPicture = {
 export type FaultsView = {
   /** Nodes it neither hears nor reaches. */
   readonly cutTo: readonly string[];
+  /** Sites that are cut off from all others; absent if there is none. */
+  readonly cutSites?: readonly string[];
   /** How much later each commit is answered. */
   readonly diskDelayMs: number;
   /** How far its wall clock is off. */
@@ -192,11 +194,16 @@ export type ProcessFault = {
   readonly node: string;
 };
 
+/** Cuts all links between a site and the others, or heals them. The parent tells every node. */
+export type SiteFault = { readonly type: 'cut-site' | 'heal-site'; readonly site: string };
+
 /** The parent of this cluster's processes. */
 export type ProcessHost = {
   /** Returns why not, if that is known at once. `done`: `states` now show it, or it was refused. */
-  apply(fault: ProcessFault, done: (refusal?: string) => void): string | undefined;
+  apply(fault: ProcessFault | SiteFault, done: (refusal?: string) => void): string | undefined;
   states(): readonly ProcessState[];
+  /** A host without it is given no faults of sites. */
+  cutSites?(): readonly string[];
 };
 
 export type Fault =
@@ -205,6 +212,7 @@ export type Fault =
   | { readonly type: 'skew'; readonly skewMs: number }
   /** The node hands everything over and stops. */
   | { readonly type: 'leave'; readonly node: string }
+  | SiteFault
   | ProcessFault;
 
 /** What a page, or the node that serves it, asks of a node. */

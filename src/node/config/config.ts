@@ -108,6 +108,11 @@ export const LIMITS = {
       [100, 60_000],
       'Time allowed for closing a connection, including sending what is still queued.',
     ),
+    siteDelayMs: ms(
+      0,
+      [0, 1000],
+      'For test clusters: holds back every message from a node of another site by this much, as distance would.',
+    ),
   },
   coordinatorsMax: count(
     4096,
