@@ -1,6 +1,6 @@
 /**
  * Housekeeping runs the periodic duties that need no actor of their own, once each gossip round:
- * it closes idle links, advances a decommission, and enables features.
+ * it closes idle links, advances a decommission, enables features, and checks large Merkle leaves.
  *
  *   waiting ──interval: run the duties──▶ waiting
  */

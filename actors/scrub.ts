@@ -18,6 +18,8 @@ export type ScrubCursor = {
   readonly hintsAfter: Uint8Array | undefined;
   readonly partition: PartitionId;
   readonly leaf: number;
+  /** Whether that leaf is large, and its check has begun. */
+  readonly isWithinLeaf?: boolean;
 };
 
 export type ScrubEvent =

@@ -162,7 +162,13 @@ const message = variants<PeerMessage>({
   fetch: { request: uint, keys: list(key) },
   roots: { request: uint, roots: optional(bytes), views: optional(bytes) },
   hashes: { request: uint, hashes: bytes },
-  records: { request: uint, looked: uint, entries: list(hashed), complete: flag },
+  records: {
+    request: uint,
+    looked: uint,
+    entries: list(hashed),
+    complete: flag,
+    isNextLarge: optional(flag),
+  },
   fetched: { request: uint, round: uint, looked: uint, entries: list(record) },
   progress: { start, commits: uint, after: optional(start) },
   remembered: { start, commits: uint },
@@ -245,6 +251,22 @@ const message = variants<PeerMessage>({
   'watch.ask': { session: uint, sequence: uint, ask: watchAsk },
   'watch.tell': { session: uint, sequence: uint, tell: watchTell(failed) },
   'watch.closed': { session: uint },
+  'span.ask': {
+    request: uint,
+    partition: uint,
+    leaf: uint,
+    hash: uint64,
+    whole: uint64,
+    after: optional(bytes),
+    until: optional(bytes),
+  },
+  span: {
+    request: uint,
+    found: oneOf('same leaf', 'same span', 'other rows'),
+    complete: flag,
+    entries: list(hashed),
+    last: optional(bytes),
+  },
 });
 
 /**

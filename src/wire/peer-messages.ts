@@ -186,6 +186,19 @@ export type TreeQuestion =
       readonly partition: number;
       readonly leaves: readonly number[];
     }
+  /** About a part of a large leaf (large-leaves.ts); needs the feature `groups`. */
+  | {
+      readonly type: 'span.ask';
+      readonly request: RequestId;
+      readonly partition: number;
+      readonly leaf: number;
+      /** Names of rows in storage; `until` is included. */
+      readonly after?: Uint8Array | undefined;
+      readonly until?: Uint8Array | undefined;
+      /** The asker's hashes of the span, and of the entire leaf. */
+      readonly hash: bigint;
+      readonly whole: bigint;
+    }
   | { readonly type: 'fetch'; readonly request: RequestId; readonly keys: readonly Key[] };
 
 export type TreeAnswer =
@@ -209,6 +222,18 @@ export type TreeAnswer =
       readonly entries: readonly KeyedHash[];
       /** Whether this side holds all that it ever acknowledged (C7). */
       readonly complete: boolean;
+      /** The leaf after those that it covers holds a large group, and has to be asked for in spans. */
+      readonly isNextLarge?: boolean;
+    }
+  | {
+      readonly type: 'span';
+      readonly request: RequestId;
+      readonly found: 'same leaf' | 'same span' | 'other rows';
+      readonly complete: boolean;
+      /** Empty unless it found other rows. */
+      readonly entries: readonly KeyedHash[];
+      /** The name up to which it has compared; absent at the end of the leaf. */
+      readonly last?: Uint8Array | undefined;
     }
   | {
       readonly type: 'fetched';

@@ -3,6 +3,7 @@
  * that shows differences pushes deeper questions, so the cost follows the differences.
  *
  *   branches of a partition ─▶ leaves of a branch ─▶ records of leaves ─▶ repair of keys
+ *                                                 └▶ spans of a large leaf ─┘
  */
 import type { Key, PartitionId } from '../base/ids.ts';
 import { LEAVES, LEAVES_PER_BRANCH, branchOf, differences } from './merkle.ts';
@@ -14,6 +15,14 @@ export type Difference = {
   readonly theirs: bigint | undefined;
 };
 
+/** The rows of a large leaf behind `after`, which is the name of a row in storage. */
+export type SpanStep = {
+  readonly type: 'span';
+  readonly partition: PartitionId;
+  readonly leaf: number;
+  readonly after?: Uint8Array;
+};
+
 export type Step =
   | { readonly type: 'branches'; readonly partition: PartitionId }
   | { readonly type: 'leaves'; readonly partition: PartitionId; readonly branch: number }
@@ -22,6 +31,7 @@ export type Step =
       readonly partition: PartitionId;
       readonly leaves: readonly number[];
     }
+  | SpanStep
   | {
       readonly type: 'repair';
       readonly partition: PartitionId;
@@ -87,21 +97,43 @@ export const descend = (
 
 /**
  * The walk after the answer to its last step, a question for records: `found` is to be repaired,
- * and the first `looked` leaves of the step are done.
+ * and the first `looked` leaves of the step are done. If the next one is large, it goes by spans.
  */
-export const repairing = (walk: Walk, found: readonly Difference[], looked: number): Walk => {
+export const repairing = (
+  walk: Walk,
+  found: readonly Difference[],
+  looked: number,
+  isNextLarge = false,
+): Walk => {
   const step = walk.at(-1);
   const rest = walk.slice(0, -1);
   if (step?.type !== 'records') return rest;
   const { partition } = step;
   const leaves = step.leaves.slice(looked);
-  const repairs = slices(found, KEYS_PER_REPAIR);
+  const large = leaves.splice(0, isNextLarge ? 1 : 0);
   return [
     ...rest,
     ...(leaves.length === 0 ? [] : [{ ...step, leaves }]),
-    ...repairs.map((part): Step => ({ type: 'repair', partition, differences: part })),
+    ...large.map((leaf): Step => ({ type: 'span', partition, leaf })),
+    ...repairsOf(partition, found),
   ];
 };
+
+/** The walk after a span has been compared up to `last`, or without it to the end of its leaf. */
+export const spanCompared = (
+  walk: Walk,
+  found: readonly Difference[],
+  last: Uint8Array | undefined,
+): Walk => {
+  const step = walk.at(-1);
+  const rest = walk.slice(0, -1);
+  if (step?.type !== 'span') return rest;
+  const next = last === undefined ? [] : [{ ...step, after: last }];
+  return [...rest, ...next, ...repairsOf(step.partition, found)];
+};
+
+const repairsOf = (partition: PartitionId, found: readonly Difference[]): Walk =>
+  slices(found, KEYS_PER_REPAIR).map((part) => ({ type: 'repair', partition, differences: part }));
 
 /** The walk once its last step is done. */
 export const stepDone = (walk: Walk): Walk => walk.slice(0, -1);

@@ -20,8 +20,15 @@ type Dependencies = DeskParts &
     readonly peers: Pick<Peers, 'sentBytes'>;
   };
 
-const QUESTIONS = ['roots.ask', 'branches.ask', 'leaves.ask', 'records.ask', 'fetch'] as const;
-const ANSWERS = ['roots', 'hashes', 'records', 'fetched'] as const;
+const QUESTIONS = [
+  'roots.ask',
+  'branches.ask',
+  'leaves.ask',
+  'records.ask',
+  'span.ask',
+  'fetch',
+] as const;
+const ANSWERS = ['roots', 'hashes', 'records', 'span', 'fetched'] as const;
 
 export const antiEntropy = (dependencies: Dependencies): Capability => {
   const { config, meters, ring, tell, events, takesPart } = dependencies;

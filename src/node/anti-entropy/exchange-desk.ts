@@ -21,7 +21,14 @@ import type { ExchangeReport } from '../telemetry/status.ts';
 import { keepAllLooks, keepOtherLooks, stableDifferences } from './exchange-looks.ts';
 import { ExchangeRepairs } from './exchange-repairs.ts';
 import { ExchangeTurns } from './exchange-turns.ts';
-import { compareRecords, goDown, isLeftToStreams, layOut, questionOf } from './exchange-walk.ts';
+import {
+  compareRecords,
+  forgetComplete,
+  goDown,
+  isLeftToStreams,
+  layOut,
+  questionOf,
+} from './exchange-walk.ts';
 import type { Exchange, Numberless, WalkParts } from './exchange-walk.ts';
 import { RepairRun } from './repair-run.ts';
 import type { ExchangeEnd, RepairProgress, RepairState } from './repair-run.ts';
@@ -32,6 +39,7 @@ import {
   digestOfRoots,
   makesSense,
 } from './tree-answers.ts';
+import { SPAN_WORK, compareSpan, spanQuestion } from './large-leaves.ts';
 
 export type ExchangeDeskParts = WalkParts & {
   readonly random: Random;
@@ -184,6 +192,12 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
         if (stable.length > 0) {
           return this.#repairs.begin(exchange, { ...step, differences: stable });
         }
+      } else if (step.type === 'span') {
+        // There may be thousands, so they are paced and timed as repairs are.
+        this.#parts.admission.begin('anti-entropy');
+        exchange.carried = SPAN_WORK;
+        this.#ask(exchange, spanQuestion(this.#parts, step));
+        return this.#parts.tellExchange({ type: 'step.repairs' });
       } else {
         this.#ask(exchange, questionOf(step));
         return this.#parts.tellExchange({ type: 'step.asked' });
@@ -265,6 +279,10 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     } else if (answer.type === 'records') {
       compareRecords(this.#parts, exchange, answer);
       this.#parts.tellExchange({ type: 'answer.heard' });
+    } else if (answer.type === 'span') {
+      if (!answer.complete) forgetComplete(exchange, exchange.walk.at(-1)!.partition);
+      compareSpan(this.#parts, exchange, answer);
+      this.#parts.tellExchange({ type: 'repair.done' });
     } else this.#repairs.fetched(exchange, answer);
   }
 

@@ -106,7 +106,9 @@ export const isLeftToStreams = (
 ): boolean => run === undefined && rebuild.isLeftToStreams(partition, peer);
 
 /** What a step asks of the peer. */
-export const questionOf = (step: Exclude<Step, { type: 'settled' | 'repair' }>): Numberless => {
+export const questionOf = (
+  step: Exclude<Step, { type: 'settled' | 'repair' | 'span' }>,
+): Numberless => {
   const { partition } = step;
   if (step.type === 'branches') return { type: 'branches.ask', partition };
   if (step.type === 'leaves') return { type: 'leaves.ask', partition, branch: step.branch };
@@ -143,9 +145,11 @@ export const compareRecords = (
   if (step?.type !== 'records') throw new RangeError(UNASKED);
   if (!answer.complete) forgetComplete(exchange, step.partition);
   // At least one, so that the walk ends whatever the peer says.
-  const answered = step.leaves.slice(0, Math.max(1, answer.looked));
+  const answered = step.leaves.slice(0, Math.max(answer.isNextLarge ? 0 : 1, answer.looked));
   // A peer that lost its disk comes through all leaves at once, and we may hold much in them.
-  const { hashes, looked } = soundHashesIn(parts, step.partition, answered, 2 * KEYS_PER_ANSWER);
+  const ours = soundHashesIn(parts, step.partition, answered, 2 * KEYS_PER_ANSWER);
+  const { hashes, looked } = ours;
+  const isNextLarge = looked === answered.length ? answer.isNextLarge : ours.isNextLarge;
   const leaves = new Set(answered.slice(0, looked));
   const isLooked = (key: Key): boolean =>
     looked === answered.length || leaves.has(leafOfKey(parts, key));
@@ -154,7 +158,7 @@ export const compareRecords = (
   const differences = differencesOf(hashes, theirs);
   // Or a write has arrived since the hashes were compared.
   if (differences.length === 0) parts.suspect(step.partition, [...leaves]);
-  exchange.walk = repairing(exchange.walk, differences, looked);
+  exchange.walk = repairing(exchange.walk, differences, looked, isNextLarge);
 };
 
 const leafOfKey = ({ ring }: Pick<WalkParts, 'ring'>, key: Key): number =>

@@ -21,11 +21,13 @@ import type { RingView } from '../ring/ring-view.ts';
 import { holdersIn } from '../ring/rings.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { encodeViews } from '../streaming/snapshot.ts';
+import { SPAN_WORK, spanAnswer } from './large-leaves.ts';
 
 /** Whether the partition, branch and leaves of a question exist. */
 export const makesSense = ({ ring }: DeskParts, question: TreeQuestion): boolean => {
   if ('partition' in question && !isPartition(ring, question.partition)) return false;
   if (question.type === 'leaves.ask') return isIndex(question.branch, BRANCHES);
+  if (question.type === 'span.ask') return isIndex(question.leaf, LEAVES);
   return question.type !== 'records.ask' || areLeaves(question.leaves);
 };
 
@@ -68,7 +70,7 @@ export const answerTreeQuestion = (
     }
     case 'records.ask': {
       const { partition, leaves } = question;
-      const { hashes, looked } = soundHashesIn(
+      const { hashes, looked, isNextLarge } = soundHashesIn(
         parts,
         partitionId(partition),
         leaves,
@@ -76,9 +78,19 @@ export const answerTreeQuestion = (
       );
       const entries = [...hashes].map(([key, hash]) => ({ key, hash: encodeHashes([hash]) }));
       const complete = parts.completeness.isComplete(partitionId(partition));
-      reply({ type: 'records', request, looked, entries, complete });
+      reply({
+        type: 'records',
+        request,
+        looked,
+        entries,
+        complete,
+        ...(isNextLarge && { isNextLarge }),
+      });
       return;
     }
+    case 'span.ask':
+      parts.admission.paced('anti-entropy', () => SPAN_WORK, reply)(spanAnswer(parts, question));
+      return;
     case 'fetch': {
       const { keys } = question;
       const rested = parts.admission.paced('anti-entropy', carriedBy, reply);

@@ -19,6 +19,7 @@ export const scrub = (dependencies: Dependencies): Capability => {
   return {
     actors: { scrub: { ports: service } },
     on: {
+      housekeeping: () => service.continueLargeLeaf(),
       recordMissed: (key) => service.checkMiss(key),
       leavesSuspected: (partition, leaves) => service.suspect(partition, leaves),
     },

@@ -70,24 +70,34 @@ export class ScrubService implements ScrubPorts {
 
   /** Looks at these leaves at once, because an exchange or a stream found that their tree may be wrong. */
   suspect(partition: PartitionId, leaves: readonly number[]): void {
+    const { audit } = this.#dependencies.store;
     let next = 0;
     for (const leaf of leaves) {
-      if (leaf < next) continue;
-      const found = this.#dependencies.store.audit.look(partition, leaf, 1);
+      if (leaf < next || audit.counts.of({ partition, leaf }) !== undefined) continue;
+      const found = audit.look(partition, leaf, 1);
       this.#repair(partition, found);
       next = found.next;
     }
   }
 
+  /** Takes one step in a large leaf whose check was begun. */
+  continueLargeLeaf(): void {
+    const { audit } = this.#dependencies.store;
+    const { oldest } = audit.counts;
+    if (oldest) this.#repair(oldest.partition, audit.look(oldest.partition, oldest.leaf, 1));
+  }
+
   /**
    * A read found no row of `key`. A damaged page can hide rows without any error, but their hashes
    * stay in the Merkle tree, so the key's leaf is compared with its rows before the read is answered.
+   * Of a large leaf only the start is, and the rest follows in the background.
    */
   checkMiss(key: Key): void {
     const { ring, store, clock } = this.#dependencies;
     const { partition, position } = ring.placeOf(key);
     const leaf = leafOf(position, ring.inForce.partitions);
     if (store.forest.tree(partition).leafAt(leaf) === NO_HASH) return;
+    if (store.audit.counts.of({ partition, leaf }) !== undefined) return;
     // Leaves are of about the same size, so the last check tells what this one will cost.
     const cost = MISS_ROWS_EACH + this.#lastMissWork + store.buffered / MISS_ROWS_EACH;
     this.#missRate ??= new Rate(MISS_ROWS_PER_SECOND, clock.monotonicMs());
@@ -194,6 +204,7 @@ export class ScrubService implements ScrubPorts {
   #checkRecords({ cursor, partitionsLeft }: Slice): Slice | undefined {
     const { ring, store } = this.#dependencies;
     let { partition, leaf } = cursor;
+    let { isWithinLeaf = false } = cursor;
     let left = partitionsLeft;
     let work = 0;
     for (let looks = 0; looks < PARTITIONS_PER_SLICE && work < ROWS_PER_SLICE; looks++) {
@@ -201,16 +212,21 @@ export class ScrubService implements ScrubPorts {
         this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE));
         return undefined;
       }
-      const found = store.audit.look(partition, leaf, ROWS_PER_SLICE - work);
-      work += found.work;
-      this.#repair(partition, found);
-      leaf = found.next;
+      // `continueLargeLeaf` may have finished it since the last slice.
+      if (isWithinLeaf && store.audit.counts.of({ partition, leaf }) === undefined) {
+        [leaf, isWithinLeaf] = [leaf + 1, false];
+      } else {
+        const found = store.audit.look(partition, leaf, ROWS_PER_SLICE - work);
+        work += found.work;
+        this.#repair(partition, found);
+        [leaf, isWithinLeaf] = [found.next, found.isWithinLeaf];
+      }
       if (leaf < LEAVES) continue;
       partition = partitionId((partition + 1) % ring.inForce.partitions);
       leaf = 0;
       left -= 1;
     }
-    return { cursor: { ...cursor, partition, leaf }, partitionsLeft: left };
+    return { cursor: { ...cursor, partition, leaf, isWithinLeaf }, partitionsLeft: left };
   }
 
   #repairHints(damaged: readonly Uint8Array[]): void {

@@ -13,6 +13,7 @@ import type { Forest } from './forest.ts';
 import type { RowParts } from './leaf-rows.ts';
 import {
   eachEntry,
+  hashOfRecord,
   hashOfRow,
   isRecordKey,
   isWhole,
@@ -22,9 +23,16 @@ import {
   placeOf,
   positionOfRecordKey,
   recordKey,
+  within,
   workOf,
 } from './stored.ts';
-import type { Bounds } from './stored.ts';
+import type { Bounds, Slot } from './stored.ts';
+import { LeafCounts, emptyCount, isCounted } from './leaf-counts.ts';
+import type { LeafCount } from './leaf-counts.ts';
+import { isLargeLeaf, rowsOfLeaves } from './leaf-rows.ts';
+import { leafHash } from './forest.ts';
+import { EMPTY_RECORD } from '../../core/record/record.ts';
+import { compareBytes } from '../../core/quorum/key-page.ts';
 
 type AuditParts = RowParts & { readonly forest: Forest };
 
@@ -32,6 +40,8 @@ type AuditParts = RowParts & { readonly forest: Forest };
 export type Findings = {
   /** The leaf to go on with; LEAVES if the partition is done. */
   readonly next: number;
+  /** Whether that leaf is large and was begun: the next look at it goes on from there. */
+  readonly isWithinLeaf: boolean;
   readonly rows: number;
   /** The same, but large rows count as several. */
   readonly work: number;
@@ -46,10 +56,8 @@ export type Findings = {
 /** Rows read at a time: values may be large. */
 const PAGE = 64;
 
-/** The hash that a leaf should have; unknown if one of its rows is damaged. */
-type Leaf = { held: bigint; isKnown: boolean };
-
 export class Audit {
+  readonly counts = new LeafCounts();
   readonly #parts: AuditParts;
 
   constructor(parts: AuditParts) {
@@ -63,42 +71,60 @@ export class Audit {
   look(partition: PartitionId, leaf: number, workMax: number, unfound?: Key): Findings {
     const { storage, digest, ring, memtable } = this.#parts;
     const { partitions } = ring.inForce;
-    const leaves = this.#changesIn(partition);
+    const resumed = this.counts.of({ partition, leaf });
+    const leaves = new Map<number, LeafCount>();
+    // A copy, which a failed read leaves unused.
+    if (resumed) leaves.set(leaf, { ...resumed, damaged: new Set(resumed.damaged) });
+    const countOf = (at: number): LeafCount =>
+      leaves.get(at) ?? leaves.set(at, emptyCount(partition, at)).get(at)!;
     const damaged: Key[] = [];
     const misplaced: Uint8Array[] = [];
-    let rows = 0;
-    let work = 0;
-    let next = LEAVES;
-    let last = leaf;
-    const entries = eachEntry(storage, 'records', this.#from(partition, leaf), PAGE);
-    for (const { key: name, value } of entries) {
+    let [rows, work, next] = [0, 0, LEAVES];
+    /** The leaf that is being read, the work before it, and its last row so far. */
+    let last: { leaf: number; work: number; name?: Uint8Array } = { leaf, work };
+    /** The name at which a large leaf was left. */
+    let leftAt: Uint8Array | undefined;
+    const bounds = within(this.#from(partition, leaf), resumed?.after);
+    for (const { key: name, value } of eachEntry(storage, 'records', bounds, PAGE)) {
       const at = leafOf(positionOfRecordKey(name), partitions);
       const inPlace = this.#isInPlace(name);
       // A damaged page can lead to sound rows of another place, which must not be removed.
       if (inPlace && (placeOf(name, partitions).partition !== partition || at < leaf)) continue;
-      // Never stop within a leaf: its hash covers all its rows.
-      if (inPlace && work >= workMax && at !== last) {
+      if (inPlace && at === last.leaf && isLargeLeaf(work - last.work, name)) leftAt = last.name;
+      // Any other leaf is read to its end: its hash covers all its rows.
+      if (leftAt !== undefined || (inPlace && work >= workMax && at !== last.leaf)) {
         next = at;
         break;
       }
+      if (inPlace && at !== last.leaf) last = { leaf: at, work };
       rows += 1;
       work += workOf(value);
       if (!inPlace) {
         misplaced.push(name);
         continue;
       }
-      last = at;
+      last.name = name;
       const key = keyOfRecordKey(name);
       if (key === unfound || memtable.record(key) !== undefined) continue;
       const hash = hashOfRow(digest, value, name);
-      if (hash !== 'corrupt') countOf(leaves, at).held ^= hash;
+      if (hash !== 'corrupt') countOf(at).hash ^= hash;
       else {
         damaged.push(key);
-        countOf(leaves, at).isKnown = false;
+        countOf(at).damaged.add(key);
       }
     }
+    for (const { place, row } of new Map(memtable.recordsIn(partition)).values()) {
+      const isAhead = leftAt !== undefined && compareBytes(place.name, leftAt) > 0;
+      if (row === 'removed' || isAhead || isCounted(countOf(place.leaf), place.name)) continue;
+      countOf(place.leaf).hash ^= row.hash;
+    }
+    this.counts.close({ partition, leaf });
+    // Another look may have come further into a later leaf.
+    if (leftAt !== undefined && this.counts.of({ partition, leaf: next }) === undefined) {
+      this.counts.keep({ ...countOf(next), after: leftAt });
+    }
     const miscounted = this.#miscounted(partition, leaf, next, leaves);
-    return { next, rows, work, damaged, misplaced, miscounted };
+    return { next, isWithinLeaf: leftAt !== undefined, rows, work, damaged, misplaced, miscounted };
   }
 
   /** Looks at the next rows of the write log. */
@@ -123,32 +149,36 @@ export class Audit {
     forest.replace(partition, leaf, forest.tree(partition).leafAt(leaf), heldNow);
   }
 
+  /**
+   * Takes the damaged row in `slot`, whose hash nobody knows, out of its leaf. A large leaf is
+   * recounted in steps. Until then it is only made to differ, so that other owners send the row.
+   */
+  recountWithout({ key, place }: Slot): void {
+    const { digest, forest } = this.#parts;
+    const { partition, leaf } = place;
+    const { hashes, isNextLarge } = rowsOfLeaves(this.#parts, partition, [leaf]);
+    if (!isNextLarge) return this.recount(partition, leaf, leafHash(hashes.values()));
+    forest.replace(partition, leaf, NO_HASH, hashOfRecord(digest, key, EMPTY_RECORD));
+    this.counts.keep(this.counts.of(place) ?? emptyCount(partition, leaf));
+  }
+
   /** Deletes a misplaced row. If that fails, the next round finds it again. */
   remove(name: Uint8Array): void {
     this.#parts.storage.commit([{ type: 'remove', table: 'records', key: name }], () => undefined);
-  }
-
-  /** What the tree counts for uncommitted changes, by leaf. */
-  #changesIn(partition: PartitionId): Map<number, Leaf> {
-    const leaves = new Map<number, Leaf>();
-    for (const { place, row } of this.#parts.memtable.records().values()) {
-      if (place.partition !== partition || row === 'removed') continue;
-      countOf(leaves, place.leaf).held ^= row.hash;
-    }
-    return leaves;
   }
 
   #miscounted(
     partition: PartitionId,
     from: number,
     to: number,
-    leaves: ReadonlyMap<number, Leaf>,
+    leaves: ReadonlyMap<number, LeafCount>,
   ): Findings['miscounted'] {
     const tree = this.#parts.forest.tree(partition);
     const found: { leaf: number; held: bigint }[] = [];
     for (let leaf = from; leaf < to; leaf++) {
-      const { held: there, isKnown } = leaves.get(leaf) ?? EMPTY_LEAF;
-      if (isKnown && there !== tree.leafAt(leaf)) found.push({ leaf, held: there });
+      const { hash: held = NO_HASH, damaged } = leaves.get(leaf) ?? {};
+      // Nobody knows the hash of a damaged row.
+      if (!damaged?.size && held !== tree.leafAt(leaf)) found.push({ leaf, held });
     }
     return found;
   }
@@ -168,11 +198,3 @@ export class Audit {
     return should.every((byte, i) => byte === name[i]);
   }
 }
-
-const EMPTY_LEAF: Readonly<Leaf> = { held: NO_HASH, isKnown: true };
-
-const countOf = (leaves: Map<number, Leaf>, leaf: number): Leaf => {
-  const found = leaves.get(leaf) ?? { ...EMPTY_LEAF };
-  leaves.set(leaf, found);
-  return found;
-};

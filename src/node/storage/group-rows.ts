@@ -7,7 +7,7 @@ import type { SortRange } from '../../core/base/sort-range.ts';
 import type { StorageEntry } from '../../ports/storage.ts';
 import type { RowParts } from './leaf-rows.ts';
 import type { Most } from './record-pages.ts';
-import { isWhole, recordBytesIn, recordKey } from './stored.ts';
+import { isWhole, recordBytesIn, recordKey, successorOf } from './stored.ts';
 
 /** `record` is encoded, or `corrupt` if the row fails its checksum. */
 export type GroupRow = { readonly sort: string; readonly record: Uint8Array | 'corrupt' };
@@ -72,7 +72,7 @@ const storedRows = (
     if (entries.length < limit) return { rows, last: undefined };
     const { key: name } = entries.at(-1)!;
     if (reverse) to = name;
-    else from = Uint8Array.of(...name, 0);
+    else from = successorOf(name);
     const fitting = Math.max(0, Math.ceil(((most.bytes - bytes) * rows.length) / (bytes + 1))) + 1;
     limit = Math.min(wanted - rows.length, fitting, limit * READ_ROWS.growth);
   }

@@ -22,9 +22,9 @@ import { Forest, leafHash } from './forest.ts';
 import { DISK_REFUSALS, FreeSpace } from './free-space.ts';
 import type { DiskRefusal } from './free-space.ts';
 import { HintStore } from './hint-store.ts';
-import { rowsOfLeaves } from './leaf-rows.ts';
+import { rowsOfLeaves, rowsOfSpan } from './leaf-rows.ts';
 import type { ReplicaLimits } from '../config/config.ts';
-import type { LeafRows, RowParts } from './leaf-rows.ts';
+import type { LeafRows, RowParts, Span, SpanRows } from './leaf-rows.ts';
 import { Memtable } from './memtable.ts';
 import type { Layer } from './memtable.ts';
 import { passedTimeOps } from './passed-time.ts';
@@ -265,7 +265,7 @@ export class RecordStore {
     isPlaced: boolean,
   ): Row | undefined {
     const { key, place, held } = slot;
-    if (held === 'corrupt') this.#recount(place);
+    if (held === 'corrupt') this.audit.recountWithout(slot);
     const row =
       stored === 'removed'
         ? undefined
@@ -275,6 +275,7 @@ export class RecordStore {
     const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
     this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes, isPlaced);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
+    this.audit.counts.replaced(slot, row?.hash ?? NO_HASH);
     this.#rows.keep(key, place.name, isPlaced ? undefined : row?.bytes);
     return row;
   }
@@ -350,6 +351,11 @@ export class RecordStore {
   /** Hashes of the records in some leaves of a partition (leaf-rows.ts). */
   hashesIn(partition: PartitionId, leaves: readonly number[], rowsMax = Infinity): LeafRows {
     return rowsOfLeaves(this.#looking, partition, leaves, rowsMax);
+  }
+
+  /** The same for a part of one leaf. */
+  hashesInSpan(span: Span, rowsMax: number): SpanRows {
+    return rowsOfSpan(this.#looking, span, rowsMax);
   }
 
   /** The hash of the record in a slot; NO_HASH if there is none. */
@@ -451,11 +457,5 @@ export class RecordStore {
     }
     ops.push(...passedTimeOps(this.#passedMs()));
     return ops;
-  }
-
-  /** Recomputes a leaf without its corrupt rows, whose hashes nobody knows. */
-  #recount({ partition, leaf }: Place): void {
-    const { hashes } = this.hashesIn(partition, [leaf]);
-    this.audit.recount(partition, leaf, leafHash(hashes.values()));
   }
 }

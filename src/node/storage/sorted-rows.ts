@@ -4,7 +4,15 @@ import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
 import type { RowParts } from './leaf-rows.ts';
-import { decodeStored, isRecordKey, keyOfRecordKey, leafRange, placeOf } from './stored.ts';
+import {
+  decodeStored,
+  isRecordKey,
+  keyOfRecordKey,
+  leafRange,
+  placeOf,
+  successorOf,
+  within,
+} from './stored.ts';
 import type { Bounds, Slot } from './stored.ts';
 
 /** `after` and `until` are names of rows in storage; `until` is included. */
@@ -91,20 +99,8 @@ const slotOf = ({ digest, memtable, ring }: RowParts, entry: StorageEntry): Slot
   return { key, place: placeOf(entry.key, ring.inForce.partitions), held };
 };
 
-const boundsOf = ({ ring }: RowParts, { partition, runs, after, until }: RowRange): Bounds[] => {
-  const start = after && successorOf(after);
-  const end = until && successorOf(until);
-  return runs.flatMap(({ first, count }): Bounds[] => {
-    const run = leafRange(partition, first, ring.inForce.partitions, count);
-    const from = start !== undefined && compareBytes(start, run.from!) > 0 ? start : run.from!;
-    const to = end !== undefined && (!run.to || compareBytes(end, run.to) < 0) ? end : run.to;
-    if (to === undefined) return [{ from }];
-    return compareBytes(from, to) < 0 ? [{ from, to }] : [];
-  });
-};
-
-const successorOf = (name: Uint8Array): Uint8Array => {
-  const next = new Uint8Array(name.length + 1);
-  next.set(name);
-  return next;
-};
+const boundsOf = ({ ring }: RowParts, { partition, runs, after, until }: RowRange): Bounds[] =>
+  runs
+    .map(({ first, count }) => leafRange(partition, first, ring.inForce.partitions, count))
+    .map((run) => within(run, after, until))
+    .filter(({ from, to }) => to === undefined || compareBytes(from!, to) < 0);

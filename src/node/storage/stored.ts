@@ -35,6 +35,7 @@ import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageEntry, StorageTable } from '../../ports/storage.ts';
 import { POSITION_BYTES, isRowPosition } from '../../core/ring/position.ts';
+import { compareBytes } from '../../core/quorum/key-page.ts';
 
 /** Offset of the key's position in a record's storage key … */
 export const POSITION_AT = 2;
@@ -161,6 +162,22 @@ export const leafRange = (
   const from = edge(leaf);
   const end = leaf + count;
   return end < LEAVES ? { from, to: edge(end) } : { ...partitionRange(partition), from };
+};
+
+/** The lowest storage key above `name`. */
+export const successorOf = (name: Uint8Array): Uint8Array => {
+  const next = new Uint8Array(name.length + 1);
+  next.set(name);
+  return next;
+};
+
+/** The part of `bounds` behind the name `after`, up to and with the name `until`. */
+export const within = (bounds: Bounds, after?: Uint8Array, until?: Uint8Array): Bounds => {
+  const [start, end] = [after && successorOf(after), until && successorOf(until)];
+  const from =
+    start && (!bounds.from || compareBytes(start, bounds.from) > 0) ? start : bounds.from;
+  const to = end && (!bounds.to || compareBytes(end, bounds.to) < 0) ? end : bounds.to;
+  return { ...(from && { from }), ...(to && { to }) };
 };
 
 /** The committed entries within bounds, read page by page, so that no snapshot stays open. */

@@ -22,7 +22,15 @@ const node = (damagedHints = []) => {
   const look = (partition) => {
     checked.push(partition);
     if (unreadable.has(partition)) throw new Error('MDB_PAGE_NOTFOUND');
-    return { rows: 1, work: 256, next: LEAVES, damaged: [], misplaced: [], miscounted: [] };
+    return {
+      rows: 1,
+      work: 256,
+      next: LEAVES,
+      isWithinLeaf: false,
+      damaged: [],
+      misplaced: [],
+      miscounted: [],
+    };
   };
   const actor = running(
     scrubMachine,
@@ -62,7 +70,7 @@ scrub('shows its cursor, and checks every partition once more when asked in mid-
   const { service, checked, until, shown, context } = node();
   until(() => checked.length === 2);
   assert.deepEqual(shown(), {
-    cursor: { phase: 'records', partition: 3, leaf: 0 },
+    cursor: { phase: 'records', partition: 3, leaf: 0, isWithinLeaf: false },
     partitionsLeft: 2,
   });
   assert.equal(service.report().left, 2);

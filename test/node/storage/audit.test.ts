@@ -3,12 +3,14 @@ import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { keyOfText, partitionId } from '../../../src/core/base/ids.ts';
 import type { Key, PartitionId } from '../../../src/core/base/ids.ts';
+import { rowKey } from '../../../src/core/base/row-keys.ts';
 import { LEAVES } from '../../../src/core/merkle/merkle.ts';
 import type { Findings } from '../../../src/node/storage/audit.ts';
 import { recordKey } from '../../../src/node/storage/stored.ts';
 import type { StorageOp } from '../../../src/ports/storage.ts';
 import { suite } from '../../suite.ts';
 import { PARTITIONS, PARTS, StoreBench, recordOf } from './store-bench.ts';
+import { randomStream } from '../../../src/sim/runtime/random.ts';
 
 const audits = suite('an audit of rows');
 
@@ -194,6 +196,30 @@ audits('a row under a wrong name is nobody’s: in another place, partition, or 
   bench.clock.advance(100);
   assert.deepEqual(lookAtAll(bench), sound(KEYS.length));
   assert.equal(bench.store.audit.beyond(10).length, 0);
+});
+
+audits('a large leaf is counted in steps, whatever is written to it in between', () => {
+  const bench = new StoreBench();
+  const rowAt = (at) => rowKey(keyOfText('group'), String(at).padStart(5, '0'));
+  for (let at = 0; at < 7000; at += 2) bench.put(rowAt(at), recordOf(1));
+  bench.commit();
+  const { partition, leaf } = bench.store.open(rowAt(0)).place;
+  const random = randomStream(1, 'writes');
+  const count = () => {
+    for (let steps = 1; ; steps++) {
+      const found = bench.store.audit.look(partition, leaf, 1);
+      assert.ok(found.rows <= 1024, `${found.rows} rows in one step`);
+      if (!found.isWithinLeaf) return { steps, wrong: found.miscounted.length };
+      for (let writes = 0; writes < 60; writes++) {
+        const record = writes % 3 === 0 ? 'removed' : recordOf(1 + random.integer(99));
+        bench.put(rowAt(1 + random.integer(7000)), record);
+        if (random.integer(50) === 0) bench.commit();
+      }
+    }
+  };
+  for (let round = 0; round < 3; round++) assert.deepEqual(count(), { steps: 4, wrong: 0 });
+  change(bench, { type: 'remove', table: 'records', key: rowOf(bench, rowAt(0)).name });
+  assert.deepEqual(count(), { steps: 4, wrong: 1 });
 });
 
 audits.run();
