@@ -45,7 +45,7 @@ export const watchTell = (failed: Shape<FailedReply>): Form<WatchTell> => {
   });
   return variants<WatchTell>({
     changed: { notifications: list(object<Notification>({ key, hash: uint64 })) },
-    renewed: { isFull: flag },
+    renew: { isFull: flag },
     lost: { partitions: list(uint) },
     answer: { request: uint, answer },
   });

@@ -39,7 +39,7 @@ export type WatchAnswer =
 export type WatchAsk =
   | { readonly type: 'subscribe'; readonly topics: readonly Key[] }
   | { readonly type: 'unsubscribe'; readonly topics: readonly Key[] }
-  /** Sent each gossip round: it reveals a gap, and keeps the link in use (D1). */
+  /** Both sides send it each gossip round: it reveals a gap, and keeps the link in use (D1). */
   | { readonly type: 'renew' }
   | { readonly type: 'read'; readonly request: RequestId; readonly read: WatchRead };
 
@@ -49,7 +49,7 @@ export type Notification = { readonly key: Key; readonly hash: bigint };
 export type WatchTell =
   | { readonly type: 'changed'; readonly notifications: readonly Notification[] }
   /** `isFull`: the owner's disk takes no new values (A14). */
-  | { readonly type: 'renewed'; readonly isFull: boolean }
+  | { readonly type: 'renew'; readonly isFull: boolean }
   /** The owner has given these partitions away, or lost records of them. */
   | { readonly type: 'lost'; readonly partitions: readonly number[] }
   | { readonly type: 'answer'; readonly request: RequestId; readonly answer: WatchAnswer };

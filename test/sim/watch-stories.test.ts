@@ -280,7 +280,7 @@ stories('many watchers of a key at a node share its subscription and its reads',
   world.observe((event) => {
     if (event.type !== 'frame') return;
     for (const { tell } of decodePeerFrame(event.frame)) {
-      if (tell !== undefined && tell.type !== 'renewed') told.push(tell.type);
+      if (tell !== undefined && tell.type !== 'renew') told.push(tell.type);
     }
   });
   write(0, 'k', 'one');

@@ -186,7 +186,7 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   ].map((ask) => ({ type: 'watch.ask', session: 5, sequence: 1, ask })),
   ...[
     { type: 'changed', notifications: [{ key, hash: 258n }] },
-    { type: 'renewed', isFull: true },
+    { type: 'renew', isFull: true },
     { type: 'lost', partitions: [3] },
     ...[
       { type: 'records', entries: [{ key, record: bytes }], degraded: false, next: 'b' },

@@ -75,6 +75,17 @@ export class Publisher {
     }
   }
 
+  /** Call once each gossip round. A subscriber that has closed its session says so again. */
+  renew(): void {
+    if (this.#subscribers.size === 0) return;
+    const { ring, store } = this.#dependencies;
+    const isFull = store.refusal === 'INSUFFICIENT_STORAGE';
+    for (const subscriber of this.#subscribers.values()) {
+      if (ring.healthOf(subscriber.node) === 'down') this.#close(subscriber);
+      else this.#tell(subscriber, { type: 'renew', isFull });
+    }
+  }
+
   ringChanged(): void {
     const { ring } = this.#dependencies;
     const before = this.#owned;
@@ -128,10 +139,8 @@ export class Publisher {
           this.#topics.delete(topic, subscriber);
         }
         return;
-      case 'renew': {
-        const isFull = this.#dependencies.store.refusal === 'INSUFFICIENT_STORAGE';
-        return this.#tell(subscriber, { type: 'renewed', isFull });
-      }
+      case 'renew':
+        return;
       case 'read':
         return this.#reads.read(ask.read, (answer) => {
           // The answer includes these changes. Told after it, they would cause another read.

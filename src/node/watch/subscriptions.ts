@@ -217,7 +217,7 @@ export class Subscriptions {
     switch (tell.type) {
       case 'changed':
         return this.#notify(owner, tell.notifications);
-      case 'renewed':
+      case 'renew':
         if (tell.isFull) this.#full.add(owner);
         else this.#full.delete(owner);
         return;

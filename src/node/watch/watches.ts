@@ -116,6 +116,7 @@ export class Watches {
   round(): void {
     const { clock, clocks, state } = this.#dependencies;
     if (state() !== 'serving') return this.stop();
+    this.publisher.renew();
     this.subscriptions.renew();
     const originMs = clocks.nowMs() - clock.monotonicMs();
     if (Math.abs(originMs - this.#clockOriginMs) < JUMP_MS) return;

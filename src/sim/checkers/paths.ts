@@ -60,6 +60,8 @@ export const PATHS = [
   'stream resumed',
   'leaves compared',
   'records offered',
+  'change watched',
+  'watch reset',
 ] as const;
 
 export class Paths {

@@ -29,6 +29,7 @@ import type { Paths } from '../checkers/paths.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { hostsOf } from '../world/sites.ts';
 import type { Stepper } from './stepper.ts';
+import type { Watchers } from './watchers.ts';
 import type { Workload } from './workload.ts';
 import type { World } from '../world/world.ts';
 
@@ -56,6 +57,7 @@ export const killForGood = (world: World, { leftDead }: Scenario): void => {
 export const settle = (
   stepper: Stepper,
   workload: Workload,
+  watchers: Watchers,
   scenario: Scenario,
   paths: Paths,
   digest: Digest,
@@ -91,9 +93,11 @@ export const settle = (
     stepper.advance(FORGETTING_MS);
     stepper.advanceUntil('owners become equal again', () => rootsAreEqual(world));
   }
+  watchers.finish(stepper);
   const readFromMs = earliestMs(world);
   const values = readAll(stepper, scenario, (key, found) => workload.checkFinal(key, found));
   checkHistory(world, scenario, history, values);
+  watchers.check(values);
   checkConvergence(world, scenario.keys);
   scanAll(stepper, scenario, history, { values, readFromMs });
   checkIdle(world);

@@ -18,6 +18,7 @@ import { FAULTS_MS, scenarioOf } from '../world/scenario.ts';
 import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
 import { withoutRealTime } from '../runtime/sandbox.ts';
 import { Stepper } from './stepper.ts';
+import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
@@ -79,6 +80,7 @@ const run = (options: RunOptions): RunResult => {
   const judge = new OnlineJudge(world, scenario, history, digest);
   const baskets = basket && new Baskets(basket, world.random('baskets'));
   const workload = new Workload(world, scenario, history, judge, baskets);
+  const watchers = new Watchers({ world, scenario, history, paths });
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -93,6 +95,7 @@ const run = (options: RunOptions): RunResult => {
     enter('faults');
     world.usualNetwork = network;
     workload.start();
+    watchers.start();
     for (const strike of scenario.strikes) {
       world.clock.schedule(() => {
         if (phase !== 'faults') return;
@@ -104,7 +107,7 @@ const run = (options: RunOptions): RunResult => {
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
-    settle(stepper, workload, scenario, paths, digest);
+    settle(stepper, workload, watchers, scenario, paths, digest);
     enter('end');
     stopAll(stepper);
   } catch (error) {

@@ -26,6 +26,8 @@ export const INVARIANTS = {
   'expired is invisible': 'no read shows a value expired by the clock of the node that answers',
   'nothing is hidden': 'a read shows every value it knows of that cannot have expired',
   'scans are complete': 'a key with an applied value that stays is in every later scan',
+  'watchers never go back': 'between two resets, no state of a key follows a newer one',
+  'watchers catch up': 'once the faults end, every watcher holds what a get returns',
   'no item lost': 'a merge function keeps every item until a write that saw it takes it out',
   'no item returns': 'what was taken out stays out, whatever is merged later',
   'mergers answer':
@@ -38,7 +40,8 @@ export const INVARIANTS = {
   'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',
-  'nothing is left running': 'a stopped node has no timer and nothing unwritten',
+  'nothing is left running':
+    'a stopped node has no timer and nothing unwritten, and an ended watch leaves no subscription',
   'calm reads succeed': 'with all nodes back every key can be read',
   progress: 'clients get answers, and once the faults end everything settles in time',
   'no crash': 'no actor crashes, no message is malformed, nothing throws',
