@@ -16,6 +16,7 @@ export type {
   RangeBounds,
   RangeOptions,
   ScanOptions,
+  SiteReadOptions,
   UpdateOptions,
   ValueInput,
   WatchGroupOptions,

@@ -8,6 +8,7 @@ import type { Components } from './components.ts';
 import { clientHandler } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
+import { siteWelcome } from './client-api/site-welcome.ts';
 import { siteRefusal } from './coordinator/refusals.ts';
 
 export type Clients = {
@@ -30,6 +31,8 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     openWatch: (request, reply) => components.watches.open(request, reply),
     cluster: () => map.cluster,
     siteRefusal: () => siteRefusal(map.ring),
+    siteWelcome: (isRefusing) =>
+      siteWelcome(map, { site: map.ring.siteNameOf(self) ?? parts.place?.site, isRefusing }),
     ring: () => ringReply(map, { ...config, prefixDefaults }),
     traced: watch?.traced.bind(watch),
   });

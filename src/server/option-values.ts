@@ -1,6 +1,6 @@
 /** Reads the options of `startNode` as leniently as flags: `'INFO'`, `'localhost:7400'`, `'~/data'`. */
 import { isUnexpanded, userPath } from '../adapters/user-path.ts';
-import { parseSiteN } from '../core/input/site-n.ts';
+import { parseSiteN } from '../node/config/site-n.ts';
 import { parseBoolean, parseChoice, parseList } from '../core/input/words.ts';
 import { checkOptions } from './node-options.ts';
 import type { NodeOptions } from './node-options.ts';

@@ -87,6 +87,7 @@ export type GetRequest = {
   readonly strict: boolean;
   /** Absent: the get fails unless R answers count. */
   readonly degraded?: Degradation | undefined;
+  /** `all`: R answers are needed in every site. Absent: in this node's. */
   readonly scope?: PutCommand['scope'];
   readonly timeoutMs: number;
   /** Absent: the default of the key's prefix. */
@@ -192,8 +193,12 @@ export type WelcomeReply = {
   /** `keyBytesMax`, `valueBytesMax`, `contextBytesMax`, `inFlightMax`, … */
   readonly limits: Readonly<Record<string, number>>;
   readonly ringVersion: number;
-  /** Where clients reach this and other nodes, `ws://host:port`; may be empty. */
+  /** Where clients reach this and the other nodes of its site, `ws://host:port`; may be empty. */
   readonly addresses: readonly string[];
+  /** Absent in a cluster that names no site. */
+  readonly site?: string;
+  /** Only together with `site`: this node takes no gets and puts now. */
+  readonly refusing?: true;
   /** The time, ms since the epoch; absent unless most nodes agree on it. */
   readonly nowMs?: number | undefined;
 };

@@ -101,8 +101,14 @@ const fieldsOf = (
 ): readonly unknown[] => {
   switch (reply.type) {
     case 'welcome': {
-      const { version, node, cluster, limits, ringVersion, addresses, nowMs } = reply;
-      const options = { addresses, ...(nowMs === undefined ? {} : { now: BigInt(nowMs) }) };
+      const { version, node, cluster, limits, ringVersion, addresses, nowMs, site, refusing } =
+        reply;
+      const options = {
+        addresses,
+        ...(nowMs === undefined ? {} : { now: BigInt(nowMs) }),
+        ...(site !== undefined && { site }),
+        ...(refusing && { refusing }),
+      };
       return [OPS.welcome, id, version, node, cluster, limits, ringVersion, options];
     }
     case 'status-is':
@@ -247,7 +253,8 @@ const replicaOf = (fields: Fields): ReplicaReplyToClient => {
 /** Undefined for an unknown op; throws CoterieError on a wrong shape. */
 const replyOf = (fields: Fields): ServerReply | undefined => {
   switch (uintOf(fields[0])) {
-    case OPS.welcome:
+    case OPS.welcome: {
+      const { now, site, refusing } = optionsAt(fields, 7);
       return {
         type: 'welcome',
         version: uintAt(fields, 2, 'the version'),
@@ -255,8 +262,11 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
         cluster: textAt(fields, 4, 'the cluster'),
         limits: limitsOf(mapAt(fields, 5, 'the limits')),
         ...whereaboutsAt(fields, 6),
-        nowMs: uintOf(optionsAt(fields, 7)['now']),
+        nowMs: uintOf(now),
+        ...(typeof site === 'string' && { site }),
+        ...(refusing === true && { refusing }),
       };
+    }
     case OPS.value: {
       const { node, degraded } = optionsAt(fields, 5);
       return {

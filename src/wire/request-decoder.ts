@@ -191,8 +191,10 @@ const readShared = (options: Options, into: Draft<GetRequest> | Draft<PutRequest
   if (options['lww'] !== undefined) {
     into.mode = flagOf(options, 'lww') ? 'last-write-wins' : 'causal';
   }
+  const { scope, traceparent } = options;
+  if (scope === 'site' || scope === 'all') into.scope = scope;
+  else if (scope !== undefined) throw badArgument('the option scope', 'site or all', scope);
   // Never a reason to refuse a request.
-  const { traceparent } = options;
   if (typeof traceparent === 'string' && traceparent.length <= TRACEPARENT_MAX) {
     into.traceparent = traceparent;
   }
@@ -255,9 +257,10 @@ const watchGroupOf = (fields: Fields, limits: RequestLimits): WatchGroupRequest 
   return { type: 'watch-group', group, range, ...termsOf(group, options, limits) };
 };
 
-/** The options of a get, for reads that degrade no further than to one owner. */
+/** The options of a get, for reads that stay in their site and degrade no further than to one owner. */
 const termsOf = (key: Key, options: Options, limits: RequestLimits) => {
-  const { r, strict, mode, timeoutMs, degraded } = getOf(key, options, limits);
+  const { r, strict, mode, timeoutMs, degraded, scope } = getOf(key, options, limits);
+  if (scope === 'all') throw badArgument('the option scope of a range or a watch', 'site', scope);
   return { r, strict, mode, timeoutMs, degraded: degraded !== undefined };
 };
 

@@ -92,13 +92,14 @@ const setOptions = (
   options: Record<string, unknown>,
   request: Partial<Pick<PutCommand, 'w' | 'dw'> & Omit<GetRequest, 'type'>>,
 ): void => {
-  const { r, w, dw, timeoutMs, strict, degraded, mode, traceparent } = request;
+  const { r, w, dw, timeoutMs, strict, degraded, scope, mode, traceparent } = request;
   if (r !== undefined) options['r'] = r;
   if (w !== undefined) options['w'] = w;
   if (dw !== undefined) options['dw'] = dw;
   if (timeoutMs !== undefined) options['timeout'] = timeoutMs;
   if (strict) options['strict'] = strict;
   if (degraded !== undefined) options['degraded'] = degraded;
+  if (scope !== undefined) options['scope'] = scope;
   if (mode !== undefined) options['lww'] = mode === 'last-write-wins';
   if (traceparent !== undefined) options['traceparent'] = traceparent;
 };

@@ -101,9 +101,11 @@ export const world = (
     seeds,
     options,
   ) => new SocketTransport(seeds, options),
+  /** `startAt`: the seed that is dialled first. `welcomeOf`: what a node adds to its welcome. */
+  { startAt = 0, welcomeOf = (_node: string): object => ({}) } = {},
 ) => {
   const clock = new FakeClock();
-  const random = fakeRandom();
+  const random = { ...fakeRandom(), integer: (bound: number) => startAt % bound };
   const dialled: NodeSide[] = [];
   const behaviour = new Map<string, Behaviour>();
   const learn: string[] = [];
@@ -120,6 +122,7 @@ export const world = (
     ringVersion: 1,
     addresses: learn,
     nowMs: clock.wallMs() + nodes.aheadMs,
+    ...welcomeOf(new URL(address).hostname),
   });
   const events = new Events();
   const transport = transportTo(seeds, {

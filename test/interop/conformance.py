@@ -135,6 +135,16 @@ async def an_empty_value_is_a_value():
 
 
 @check
+async def in_a_cluster_without_sites_all_sites_are_the_one():
+    db, key = await connect(), fresh("scope")
+    assert "site" not in db.welcome[7] and "refusing" not in db.welcome[7]
+    await db.put(Put(key, b"everywhere"), scope="all")
+    for scope in ("site", "all"):
+        assert (await db.get(key, scope=scope))[:2] == ("found", [b"everywhere"])
+    await db.close()
+
+
+@check
 async def a_key_nobody_wrote_was_never_seen():
     db = await connect()
     state, values, context = await db.get(fresh("nothing"))
@@ -331,6 +341,8 @@ async def wrong_requests_are_refused_by_name_and_the_connection_lives_on():
         ("BAD_ARGUMENT", (GET, "text", {})),
         ("BAD_ARGUMENT", (GET, key, [])),
         ("BAD_ARGUMENT", (GET, key, {"strict": 1})),
+        ("BAD_ARGUMENT", (GET, key, {"scope": "everywhere"})),
+        ("BAD_ARGUMENT", (RANGE, key, {"scope": "all"})),
         ("BAD_QUORUM", (GET, key, {"r": 0})),
         ("BAD_QUORUM", (GET, key, {"r": 4})),
         ("BAD_QUORUM", (GET, key, {"r": 1.5})),

@@ -48,6 +48,7 @@ cddl('is obeyed by whatever put the codec writes', () => {
     w: fc.integer({ min: 1, max: 9 }),
     dw: fc.integer({ min: 0, max: 9 }),
     strict: fc.boolean(),
+    scope: fc.constantFrom('site', 'all'),
     timeoutMs: fc.integer({ min: 1, max: 600_000 }),
   });
   fc.assert(

@@ -373,6 +373,7 @@ const putRequest = fc.record(
     w: fc.integer({ min: 1, max: 9 }),
     dw: fc.integer({ min: 0, max: 9 }),
     strict: fc.boolean(),
+    scope: fc.constantFrom('site', 'all'),
     timeoutMs: fc.integer({ min: 1, max: 600_000 }),
   },
   {
@@ -514,6 +515,8 @@ const REFUSALS: readonly (readonly [string, unknown, number, ErrorCode, RegExp])
   ['a timeout that is no number', get({ timeout: NaN }), 8, 'BAD_TIMEOUT', /found NaN/],
   ['a timeout beyond the largest', get({ timeout: 600_001 }), 8, 'BAD_TIMEOUT', /600001/],
   ['strict = 1', get({ strict: 1 }), 8, 'BAD_ARGUMENT', /option strict/],
+  ['scope = "eu"', get({ scope: 'eu' }), 8, 'BAD_ARGUMENT', /option scope/],
+  ['a range of all sites', [14, 8, bytes('g'), { scope: 'all' }], 8, 'BAD_ARGUMENT', /scope/],
   ['lww = "yes"', put({ 8: { lww: 'yes' } }), 8, 'BAD_ARGUMENT', /option lww/],
   [
     'a missing value [bad input 11b]',

@@ -1,12 +1,13 @@
 /** `coterie get`, `put`, `delete` and `scan`. */
 import { fstatSync } from 'node:fs';
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { CoterieError, connect } from '../../client/index.ts';
 import type { Applied, Client, ConnectOptions, Values } from '../../client/index.ts';
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../../core/base/ids.ts';
 import { parseNodeAddress } from '../../core/input/addresses.ts';
-import { parseList } from '../../core/input/words.ts';
+import { parseChoice, parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import {
@@ -29,6 +30,7 @@ type DataFlags = KeyFlags & {
   readonly dw?: number;
   readonly timeout?: number;
   readonly strict?: boolean;
+  readonly scope?: 'site' | 'all';
   readonly degraded?: boolean;
   readonly context?: string;
   readonly ifAbsent?: boolean;
@@ -54,6 +56,7 @@ export const addDataCommands = (program: Command): void => {
     )
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
+    .addOption(scopeOption())
     .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
     .option(
       '--raw',
@@ -184,6 +187,16 @@ const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
   }
 };
 
+const scopeOption = (): Option =>
+  new Option(
+    '--scope <scope>',
+    'site: the quorum is needed in the site of the asked node (default); all: in every site',
+  ).argParser((text) => {
+    const scope = parseChoice(text, ['site', 'all']);
+    if (scope === undefined) throw usage(`--scope: expected site or all, found ${text}`);
+    return scope;
+  });
+
 const writeOptions = (command: Command): Command =>
   command
     .addOption(sortOption())
@@ -191,6 +204,7 @@ const writeOptions = (command: Command): Command =>
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
+    .addOption(scopeOption())
     .option(
       '--lww',
       'last write wins: replace values with an older timestamp instead of keeping siblings',
@@ -201,8 +215,18 @@ const writeOptions = (command: Command): Command =>
       'replace the values that an earlier get --json returned with this context',
     );
 
-const putOptions = ({ w, dw, strict, lww, ttl, ifAbsent, ifContext, context }: DataFlags) => ({
-  ...{ w, dw, strict, ifAbsent, ifContext, lastWriteWins: lww, ttlMs: ttl },
+const putOptions = ({
+  w,
+  dw,
+  strict,
+  scope,
+  lww,
+  ttl,
+  ifAbsent,
+  ifContext,
+  context,
+}: DataFlags) => ({
+  ...{ w, dw, strict, scope, ifAbsent, ifContext, lastWriteWins: lww, ttlMs: ttl },
   context: context === undefined ? undefined : contextFrom(context),
 });
 
@@ -218,7 +242,12 @@ const takenAsTyped = (text: string): string =>
 
 /** Reads the key as typed. If that holds nothing, the key that `scan` prints like it answers. */
 const readKey = async (client: Client, text: string, flags: DataFlags): Promise<Values> => {
-  const options = { r: flags.r, strict: flags.strict, degraded: flags.degraded };
+  const options = {
+    r: flags.r,
+    strict: flags.strict,
+    scope: flags.scope,
+    degraded: flags.degraded,
+  };
   const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
   if (printed === undefined) return client.get(keyOrRowFrom(text, flags), options);
   if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);

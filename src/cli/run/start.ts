@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { startNode } from '../../index.ts';
 import type { NodeOptions, RunningNode } from '../../index.ts';
 import type { ProcessHost, ProcessState } from '../../inspector/data/records.ts';
-import { parseSiteN } from '../../core/input/site-n.ts';
+import { parseSiteN } from '../../node/config/site-n.ts';
 import { parseFounders } from '../../core/ring/members.ts';
 import type { LOG_LEVELS } from '../../node/config/options.ts';
 import { configFrom } from '../../node/config/settings.ts';

@@ -36,11 +36,12 @@ import type {
   PutOptions,
   RangeOptions,
   ScanOptions,
+  SiteReadOptions,
   UpdateOptions,
   WatchGroupOptions,
   WriteOptions,
 } from './options.ts';
-import { checkEntry, checkOperationOptions } from './option-checks.ts';
+import { checkEntry, checkOneSite, checkOperationOptions } from './option-checks.ts';
 import { ORDERED_WRITES, OrderedWrites } from './ordered-writes.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
@@ -240,6 +241,7 @@ export class Client {
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Uint8Array, void, void> {
     checkOperationOptions(options);
+    checkOneSite(options);
     const { partition: only, pageSize: limit = 1000, groups = false } = options;
     const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
     const length = only === undefined ? (await this.ring(options)).partitions : 1;
@@ -264,7 +266,7 @@ export class Client {
    * client is closed. It may skip states, and never goes back except to one marked `reset`. Once it
    * has begun it outlasts lost nodes and connections. The options of a get apply to its first read.
    */
-  watch(key: KeyInput, options: GetOptions = {}): AsyncGenerator<WatchedValues, void, void> {
+  watch(key: KeyInput, options: SiteReadOptions = {}): AsyncGenerator<WatchedValues, void, void> {
     return watchKey(this.#executor, keyOf(key), options);
   }
 

@@ -49,6 +49,7 @@ export class Executor {
   readonly #retriesMax: number;
   readonly #quorumRetriesMax: number;
   readonly #drainMs: number;
+  readonly #scope: ClientOptions['scope'];
   readonly #budget: RetryBudget;
   readonly #heed: ClientParts['heed'];
   readonly #closers = new Set<() => void>();
@@ -67,6 +68,7 @@ export class Executor {
     this.#retriesMax = options.retriesMax ?? RETRIES_MAX;
     this.#quorumRetriesMax = options.quorumRetriesMax ?? this.#retriesMax;
     this.#drainMs = options.drainMs ?? DRAIN_MS;
+    this.#scope = options.scope;
     this.#budget = new RetryBudget(parts.clock.monotonicMs());
     this.#heed = parts.heed;
   }
@@ -77,7 +79,9 @@ export class Executor {
     const { timeoutMs, signal } = options;
     if (signal) this.#heed?.(signal);
     const ms = timeoutMs === undefined ? this.#timeoutMs : checkedTimeoutMs(timeoutMs);
-    return { deadlineMs: this.clock.monotonicMs() + ms, ...options };
+    const timed = { deadlineMs: this.clock.monotonicMs() + ms, ...options };
+    if (this.#scope !== undefined) (timed as { scope?: unknown }).scope ??= this.#scope;
+    return timed;
   }
 
   /** Runs one operation, of one or more requests. */

@@ -41,6 +41,8 @@ const oneOf = (...words: readonly string[]): Expected => [
   (value) => words.includes(value as string),
 ];
 
+const SCOPE = oneOf('site', 'all');
+
 const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   name: TEXT,
   token: TEXT,
@@ -53,6 +55,7 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   retriesMax: number(0),
   quorumRetriesMax: number(0),
   session: FLAG,
+  scope: SCOPE,
   drainMs: number(0, DELAY_MS_MAX),
 };
 
@@ -65,6 +68,7 @@ const OF_OPERATIONS: Readonly<
 > = {
   timeoutMs: CHECKED_WHERE_USED,
   strict: FLAG,
+  scope: SCOPE,
   signal: SIGNAL,
   traceparent: TEXT,
   lastWriteWins: FLAG,
@@ -111,11 +115,18 @@ const checkBy =
 export const checkConnectOptions = checkBy(OF_CONNECT);
 export const checkOperationOptions = checkBy(OF_OPERATIONS);
 
+/** Throws CoterieError BAD_ARGUMENT: who asks for all sites must not get the answer of one. */
+export const checkOneSite = (options: object): void => {
+  const { scope } = options as PutOptions;
+  if (scope === 'all') throw badArgument('the scope of a range, a scan or a watch', 'site', scope);
+};
+
 const OF_ALL_PUTS = [
   'ttlMs',
   'writtenAtMs',
   'w',
   'dw',
+  'scope',
   'lastWriteWins',
   'ifAbsent',
   'ifContext',

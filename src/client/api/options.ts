@@ -10,7 +10,16 @@ export type OperationOptions = {
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
   readonly traceparent?: string | undefined;
 };
-export type GetOptions = OperationOptions & {
+export type ScopeOptions = {
+  /**
+   * `all`: the quorum is needed in every site, so the call waits for the farthest and fails while
+   * one is cut off. Default: the client's, or else `site`, the site that the client talks to.
+   */
+  readonly scope?: 'site' | 'all' | undefined;
+};
+export type GetOptions = SiteReadOptions & ScopeOptions;
+/** Of reads that stay in the client's site: ranges and watches. */
+export type SiteReadOptions = OperationOptions & {
   /** Return only the newest sibling by the writers' clocks; default: as the key's prefix says. */
   readonly lastWriteWins?: boolean | undefined;
   /** Replicas that must answer; default: the cluster's R. */
@@ -18,26 +27,27 @@ export type GetOptions = OperationOptions & {
   /** `false`: fail rather than answer from fewer than R replicas while owners are down. */
   readonly degraded?: boolean | undefined;
 };
-export type PutOptions = OperationOptions & {
-  /** Replicas that must have it; default: the cluster's W. */
-  readonly w?: number | undefined;
-  /** How many of them must have it on disk; 0 waits for none. */
-  readonly dw?: number | undefined;
-  /** Replace all that is older by the writers' clocks, seen or not, instead of keeping siblings. */
-  readonly lastWriteWins?: boolean | undefined;
-  /**
-   * Time of the write, ms since 1970, rounded down. It matters where the newest wins or a prefix
-   * gives a time-to-live. Default: when it is sent, by this machine's clock, or the nodes' if that
-   * is far off. At most an hour ahead; a put dated back by more than 10 minutes cannot be retried.
-   */
-  readonly writtenAtMs?: number | undefined;
-  /** Lifetime of the value once sent, ms; `Infinity`: for ever, whatever the key's prefix says. */
-  readonly ttlMs?: number | undefined;
-  /** Refuse (CONDITION_NOT_MET) if there is a value. No lock: two may succeed, as siblings. */
-  readonly ifAbsent?: boolean | undefined;
-  /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. No lock either. */
-  readonly ifContext?: boolean | undefined;
-};
+export type PutOptions = OperationOptions &
+  ScopeOptions & {
+    /** Replicas that must have it; default: the cluster's W. */
+    readonly w?: number | undefined;
+    /** How many of them must have it on disk; 0 waits for none. */
+    readonly dw?: number | undefined;
+    /** Replace all that is older by the writers' clocks, seen or not, instead of keeping siblings. */
+    readonly lastWriteWins?: boolean | undefined;
+    /**
+     * Time of the write, ms since 1970, rounded down. It matters where the newest wins or a prefix
+     * gives a time-to-live. Default: when it is sent, by this machine's clock, or the nodes' if that
+     * is far off. At most an hour ahead; a put dated back by more than 10 minutes cannot be retried.
+     */
+    readonly writtenAtMs?: number | undefined;
+    /** Lifetime of the value once sent, ms; `Infinity`: for ever, whatever the key's prefix says. */
+    readonly ttlMs?: number | undefined;
+    /** Refuse (CONDITION_NOT_MET) if there is a value. No lock: two may succeed, as siblings. */
+    readonly ifAbsent?: boolean | undefined;
+    /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. No lock either. */
+    readonly ifContext?: boolean | undefined;
+  };
 export type WriteOptions = PutOptions & {
   /** What earlier gets or puts of this key returned. Without it a put overwrites nothing. */
   readonly context?: Uint8Array | readonly Uint8Array[] | undefined;
@@ -61,7 +71,7 @@ export type RangeBounds = {
   /** Only sort keys that begin with it. */
   readonly prefix?: KeyPart | undefined;
 };
-export type RangeOptions = GetOptions &
+export type RangeOptions = SiteReadOptions &
   RangeBounds & {
     /** From the highest sort key to the lowest. The bounds mean the same. */
     readonly reverse?: boolean | undefined;
@@ -72,7 +82,7 @@ export type RangeOptions = GetOptions &
     /** Rows asked for at a time, 1–1,000. Each page has the whole `timeoutMs`. */
     readonly pageSize?: number | undefined;
   };
-export type WatchGroupOptions = GetOptions & RangeBounds;
+export type WatchGroupOptions = SiteReadOptions & RangeBounds;
 export type DeleteRangeOptions = RangeOptions & Pick<PutOptions, 'w' | 'dw'>;
 export type UpdateOptions = PutOptions & GetOptions;
 /** Merges two or more siblings, in no particular order, into one value. */
@@ -93,6 +103,8 @@ export type Applied = {
 };
 
 export type ClientOptions = {
+  /** Default `scope` of gets and writes. Ranges, scans and watches always stay in their site. */
+  readonly scope?: ScopeOptions['scope'];
   /** Default deadline of an operation, ms. */
   readonly timeoutMs?: number | undefined;
   /**

@@ -15,7 +15,7 @@ import { bytesOfPart } from './inputs.ts';
 import type { KeyPart } from './inputs.ts';
 import { planOfPuts } from './many-plans.ts';
 import { runMany } from './many.ts';
-import { checkOperationOptions } from './option-checks.ts';
+import { checkOneSite, checkOperationOptions } from './option-checks.ts';
 import type { DeleteRangeOptions, RangeOptions } from './options.ts';
 import type { Reader } from './reader.ts';
 import { expected } from './requests.ts';
@@ -57,6 +57,7 @@ export const groupRangeOf = (name: KeyPart, options: RangeOptions): GroupRange =
     throw badArgument('pageSize', `1 to ${RANGE_LIMIT_MAX}`, pageSize);
   }
   const group = checkedGroup(bytesOfPart(name, 'a group'));
+  checkOneSite(options);
   const [from, to, prefix] = (['from', 'to', 'prefix'] as const).map((bound) =>
     options[bound] === undefined ? undefined : bytesOfPart(options[bound], bound),
   );
@@ -142,7 +143,7 @@ export class Ranges {
   /** In a session, a row that is behind what the client has seen is read as a get would. */
   #readAgain(key: Key, options: RangeOptions): Promise<Values> {
     return this.#executor.whole(options, (timed) =>
-      this.#reader.read(this.#reader.newGet(key, timed, undefined), timed),
+      this.#reader.read(this.#reader.newGet(key, { ...timed, scope: undefined }, undefined), timed),
     );
   }
 

@@ -12,7 +12,7 @@ export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
 /** `downTo`: how far the get may degrade, unless its options forbid it (RULES A13). */
 export const newGet = (
   key: Key,
-  { r, strict = false, degraded, lastWriteWins, traceparent }: GetOptions,
+  { r, strict = false, degraded, scope, lastWriteWins, traceparent }: GetOptions,
   downTo: GetRequest['degraded'],
 ) => ({
   type: 'get' as const,
@@ -20,6 +20,7 @@ export const newGet = (
   strict,
   r,
   degraded: degraded === false || strict || r !== undefined ? undefined : downTo,
+  scope,
   mode: modeOf(lastWriteWins),
   traceparent,
 });

@@ -2,7 +2,12 @@
 import type { Codec } from '../datatypes/codecs.ts';
 import type { Applied, Client, GetOptions, UpdateOptions, WriteOptions } from './client.ts';
 import type { KeyInput, KeyPart } from './inputs.ts';
-import type { DeleteRangeOptions, RangeOptions, WatchGroupOptions } from './options.ts';
+import type {
+  DeleteRangeOptions,
+  RangeOptions,
+  SiteReadOptions,
+  WatchGroupOptions,
+} from './options.ts';
 import { withCursor } from './ranges.ts';
 import type { Range } from './ranges.ts';
 import type { Values } from './values.ts';
@@ -51,7 +56,7 @@ export class TypedClient<T> {
   /** Like `Client.watch`, with the siblings of each state decoded. */
   watch(
     key: KeyInput,
-    options: GetOptions = {},
+    options: SiteReadOptions = {},
   ): AsyncGenerator<TypedValues<T> & { readonly reset: boolean }, void, void> {
     const states = this.#client.watch(key, options);
     return mapped(states, (state) => ({ ...this.#typed(state), reset: state.reset }));

@@ -5,7 +5,8 @@ import type { Key } from '../../core/base/ids.ts';
 import type { ChangedRow, ChangesReply, ValueReply } from '../../wire/client-messages.ts';
 import type { Executor } from './executor.ts';
 import type { KeyPart } from './inputs.ts';
-import type { GetOptions, RangeOptions, WatchGroupOptions } from './options.ts';
+import { checkOneSite } from './option-checks.ts';
+import type { RangeOptions, SiteReadOptions, WatchGroupOptions } from './options.ts';
 import { Row, groupRangeOf } from './ranges.ts';
 import { newGet } from './requests.ts';
 import { Values } from './values.ts';
@@ -33,7 +34,8 @@ export type GroupChange<R = Row> =
 const replyOf = (row: ChangedRow, { node, degraded }: ChangesReply): ValueReply =>
   ({ ...row, type: 'value', node, degraded }) as ValueReply;
 
-const termsOf = (key: Key, options: GetOptions) => {
+const termsOf = (key: Key, options: SiteReadOptions) => {
+  checkOneSite(options);
   const { r, strict, degraded, mode } = newGet(key, options, 'one-owner');
   return { r, strict, mode, degraded: degraded !== undefined };
 };
@@ -41,7 +43,7 @@ const termsOf = (key: Key, options: GetOptions) => {
 export const watchKey = (
   executor: Executor,
   key: Key,
-  options: GetOptions,
+  options: SiteReadOptions,
 ): AsyncGenerator<WatchedValues, void, void> => {
   const request = { type: 'watch', key, ...termsOf(key, options) } as const;
   return keepWatching(

@@ -58,7 +58,7 @@ export class Writer {
   /** A put as all its tries repeat it: one id, one time. */
   newPut(key: Key, value: Uint8Array | 'tombstone', options: WriteOptions): NewPut {
     const { context, w, dw, strict = false, lastWriteWins, traceparent } = options;
-    const { ifAbsent, ifContext } = options;
+    const { ifAbsent, ifContext, scope } = options;
     const put: NewPut = {
       type: 'put',
       key,
@@ -70,6 +70,7 @@ export class Writer {
       onlyIf: ifAbsent ? 'absent' : ifContext ? 'seen' : undefined,
       w,
       dw,
+      scope,
       traceparent,
       ...timesOf(options, 0),
     };

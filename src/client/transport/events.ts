@@ -6,6 +6,8 @@ export type ClientEvent =
       readonly type: 'connected';
       readonly address: string;
       readonly node: string;
+      /** The node's site; absent in a cluster that names none. */
+      readonly site?: string;
       /** The node's time, ms since 1970, if most nodes agree on it. */
       readonly nowMs: number | undefined;
     }
@@ -15,6 +17,8 @@ export type ClientEvent =
   | { readonly type: 'going-away'; readonly address: string }
   /** A node failed so often in a row that the client leaves it alone for a while. */
   | { readonly type: 'breaker-opened'; readonly address: string; readonly forMs: number }
+  /** Requests go to another site from now on, which may not have the latest writes yet. */
+  | { readonly type: 'site-changed'; readonly site: string; readonly from: string }
   | { readonly type: 'ring-changed'; readonly ringVersion: number }
   /** Try number `attempt` of an operation failed, but another may succeed. */
   | { readonly type: 'retrying'; readonly attempt: number; readonly code: string }

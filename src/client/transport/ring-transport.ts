@@ -87,7 +87,8 @@ export class RingTransport implements Transport {
   #ring: RingReply | undefined;
   /** When to ask for the ring next, unless a change is announced first, on the monotonic clock. */
   #askAtMs = -Infinity;
-  #asking: 'ring' | 'nothing' = 'nothing';
+  /** Gives up the request for the ring that is under way. */
+  #giveUpAsking: (() => void) | undefined;
   #prunedAtMs = -Infinity;
   #hedges = HEDGES_MAX;
   #state: 'open' | 'closed' = 'open';
@@ -98,6 +99,7 @@ export class RingTransport implements Transport {
     this.#timers = new Timers(options.clock);
     this.#breakers = new Breakers(options.clock, options.events);
     options.events?.on((event) => {
+      if (event.type === 'site-changed') this.#forgetRing();
       if (event.type === 'ring-changed' && event.ringVersion > (this.#ring?.ringVersion ?? 0)) {
         this.#askForRing();
       }
@@ -120,7 +122,9 @@ export class RingTransport implements Transport {
     // The request may have to wait there, so it is not built yet: it counts as sent once it is.
     if (owners.length === 0) return this.#servers.request(build, ended, part, key, silent);
     const request = build() as GetRequest | PutRequest;
-    return request.type === 'get' && this.#options.gets === 'client' && silent === undefined
+    // Only nodes ask other sites.
+    const isHere = this.#options.gets === 'client' && request.scope !== 'all';
+    return request.type === 'get' && isHere && silent === undefined
       ? this.#get(request, owners, ended)
       : this.#toOwner(request, owners, ended);
   }
@@ -273,21 +277,34 @@ export class RingTransport implements Transport {
     return this.#ring!.prefixes.some((prefix) => key.startsWith(prefix));
   }
 
+  /** Each site has a ring of its own, with its own versions. */
+  #forgetRing(): void {
+    this.#giveUpAsking?.();
+    this.#ring = undefined;
+    this.#askAtMs = -Infinity;
+    const peers = [...this.#peers.values()];
+    this.#peers.clear();
+    for (const { connection } of peers) {
+      if (connection.wasReady) connection.leave();
+      else connection.close();
+    }
+  }
+
   #askForRing(): void {
-    if (this.#asking === 'ring' || this.#state === 'closed') return;
-    this.#asking = 'ring';
+    if (this.#giveUpAsking !== undefined || this.#state === 'closed') return;
     const { clock } = this.#options;
     this.#askAtMs = clock.monotonicMs() + RING_PAUSE_MS;
     const done = (reply?: FinalReply): void => {
       clock.clearTimeout(timer);
-      this.#asking = 'nothing';
+      this.#giveUpAsking = undefined;
       if (reply?.type === 'ring-is' && this.#state === 'open') this.#adopt(reply);
     };
     // First, because the request may end within its call.
-    const timer = clock.setTimeout(() => {
+    this.#giveUpAsking = () => {
       call.cancel();
       done();
-    }, RING_TIMEOUT_MS);
+    };
+    const timer = clock.setTimeout(this.#giveUpAsking, RING_TIMEOUT_MS);
     const call = this.#servers.request(
       () => ({ type: 'ring' }),
       (ending) => done(ending.type === 'replied' ? ending.reply : undefined),

@@ -6,18 +6,26 @@
  *
  * A node that is silent, or answers degraded, may be cut off from the others. Then another is
  * dialled; once that one welcomes, it takes all new requests, and the first only finishes its own.
+ *
+ * All of this happens within one site, which site-choice.ts picks.
  */
 import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { Line } from '../../core/collections/line.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import type { FinalReply, HandledRequest, PartReply } from '../../wire/client-messages.ts';
+import type {
+  FinalReply,
+  HandledRequest,
+  PartReply,
+  WelcomeReply,
+} from '../../wire/client-messages.ts';
 import { KnownCluster } from './known-cluster.ts';
-import { NodeConnection, checkedAddresses, isAddress } from './node-connection.ts';
+import { NodeConnection, checkedAddresses } from './node-connection.ts';
 import type { ConnectionOptions } from './node-connection.ts';
 import { jitteredMs } from './operation.ts';
 import { Breakers } from './restraint.ts';
+import { SiteChoice } from './site-choice.ts';
 import type { Call, Ending, Transport } from './transport.ts';
 
 export type SocketTransportOptions = ConnectionOptions & {
@@ -36,6 +44,8 @@ const QUEUE_MAX = 10_000;
 const BESIDE_MS = 500;
 /** How often a degraded answer makes the client try another node. */
 const DEGRADED_MOVE_EVERY_MS = 2000;
+/** After so many failed or unanswered dials, the client looks at other sites too. */
+const SEARCH_AFTER_DIALS = 3;
 /** Close code of a node that refuses our token, or wants one. */
 const UNAUTHORIZED = 4401;
 
@@ -54,9 +64,7 @@ type Waiting = {
 export class SocketTransport implements Transport {
   readonly knownCluster: KnownCluster;
   readonly #options: SocketTransportOptions;
-  readonly #seeds: readonly string[];
-  /** The seeds, and the addresses the nodes told last. */
-  #addresses: readonly string[];
+  readonly #sites: SiteChoice;
   readonly #waiting = new Line<Waiting>();
   /** Speculative retries that wait for another node than the current one. */
   readonly #speculative = new Line<Waiting>();
@@ -89,11 +97,14 @@ export class SocketTransport implements Transport {
     const seeds = checkedAddresses(addresses);
     this.#options = options;
     this.knownCluster = new KnownCluster(options.cluster);
-    this.#seeds = seeds;
-    this.#addresses = seeds;
+    this.#sites = new SiteChoice(seeds, {
+      ...options,
+      knownCluster: this.knownCluster,
+      isConnected: () => this.#current !== undefined,
+      chosen: (address) => this.#moveTo(address),
+    });
     this.#breakers = new Breakers(options.clock, options.events);
-    // Start anywhere, so that clients with equal seeds spread over the nodes.
-    this.#last = seeds.at(options.random.integer(seeds.length) - 1);
+    this.#startAnywhere();
   }
 
   request(
@@ -144,8 +155,29 @@ export class SocketTransport implements Transport {
   close(): void {
     this.#state = 'closed';
     this.#endPause();
+    this.#sites.stop();
     for (const connection of this.#connections) connection.close();
     this.#endWaiting({ type: 'closed' });
+  }
+
+  get #addresses(): readonly string[] {
+    return this.#sites.addresses;
+  }
+
+  /** So that clients with equal seeds spread over the nodes. */
+  #startAnywhere(): void {
+    const all = this.#addresses;
+    this.#last = all.at(this.#options.random.integer(all.length) - 1);
+  }
+
+  /** Goes on in the site that was just chosen, where a node has answered at `address`. */
+  #moveTo(address: string | undefined): void {
+    this.#current?.leave();
+    this.#startAnywhere();
+    this.#home = address;
+    // So the first dial goes to any of its nodes, and the second to that one.
+    this.#failures = 1;
+    this.#sendLater(0);
   }
 
   #endWaiting(ending: Ending): void {
@@ -246,14 +278,23 @@ export class SocketTransport implements Transport {
   }
 
   #dial(): void {
+    const dials = this.#failures + this.#dialled.length;
+    if (this.#current === undefined && dials >= SEARCH_AFTER_DIALS) this.#sites.search();
     const address = this.#choose();
     if (address === undefined) return;
+    let greeting: WelcomeReply;
     if (address !== this.#home && this.#current === undefined) this.#tried.add(address);
     const connection: NodeConnection = new NodeConnection({
       ...this.#options,
       address,
       knownCluster: this.knownCluster,
       ready: (welcome) => {
+        greeting = welcome;
+        if (!this.#sites.admits(address, welcome)) {
+          connection.close();
+          if (this.#current === undefined) this.#redialSoon();
+          return;
+        }
         const before = this.#current;
         // One node may have several addresses.
         if (before?.node === welcome.node) return connection.close();
@@ -267,12 +308,12 @@ export class SocketTransport implements Transport {
         this.#failures = 0;
         this.#problem = undefined;
         this.#tried.clear();
-        const { node, nowMs } = welcome;
-        this.#options.events?.emit({ type: 'connected', address, node, nowMs });
-        this.#learn(welcome.addresses);
+        const { node, site, nowMs } = welcome;
+        const inSite = site !== undefined && { site };
+        this.#options.events?.emit({ type: 'connected', address, node, ...inSite, nowMs });
         this.#sendWaiting();
       },
-      moved: (addresses) => this.#learn(addresses),
+      moved: (addresses) => this.#sites.learn(greeting, addresses),
       leaving: () => {
         if (this.#current !== connection) return;
         this.#current = undefined;
@@ -344,23 +385,16 @@ export class SocketTransport implements Transport {
     if (this.#pause !== undefined) this.#options.clock.clearTimeout(this.#pause);
     this.#pause = undefined;
   }
-
-  #learn(addresses: readonly string[]): void {
-    // Older nodes send no addresses with their pushes: keep those we know.
-    if (this.#options.addresses === 'given' || addresses.length === 0) return;
-    this.#addresses = [...new Set([...this.#seeds, ...addresses.filter(isAddress)])];
-  }
 }
 
 type Verdict = 'served' | 'degraded' | 'failed';
 
 /**
  * Whether an answer shows that the node serves. QUORUM_NOT_MET does not, nor does a degraded
- * answer: the node may be the one that is cut off.
+ * answer: the node may be the one that is cut off. A quorum that only other sites lack does.
  */
 export const verdictOn = (reply: FinalReply): Verdict => {
   if ('degraded' in reply && reply.degraded === true) return 'degraded';
-  return reply.type === 'failed' && /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code)
-    ? 'failed'
-    : 'served';
+  if (reply.type !== 'failed' || 'sites' in reply.details) return 'served';
+  return /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code) ? 'failed' : 'served';
 };

@@ -38,6 +38,7 @@ import type { NodeState, Status } from '../telemetry/status.ts';
 import { GROUPS } from '../../core/ring/features.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { requestNeedsGroups } from '../membership/group-messages.ts';
+import type { SiteWelcome } from './site-welcome.ts';
 
 export type ClientHandlerParts = {
   readonly self: NodeId;
@@ -45,6 +46,7 @@ export type ClientHandlerParts = {
   readonly state: () => NodeState;
   /** Why this node's site takes no requests, if so. */
   readonly siteRefusal: () => FailedReply | undefined;
+  readonly siteWelcome: (isRefusing: boolean) => SiteWelcome;
   readonly router: Router;
   readonly scans: Scans;
   readonly ranges: Ranges;
@@ -63,7 +65,8 @@ export type ClientHandlerParts = {
 
 export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
   welcome: () => {
-    const { ringVersion, nodes } = parts.ring();
+    const { ringVersion } = parts.ring();
+    const refusal = stateRefusal(parts.state()) ?? parts.siteRefusal();
     return {
       node: parts.self,
       cluster: parts.cluster(),
@@ -77,7 +80,7 @@ export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
         watchesMax: parts.config.watches.perConnectionMax,
       },
       ringVersion,
-      addresses: nodes.flatMap(({ address }) => (address === '' ? [] : [address])),
+      ...parts.siteWelcome(refusal !== undefined),
       nowMs: parts.clocks.agreedMs(),
     };
   },

@@ -6,7 +6,7 @@ import {
   parseOrigin,
   placeText,
 } from '../../core/input/addresses.ts';
-import { parseSiteN, siteNText } from '../../core/input/site-n.ts';
+import { parseSiteN, siteNText } from './site-n.ts';
 import { parseBoolean, parseList } from '../../core/input/words.ts';
 import { SITE_NAME_SHAPE, isSiteName } from '../../core/ring/sites.ts';
 

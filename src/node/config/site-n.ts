@@ -1,7 +1,7 @@
 /** Reads the N of each site as people write it: `eu=3,us=2`, or `{ eu: 3, us: 2 }`. */
-import { isSiteName } from '../ring/sites.ts';
-import { parseCount } from './quantities.ts';
-import { parseList } from './words.ts';
+import { isSiteName } from '../../core/ring/sites.ts';
+import { parseCount } from '../../core/input/quantities.ts';
+import { parseList } from '../../core/input/words.ts';
 
 export type SiteN = Readonly<Record<string, number>>;
 
