@@ -45,7 +45,6 @@ import type { Clock } from './ports/clock.ts';
 import type { SecurityFiles } from './ports/credentials.ts';
 import type { Links } from './ports/links.ts';
 import type { Storage } from './ports/storage.ts';
-import type { Trace } from './ports/trace.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 
