@@ -8,7 +8,8 @@ import { CoterieError, connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { stolenSeconds } from '../support/processes.ts';
 import { chooserOf, exponential, seeded } from '../support/random.ts';
-import { OPERATIONS, PERCENTILES, keyOf } from './jobs.ts';
+import type { Chance } from '../support/random.ts';
+import { OPERATIONS, PERCENTILES, keyOf, rowOf } from './jobs.ts';
 import type {
   ClientLimits,
   Coordination,
@@ -57,19 +58,23 @@ const REQUESTS_BETWEEN_COLLECTIONS = 20_000;
 const RECOMPILED = { requests: 3000, secondsMax: 4 };
 /** How often the delay of the generator's event loop is sampled. */
 const LOOK_MS = 5;
+/** As in YCSB's workload E. */
+const RANGE_ROWS_MAX = 100;
+const ROWS_IN_FLIGHT = 64;
 
 class Generator {
   /**
    * As byte strings. Array buffers that grow old count as external memory, and for 64 MiB of that V8
    * makes a full collection, however much room the heap has.
    */
-  readonly #contexts = new Map<string, string>();
+  readonly #contexts = new Map<number, string>();
   #clients: readonly Client[] = [];
   /** How many keys, from 0 on, were begun, and how many of them have all been answered. */
   #keys = 0;
   #written = 0;
   readonly #writtenAhead = new Set<number>();
   #valueBytes = 0;
+  #keyOf: (index: number) => string | readonly [string, string] = keyOf;
   /** Requests so far, and at the last collection. */
   #turn = 0;
   #collectedAt = 0;
@@ -95,16 +100,16 @@ class Generator {
     this.#valueBytes = valueBytes;
     await Promise.all(
       Array.from({ length: inFlight }, async () => {
-        while (next < keys) await this.#fillOne(keyOf(next++), valueBytes);
+        while (next < keys) await this.#fillOne(next++, valueBytes);
       }),
     );
   }
 
   /** Retries until a node accepts it: later measurements need every key. */
-  async #fillOne(key: string, valueBytes: number): Promise<void> {
+  async #fillOne(index: number, valueBytes: number): Promise<void> {
     for (;;) {
       try {
-        return await this.#put(key, { valueBytes, timeoutMs: 30_000, dw: 0 });
+        return await this.#put(index, { valueBytes, timeoutMs: 30_000, dw: 0 });
       } catch (error) {
         if (!(error instanceof CoterieError) || error.code !== 'OVERLOADED') throw error;
         const pauseMs = Number(error.details['retryAfterMs'] ?? 100);
@@ -131,6 +136,7 @@ class Generator {
   }
 
   async run(job: SeededJob): Promise<JobResult> {
+    if (job.mix.range > 0 && this.#keyOf !== rowOf) await this.#changeToRows(job);
     const run = new Run(job);
     this.#keys = Math.max(this.#keys, job.keys);
     this.#written = Math.max(this.#written, job.keys);
@@ -144,11 +150,11 @@ class Generator {
       if (operation !== 'insert') {
         // Only among keys that are there for sure; without inserts, those of the job.
         const index = choose(job.mix.insert > 0 ? this.#written : job.keys);
-        return run.timed(operation, intendedMs, () => this.#operate(operation, keyOf(index), job));
+        return run.timed(operation, intendedMs, () => this.#operate(operation, index, job, chance));
       }
       const index = this.#keys++;
       return run
-        .timed(operation, intendedMs, () => this.#operate(operation, keyOf(index), job))
+        .timed(operation, intendedMs, () => this.#operate(operation, index, job, chance))
         .then(() => this.#noteWritten(index));
     };
     if (job.pace.type === 'closed') await closedLoop(job.pace.inFlight, run, one);
@@ -168,51 +174,71 @@ class Generator {
     };
   }
 
+  /** Writes the keys again, as rows. All later jobs use those. */
+  async #changeToRows({ keys, valueBytes }: Job): Promise<void> {
+    this.#keyOf = rowOf;
+    this.#keys = this.#written = 0;
+    this.#contexts.clear();
+    await this.fill(keys, valueBytes, ROWS_IN_FLIGHT);
+  }
+
   #noteWritten(index: number): void {
     this.#writtenAhead.add(index);
     while (this.#writtenAhead.delete(this.#written)) this.#written += 1;
   }
 
-  async #operate(operation: Operation, key: string, job: Job): Promise<void> {
+  async #operate(operation: Operation, index: number, job: Job, chance: Chance): Promise<void> {
     switch (operation) {
       case 'read':
-        return this.#get(key, job);
+        return this.#get(index, job);
       case 'update':
       case 'insert':
-        return this.#put(key, job);
+        return this.#put(index, job);
       case 'readModifyWrite':
-        await this.#get(key, job);
-        return this.#put(key, job);
+        await this.#get(index, job);
+        return this.#put(index, job);
+      case 'range':
+        return this.#range(index, 1 + Math.floor(chance() * RANGE_ROWS_MAX), job);
     }
   }
 
-  async #get(key: string, { r, timeoutMs }: Pick<Job, 'r' | 'timeoutMs'>): Promise<void> {
-    const found = await this.#client().get(key, { timeoutMs, r });
+  async #range(index: number, limit: number, { r, timeoutMs }: Job): Promise<void> {
+    const [group, from] = rowOf(index);
+    let values = 0;
+    for await (const row of this.#client().range(group, { from, limit, r, timeoutMs })) {
+      values += row.values.length;
+    }
+    if (values === 0) throw new NotFound();
+  }
+
+  async #get(index: number, { r, timeoutMs }: Pick<Job, 'r' | 'timeoutMs'>): Promise<void> {
+    const found = await this.#client().get(this.#keyOf(index), { timeoutMs, r });
     // Every key exists, so finding nothing is a failure, not a quick success.
     if (found.values.length === 0) throw new NotFound();
     this.#siblingsMax = Math.max(this.#siblingsMax, found.values.length);
-    this.#remember(key, found.context);
+    this.#remember(index, found.context);
   }
 
   /** Puts with the newest context that this generator saw of the key, as an application would. */
   async #put(
-    key: string,
+    index: number,
     job: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw' | 'lastWriteWins'>,
   ): Promise<void> {
     const { valueBytes, timeoutMs, w, dw, lastWriteWins } = job;
+    const key = this.#keyOf(index);
     if (lastWriteWins === true) {
       await this.#client().put(key, valueOf(valueBytes), { timeoutMs, w, dw, lastWriteWins });
       return;
     }
-    const known = this.#contexts.get(key);
+    const known = this.#contexts.get(index);
     const context = known === undefined ? undefined : Buffer.from(known, 'latin1');
     const value = valueOf(valueBytes);
     const done = await this.#client().put(key, value, { timeoutMs, w, dw, context });
-    this.#remember(key, done.context);
+    this.#remember(index, done.context);
   }
 
-  #remember(key: string, context: Uint8Array): void {
-    this.#contexts.set(key, Buffer.from(context).toString('latin1'));
+  #remember(index: number, context: Uint8Array): void {
+    this.#contexts.set(index, Buffer.from(context).toString('latin1'));
   }
 
   #client(): Client {

@@ -8,9 +8,11 @@ export type Mix = {
   readonly update: number;
   readonly insert: number;
   readonly readModifyWrite: number;
+  /** Of 1 to 100 rows. A mix with ranges has rows for its keys (`rowOf`). */
+  readonly range: number;
 };
 export type Operation = keyof Mix;
-export const OPERATIONS = ['read', 'update', 'insert', 'readModifyWrite'] as const;
+export const OPERATIONS = ['read', 'update', 'insert', 'readModifyWrite', 'range'] as const;
 
 export type Pace =
   /** The next operation begins when one ends: finds the maximum rate, but hides waiting. */
@@ -47,6 +49,12 @@ export type SeededJob = Job & { readonly seed: number };
 
 /** The key of an index, the same for filling a cluster and for asking it. */
 export const keyOf = (index: number): string => `user${index}`;
+
+/** The row of an index, in one of 100 groups. Higher indexes come later in their groups. */
+export const rowOf = (index: number): readonly [string, string] => [
+  `thread${index % 100}`,
+  String(index).padStart(10, '0'),
+];
 
 /** Who coordinates reads, and finds an owner for writes. */
 export type Coordination = 'server' | 'owner' | 'client';
@@ -138,17 +146,18 @@ export type JobResult = {
   readonly eachMs: readonly number[];
 };
 
-/** YCSB's core workloads (Cooper et al., 2010, table 2), without E, which scans key ranges. */
+/** YCSB's core workloads (Cooper et al., 2010, table 2). The scans of E stay within a group. */
 export const YCSB: Readonly<Record<string, { readonly mix: Mix; readonly choice: KeyChoice }>> = {
   a: { mix: mixOf({ read: 0.5, update: 0.5 }), choice: 'zipfian' },
   b: { mix: mixOf({ read: 0.95, update: 0.05 }), choice: 'zipfian' },
   c: { mix: mixOf({ read: 1 }), choice: 'zipfian' },
   d: { mix: mixOf({ read: 0.95, insert: 0.05 }), choice: 'latest' },
+  e: { mix: mixOf({ range: 0.95, insert: 0.05 }), choice: 'zipfian' },
   f: { mix: mixOf({ read: 0.5, readModifyWrite: 0.5 }), choice: 'zipfian' },
   get: { mix: mixOf({ read: 1 }), choice: 'uniform' },
   put: { mix: mixOf({ update: 1 }), choice: 'uniform' },
 };
 
 function mixOf(some: Partial<Mix>): Mix {
-  return { read: 0, update: 0, insert: 0, readModifyWrite: 0, ...some };
+  return { read: 0, update: 0, insert: 0, readModifyWrite: 0, range: 0, ...some };
 }

@@ -69,7 +69,7 @@ const faultsOf = (text: string): readonly Fault[] =>
 const program = wakefulCommand('bench:cluster')
   .description('Without --workload or --ycsb: --quick, the headline ratios in under two minutes.')
   .option('--quick', 'CPU of all servers per operation, in echoes')
-  .option('--ycsb', 'YCSB A, B, C, F and D, coordinated by servers and client, in one table')
+  .option('--ycsb', 'YCSB A, B, C, F, D and E, coordinated by servers and client, in one table')
   .option('--hot-key', 'one key against many, 256 in flight; with --against, of that build')
   .addOption(
     new Option('--workload <name>', 'a YCSB workload, or get, put').choices(Object.keys(YCSB)),

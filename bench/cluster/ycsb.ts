@@ -39,8 +39,8 @@ export type YcsbRow = {
   readonly failed: number;
 };
 
-/** D is last, as YCSB has it, since it adds keys. */
-const ORDER = ['a', 'b', 'c', 'f', 'd'] as const;
+/** As YCSB has it: D adds keys, and E begins with new ones. */
+const ORDER = ['a', 'b', 'c', 'f', 'd', 'e'] as const;
 const COORDINATIONS = ['server', 'client'] as const;
 const HALF = 0.5;
 

@@ -7,13 +7,14 @@ import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { lockDataDirectory } from '../../src/adapters/data-lock.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { compareBytes } from '../../src/core/quorum/key-page.ts';
-import { actorId, bytesOfKey, keyOfText, partitionId, startId } from '../../src/core/base/ids.ts';
-import type { PartitionId, PutId } from '../../src/core/base/ids.ts';
+import { actorId, keyOfText, partitionId, startId } from '../../src/core/base/ids.ts';
+import type { Key, PartitionId, PutId } from '../../src/core/base/ids.ts';
 import { foldHistory } from '../../src/core/ring/members.ts';
 import { NO_HASH, leafOf } from '../../src/core/merkle/merkle.ts';
 import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
 import type { RecordOfKey } from '../../src/core/record/record.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
+import { positionOf } from '../../src/core/ring/position.ts';
 import { loadBook } from '../../src/node/storage/book-store.ts';
 import { Forest } from '../../src/node/storage/forest.ts';
 import { encodeStored, recordKey } from '../../src/node/storage/stored.ts';
@@ -28,6 +29,14 @@ const COMMIT_DEADLINE_MS = 600_000;
 
 type Open = { readonly storage: Storage; readonly forest: Forest; readonly unlock: () => void };
 
+/** The key of each index, and which directory is to lack which of them. */
+export type Contents = {
+  readonly keyAt: (index: number) => Key;
+  readonly lacks?: (dir: number, index: number) => boolean;
+};
+
+const PLAIN_KEYS: Contents = { keyAt: (index) => keyOfText(keyOf(index)) };
+
 /**
  * Fills the directories of stopped nodes of one cluster. `owners` has the owners of each partition,
  * as indexes in `dirs`; without it, each node must own every partition. Throws Error if a directory
@@ -38,17 +47,21 @@ export const fill = async (
   keys: number,
   valueBytes: number,
   owners?: readonly (readonly number[])[],
+  { keyAt, lacks }: Contents = PLAIN_KEYS,
 ): Promise<void> => {
   const opened = dirs.map(open);
   try {
     const partitions = partitionsOf(opened, owners !== undefined);
     const value = new Uint8Array(valueBytes).map((_, i) => (i * 31) & 0xff);
     const nowMs = Date.now();
-    for (const [index, indexes] of indexesByPartition(keys, partitions).entries()) {
+    for (const [index, indexes] of indexesByPartition(keys, partitions, keyAt).entries()) {
       const partition = partitionId(index);
-      const rows = rowsOf(partition, indexes, (i) => recordOf(i, value, nowMs));
-      const holders = owners?.[index]!.map((at) => opened[at]!) ?? opened;
-      await Promise.all(holders.map((each) => commit(each, partition, partitions, rows)));
+      const rows = rowsOf(partition, indexes, keyAt, (i) => recordOf(i, value, nowMs));
+      const commits = (owners?.[index] ?? [...opened.keys()]).map((at) => {
+        const held = lacks === undefined ? rows : rows.filter((row) => !lacks(at, row.index));
+        return commit(opened[at]!, partition, partitions, held);
+      });
+      await Promise.all(commits);
     }
   } finally {
     for (const { storage, unlock } of opened) {
@@ -80,11 +93,15 @@ const partitionsOf = (opened: readonly Open[], hasOwners: boolean): number => {
 };
 
 /** The same indexes on every directory; ten million of them are 40 MB. */
-const indexesByPartition = (keys: number, partitions: number): readonly Uint32Array[] => {
+const indexesByPartition = (
+  keys: number,
+  partitions: number,
+  keyAt: Contents['keyAt'],
+): readonly Uint32Array[] => {
   const of = new Uint16Array(keys);
   const counts = new Uint32Array(partitions);
   for (let i = 0; i < keys; i++) {
-    const partition = partitionOf(nodeDigest.md5(bytesOfKey(keyOfText(keyOf(i)))), partitions);
+    const partition = partitionOf(positionOf(nodeDigest.md5, keyAt(i)), partitions);
     of[i] = partition;
     counts[partition]! += 1;
   }
@@ -95,6 +112,7 @@ const indexesByPartition = (keys: number, partitions: number): readonly Uint32Ar
 };
 
 type Row = {
+  readonly index: number;
   readonly name: Uint8Array;
   readonly position: Uint8Array;
   readonly row: Uint8Array;
@@ -105,14 +123,15 @@ type Row = {
 const rowsOf = (
   partition: PartitionId,
   indexes: Uint32Array,
+  keyAt: Contents['keyAt'],
   record: (index: number) => RecordOfKey,
 ): readonly Row[] =>
   Array.from(indexes, (index) => {
-    const key = keyOfText(keyOf(index));
-    const position = nodeDigest.md5(bytesOfKey(key));
+    const key = keyAt(index);
+    const position = positionOf(nodeDigest.md5, key);
     const name = recordKey(partition, position, key);
     const { bytes: row, hash } = encodeStored(nodeDigest, key, { record: record(index) });
-    return { name, position, row, hash };
+    return { index, name, position, row, hash };
   }).sort((a, b) => compareBytes(a.name, b.name));
 
 const recordOf = (index: number, value: Uint8Array, nowMs: number): RecordOfKey => {

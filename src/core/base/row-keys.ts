@@ -70,3 +70,35 @@ export const untagged = (tagged: number): { readonly length: number; readonly is
   length: tagged < ROW_BIT ? tagged : tagged - ROW_BIT,
   isRow: tagged >= ROW_BIT,
 });
+
+/**
+ * 16 bytes that tell a row from others, as its MD5 does a plain key. A range needs them for every
+ * row, so they are four quick hashes. Contexts hold them, so they must never change.
+ */
+export const fingerprintOfRow = (key: Key): Uint8Array => {
+  let a = key.length;
+  let b = a;
+  let c = a;
+  let d = a;
+  // One step more, which spreads the last character.
+  for (let at = 0; at <= key.length; at++) {
+    const code = at < key.length ? key.charCodeAt(at) : 0;
+    a = mixed(a ^ code, 0x9e3779b1);
+    b = mixed(b ^ code, 0x85ebca77);
+    c = mixed(c ^ code, 0xc2b2ae3d);
+    d = mixed(d ^ code, 0x27d4eb2f);
+  }
+  const bytes = new Uint8Array(16);
+  for (let at = 0; at < 4; at++) {
+    bytes[at] = a >>> (8 * at);
+    bytes[4 + at] = b >>> (8 * at);
+    bytes[8 + at] = c >>> (8 * at);
+    bytes[12 + at] = d >>> (8 * at);
+  }
+  return bytes;
+};
+
+const mixed = (hash: number, odd: number): number => {
+  const product = Math.imul(hash, odd | 0);
+  return product ^ (product >>> 15);
+};

@@ -10,6 +10,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
 import type { ActorId, Key, NodeId, StartId } from '../../core/base/ids.ts';
+import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
 import {
   asAnswer,
   decodeForm,
@@ -422,7 +423,8 @@ export class Replica {
   #sealOf(key: Key): ContextSeal {
     const { digest, ring, contextSecret } = this.#parts;
     return {
-      keyTag: () => ring.placeOf(key).fingerprint,
+      // The place of a plain key is known already; the rows of a range have not been placed.
+      keyTag: () => (isRowKey(key) ? fingerprintOfRow(key) : ring.placeOf(key).fingerprint),
       sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
     };
   }

@@ -7,7 +7,13 @@ import { ByteReader } from '../../../src/core/base/byte-reader.ts';
 import { ByteWriter } from '../../../src/core/base/byte-writer.ts';
 import { byteString, bytesOfKey, keyOfText, showKey } from '../../../src/core/base/ids.ts';
 import { hexOfKey, keyOfHex } from '../../../src/core/base/key-text.ts';
-import { groupOf, packedKey, rowKey, sortOf } from '../../../src/core/base/row-keys.ts';
+import {
+  fingerprintOfRow,
+  groupOf,
+  packedKey,
+  rowKey,
+  sortOf,
+} from '../../../src/core/base/row-keys.ts';
 import { leafOf } from '../../../src/core/merkle/merkle.ts';
 import { compareBytes } from '../../../src/core/quorum/key-page.ts';
 import { EMPTY_RECORD } from '../../../src/core/record/record.ts';
@@ -89,6 +95,16 @@ rows('in storage the rows of a group lie together, in the order of their sort ke
     }),
     { numRuns: 30 },
   );
+});
+
+rows('the fingerprints of similar rows differ, and each of their bytes is evenly spread', () => {
+  const all = Array.from({ length: 25_600 }, (_, at) => fingerprintOfRow(rowKey('g', `row ${at}`)));
+  assert.equal(new Set(all.map((each) => each.subarray(0, 8).join())).size, all.length);
+  for (let at = 0; at < 16; at++) {
+    const counts = Array.from({ length: 256 }, () => 0);
+    for (const each of all) counts[each[at]] += 1;
+    assert.ok(Math.min(...counts) > 50 && Math.max(...counts) < 150, `byte ${at}`);
+  }
 });
 
 rows.run();
