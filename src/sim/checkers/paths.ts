@@ -62,6 +62,9 @@ export const PATHS = [
   'records offered',
   'change watched',
   'watch reset',
+  'write relayed',
+  'other site asked',
+  'caught up with another site',
 ] as const;
 
 export class Paths {
@@ -148,6 +151,13 @@ export class Paths {
         return;
       case 'offer':
         return this.add('records offered');
+      case 'relay':
+        return this.add('write relayed');
+      case 'site.read':
+      case 'site.write':
+        return this.add('other site asked');
+      case 'pulled':
+        return this.add('caught up with another site');
       case 'refused':
         if (message.code === 'OVERLOADED') this.add('hint refused');
         if (message.code === 'INSUFFICIENT_STORAGE') this.add('storage refused');
