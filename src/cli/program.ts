@@ -23,7 +23,7 @@ const HOMES: readonly Home[] = [
   { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
   { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
   {
-    names: ['plan', 'node'],
+    names: ['plan', 'node', 'site'],
     load: async () => (await import('./admin/membership.ts')).addMembershipCommands,
   },
   {

@@ -15,6 +15,7 @@ import { hostsOf, isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
 import { tokenHash } from '../node/client-api/client-access.ts';
 import { healthRoutes } from '../node/admin/health.ts';
+import { siteRefusal } from '../node/coordinator/refusals.ts';
 import { certificateMetrics } from '../node/telemetry/certificate-metrics.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminRoute } from '../ports/admin.ts';
@@ -99,6 +100,7 @@ const watchRoutes = (node: Node, credentials: Credentials): ReadonlyMap<string, 
     state: () => node.state,
     status: () => node.status(),
     missingForQuorum: () => node.missingForQuorum,
+    siteRefusal: () => siteRefusal(node.ringView)?.message,
   });
   const metrics = prometheus(node.status().node, () => [
     ...node.metrics(),

@@ -118,14 +118,17 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   const found = answered(nodes);
   const [one] = found;
   if (one === undefined) return silence(nodes);
-  const order = one.preference.map(({ node, role, health }) => {
-    const marks = [role === 'fallback' ? 'fallback' : '', health === 'healthy' ? '' : health];
-    const said = marks.filter((mark) => mark !== '').join(', ');
-    return said === '' ? node : `${node} (${said})`;
-  });
-  const owners = one.preference.flatMap(({ node, role }) => (role === 'owner' ? [node] : []));
+  // Each node tells of its own site, so the first answer from a site stands for it.
+  const bySite = found.filter(
+    ({ site }, at) => found.findIndex((each) => each.site === site) === at,
+  );
+  const owners = bySite.flatMap(({ preference }) =>
+    preference.flatMap(({ node, role }) => (role === 'owner' ? [node] : [])),
+  );
+  const hasSites = bySite.some(({ site }) => site !== undefined);
   const hashes = new Set(found.filter(({ node }) => owners.includes(node)).map(({ hash }) => hash));
-  const rows = found.map(({ node, complete, record, hintsFor, hash }) => [
+  const rows = found.map(({ node, site = '-', complete, record, hintsFor, hash }) => [
+    ...(hasSites ? [site] : []),
     node,
     owners.includes(node) ? (complete ? 'owner' : 'owner, rebuilding') : '-',
     record === null ? 'nothing' : hash,
@@ -135,11 +138,18 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   ]);
   return [
     `${one.key}: partition ${one.partition}, position ${one.position}`,
-    `asked in this order: ${order.join(', ')}`,
-    ...(one.newcomers.length === 0 ? [] : [`being transferred to ${one.newcomers.join(', ')}`]),
+    ...bySite.flatMap(orderTexts),
     tableText(
-      ['NODE', 'ROLE', 'CHECKSUM', 'SIBLINGS', 'WRITERS', 'HINTS FOR'],
-      byName(rows),
+      [
+        ...(hasSites ? ['SITE'] : []),
+        'NODE',
+        'ROLE',
+        'CHECKSUM',
+        'SIBLINGS',
+        'WRITERS',
+        'HINTS FOR',
+      ],
+      byName(rows, hasSites ? 2 : 1),
     ).trimEnd(),
     hashes.size === 0
       ? 'no owner answered'
@@ -147,6 +157,20 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
     ...vectorTexts(found),
     requestsText(found) + silence(nodes),
   ].join('\n');
+};
+
+/** Whom a request would ask in the site of the answering node. */
+const orderTexts = ({ site, preference, newcomers }: Explained): readonly string[] => {
+  const order = preference.map(({ node, role, health }) => {
+    const marks = [role === 'fallback' ? 'fallback' : '', health === 'healthy' ? '' : health];
+    const said = marks.filter((mark) => mark !== '').join(', ');
+    return said === '' ? node : `${node} (${said})`;
+  });
+  const where = site === undefined ? '' : `site ${site}: `;
+  return [
+    `${where}asked in this order: ${order.join(', ')}`,
+    ...(newcomers.length === 0 ? [] : [`${where}being transferred to ${newcomers.join(', ')}`]),
+  ];
 };
 
 /** One line if all nodes that hold something hold the same; none if nobody holds anything. */

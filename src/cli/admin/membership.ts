@@ -1,16 +1,20 @@
-/** `coterie plan` and `coterie node`: what a membership change would do, and the change itself. */
+/** `coterie plan`, `node` and `site`: what a membership change would do, and the change itself. */
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
+import { parseList } from '../../core/input/words.ts';
+import type { Status } from '../../index.ts';
 import type { ChangeResult } from '../../node/membership/membership-commands.ts';
 import type { MembershipPlan } from '../../node/membership/membership-plan.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, integer } from '../shared/exit.ts';
-import { ask } from './operator.ts';
+import { ask, statusOf } from './operator.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 type ChangeFlags = ConnectionFlags & {
+  readonly site?: string;
+  readonly n?: number;
   readonly zone?: string;
   readonly weight?: number;
   readonly plan?: string;
@@ -19,22 +23,33 @@ type ChangeFlags = ConnectionFlags & {
 
 type Change = Readonly<Record<string, string | number>>;
 
-/** Each change as a command. */
-const CHANGES: readonly {
+/** A change as a command. */
+type ChangeCommand = {
   readonly name: string;
   readonly args: string;
   readonly does: string;
   readonly example: string;
-  readonly hasPlace?: true;
+  readonly options?: (command: Command) => Command;
   readonly changeOf: (args: readonly string[], flags: ChangeFlags) => Change;
-}[] = [
+};
+
+const NODE_CHANGES: readonly ChangeCommand[] = [
   {
     name: 'join',
     args: '<node>',
     does: 'add a running node to the cluster; it receives its share of the partitions',
     example: 'join n4 --zone rack2',
-    hasPlace: true,
-    changeOf: ([node = ''], { zone = 'default', weight = 1 }) => ({ node, zone, weight }),
+    options: (command) =>
+      command
+        .option('--site <site>', 'site of the node (default: the one that it was started with)')
+        .option('--zone <zone>', 'zone (rack or other failure domain) of the node', 'default')
+        .option('--weight <weight>', 'share of data, relative to other nodes', integer, 1),
+    changeOf: ([node = ''], { site, zone = 'default', weight = 1 }) => ({
+      node,
+      zone,
+      weight,
+      ...(site !== undefined && { site }),
+    }),
   },
   {
     name: 'leave',
@@ -76,9 +91,48 @@ const CHANGES: readonly {
     args: '<n>',
     does: 'set N, the number of copies of each key',
     example: 'set-n 3',
-    changeOf: ([n]) => ({ n: integer(n ?? '') }),
+    options: (command) => command.option('--site <site>', 'only in this site (default: in all)'),
+    changeOf: ([n], { site }) => ({ n: integer(n ?? ''), ...(site !== undefined && { site }) }),
   },
 ];
+
+const SITE_CHANGES: readonly ChangeCommand[] = [
+  {
+    name: 'add',
+    args: '<site> <nodes...>',
+    does: 'add a site of running nodes, each as id[@zone][*weight]; it copies all data from another site',
+    example: 'add us d,e,f',
+    options: (command) =>
+      command.option(
+        '--n <n>',
+        "copies of each key there (default: N of the asked node's site)",
+        integer,
+      ),
+    changeOf: ([site = '', nodes], { n }) => ({
+      site,
+      nodes: (parseList(nodes) ?? []).map((node) => withoutSite(node, site)).join(','),
+      ...(n !== undefined && { n }),
+    }),
+  },
+  {
+    name: 'leave',
+    args: '<site>',
+    does: 'make a site refuse clients, hand its data to another site and leave',
+    example: 'leave us',
+    changeOf: ([site = '']) => ({ site }),
+  },
+  {
+    name: 'remove',
+    args: '<site>',
+    does: 'remove a site that is lost for good, without waiting for its data',
+    example: 'remove us',
+    changeOf: ([site = '']) => ({ site }),
+  },
+];
+
+/** Nodes may be written as in a bootstrap list: `us/d`. */
+const withoutSite = (node: string, site: string): string =>
+  node.startsWith(`${site}/`) ? node.slice(site.length + 1) : node;
 
 export const addMembershipCommands = (program: Command): void => {
   const plan = program
@@ -87,25 +141,45 @@ export const addMembershipCommands = (program: Command): void => {
   const node = program
     .command('node')
     .description('add, remove or change a node; needs --plan or --yes');
-  for (const { name, args, does, example, hasPlace, changeOf } of CHANGES) {
-    const add = (parent: Command, shown: string, act: typeof change): Command => {
-      const command = withConnection(parent.command(`${name} ${args}`), shown).description(does);
-      if (hasPlace === true) {
-        command
-          .option('--zone <zone>', 'zone (rack or other failure domain) of the node', 'default')
-          .option('--weight <weight>', 'share of data, relative to other nodes', integer, 1);
-      }
-      return command.action(() => {
-        const flags: ChangeFlags = command.optsWithGlobals();
-        const wish = { type: name, ...changeOf(command.processedArgs as string[], flags) };
-        return withClient(flags, (client) => act(client, wish, flags));
+  const site = program
+    .command('site')
+    .description('add or remove a whole site (data centre); needs --plan or --yes');
+  for (const each of NODE_CHANGES) addChange(each, each.name, plan, node);
+  const planSite = plan.command('site').description('show what adding or removing a site would do');
+  for (const each of SITE_CHANGES) addChange(each, `${each.name}-site`, planSite, site);
+};
+
+/** Adds one command that shows the plan of a change, and one that makes the change. */
+const addChange = (
+  { name, args, does, example, options, changeOf }: ChangeCommand,
+  type: string,
+  planning: Command,
+  changing: Command,
+): void => {
+  const add = (parent: Command, shown: string, act: typeof change): Command => {
+    const command = withConnection(parent.command(`${name} ${args}`), shown).description(does);
+    options?.(command);
+    return command.action(() => {
+      const flags: ChangeFlags = command.optsWithGlobals();
+      const wish = { type, ...changeOf(command.processedArgs as string[], flags) };
+      return withClient(flags, async (client) => {
+        if ('site' in wish) await refuseOlderNode(client);
+        await act(client, wish, flags);
       });
-    };
-    add(plan, `plan ${example}`, showPlan);
-    add(node, `node ${example} --yes`, change)
-      .option('--plan <digest>', 'apply the plan with this digest, the last line of coterie plan')
-      .option('--yes', 'apply the change without reviewing a plan');
-  }
+    });
+  };
+  const plan = planning.name() === 'plan' ? 'plan' : `plan ${planning.name()}`;
+  add(planning, `${plan} ${example}`, showPlan);
+  add(changing, `${changing.name()} ${example} --yes`, change)
+    .option('--plan <digest>', 'apply the plan with this digest, the last line of coterie plan')
+    .option('--yes', 'apply the change without reviewing a plan');
+};
+
+/** A node of an earlier release would ignore the site, and make another change than was meant. */
+const refuseOlderNode = async (client: Client): Promise<void> => {
+  const { node, sites }: Partial<Status> = await statusOf(client);
+  if (sites !== undefined) return;
+  throw new CommandFailure(`${node} knows no sites: upgrade all nodes first`, EXIT.refused);
 };
 
 const planOf = (client: Client, change: Change): Promise<MembershipPlan> =>
@@ -145,29 +219,50 @@ const change = async (client: Client, wish: Change, flags: ChangeFlags): Promise
 /** A leaver hands over what it holds even if no partition gets another owner. */
 const whatToFollow = ({ replicas, change }: MembershipPlan): readonly string[] => {
   if (replicas > 0) return ['follow the moves with coterie transfers --watch'];
-  if (change.type !== 'leave') return [];
-  return [`coterie transfers --watch ends when ${change.node} has handed over its data`];
+  const leaver =
+    change.type === 'leave' ? change.node : change.type === 'leave-site' && change.site;
+  return leaver ? [`coterie transfers --watch ends when ${leaver} has handed over its data`] : [];
 };
 
 const warningsOf = ({ warnings }: MembershipPlan): readonly string[] =>
   warnings.map((warning) => `warning: ${warning}`);
 
-const sentenceOf = ({ moving, partitions, replicas, bytes }: MembershipPlan): string =>
-  replicas === 0
-    ? `none of the ${partitions} partitions is copied to another node`
-    : `${moving} of ${partitions} partitions move, ${replicas} copies` +
-      (bytes === undefined ? '' : `, about ${bytesText(bytes)}`);
+const sitesIn = ({ nodes }: MembershipPlan): readonly string[] => [
+  ...new Set(nodes.flatMap(({ site }) => site ?? [])),
+];
+
+const sentenceOf = (plan: MembershipPlan): string => {
+  const { change, moving, partitions, replicas, bytes } = plan;
+  const size = bytes === undefined ? '' : `, about ${bytesText(bytes)}`;
+  if (change.type === 'add-site') {
+    const copies = replicas === partitions ? '1 copy' : `${replicas / partitions} copies`;
+    return (
+      `the site ${change.site} gets ${copies} of all ${partitions} partitions${size}; ` +
+      'it refuses clients until it has one of each'
+    );
+  }
+  if (change.type === 'leave-site' || change.type === 'remove-site') {
+    const goes = change.type === 'leave-site' ? 'leaves' : 'is removed';
+    return `the site ${change.site} ${goes} with all its nodes; no partition moves in another site`;
+  }
+  const where = sitesIn(plan).length === 0 ? '' : `in ${sitesIn(plan).join(' and ')}, `;
+  return replicas === 0
+    ? `${where}none of the ${partitions} partitions is copied to another node`
+    : `${where}${moving} of ${partitions} partitions move, ${replicas} copies${size}`;
+};
 
 const textOf = (plan: MembershipPlan): string => {
-  const head = ['NODE', 'ZONE', 'WEIGHT', 'PARTITIONS', 'AFTER', 'GAINS', 'LOSES'];
+  const first = sitesIn(plan).length === 0 ? ['NODE'] : ['SITE', 'NODE'];
+  const head = [...first, 'ZONE', 'WEIGHT', 'PARTITIONS', 'AFTER', 'GAINS', 'LOSES'];
   const rows = plan.nodes.map((each) => [
+    ...(each.site === undefined ? [] : [each.site]),
     each.node,
     each.zone,
     ...[each.weight, each.before, each.after, each.takes, each.gives].map(String),
   ]);
   return [
     sentenceOf(plan),
-    tableText(head, byName(rows)).trimEnd(),
+    ...(rows.length === 0 ? [] : [tableText(head, byName(rows, first.length)).trimEnd()]),
     ...warningsOf(plan),
     `plan ${plan.digest}`,
     '',

@@ -66,6 +66,7 @@ const run = async (client: Client, flags: RepairFlags): Promise<void> => {
     ...(partition === undefined ? {} : { partition }),
     ...(since === undefined ? {} : { sinceMs: durationMs(since) }),
   });
+  if (json !== true && begun.site !== undefined) process.stdout.write(`${withinText(begun)}\n`);
   let shown = '';
   let now = begun;
   for (;;) {
@@ -89,6 +90,9 @@ const run = async (client: Client, flags: RepairFlags): Promise<void> => {
     throw new CommandFailure(`could not finish comparing with ${left.join(', ')}`, EXIT.refused);
   }
 };
+
+const withinText = ({ node, site }: RepairStatus): string =>
+  `${node} is compared with the other replicas in the site ${site}; sites catch up with each other by themselves`;
 
 const repairOf = (client: Client): Promise<RepairStatus> => ask(client, 'repair.status');
 
@@ -128,6 +132,7 @@ const tableOf = (now: RepairStatus): string => {
   ]);
   return [
     `${node}: ${counted(incomplete, 'partition')} being rebuilt, ${counted(damaged, 'damaged record')} found`,
+    ...(now.site === undefined ? [] : [withinText(now)]),
     tableText(head, byName(rows)).trimEnd(),
     ...(underWay === undefined ? [] : [`comparing with ${underWayOf(underWay)}`]),
     ...(newest === undefined

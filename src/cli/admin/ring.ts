@@ -13,7 +13,9 @@ type OwnersFlags = OperatorFlags &
   KeyFlags & { readonly key?: string; readonly partition?: number };
 
 export const addRingCommand = (program: Command): void => {
-  const ring = program.command('ring').description('show which nodes store which partitions');
+  const ring = program
+    .command('ring')
+    .description("show which nodes of the asked node's site store which partitions");
   shows(ring.command('show'), 'ring show')
     .description('show how many partitions each node owns, is first owner of, and should own')
     .action((flags: OperatorFlags) =>
@@ -50,7 +52,7 @@ export const ownersOf = async (
   return found;
 };
 
-const ringText = ({ node, partitions, n, moving, nodes }: RingShown): string => {
+const ringText = ({ node, site, partitions, n, moving, nodes }: RingShown): string => {
   const head = ['NODE', 'HEALTH', 'ZONE', 'WEIGHT', 'OWNS', 'FIRST OWNER', 'TARGET'];
   const rows = nodes.map(({ id, health, zone, weight, owns, leads, target }) => [
     id + (id === node ? ' *' : ''),
@@ -62,15 +64,17 @@ const ringText = ({ node, partitions, n, moving, nodes }: RingShown): string => 
     String(target),
   ]);
   const facts = `${partitions} partitions, N = ${n}, ${moving} moving`;
-  return `${facts}\n${tableText(head, byName(rows))}`;
+  const where = site === undefined ? '' : `site ${site}: `;
+  return `${where}${facts}\n${tableText(head, byName(rows))}`;
 };
 
-const ownersText = ({ owners }: RingOwners): string =>
+const ownersText = ({ site, owners }: RingOwners): string =>
+  (site === undefined ? '' : `site ${site}\n`) +
   tableText(
     ['PARTITION', 'OWNERS', 'ARRIVING', 'VERSION'],
     owners.map(({ partition, owners: names, newcomers, version }) => [
       String(partition),
-      names.join(' '),
+      names.join(' ') || '-',
       newcomers.join(' ') || '-',
       String(version),
     ]),

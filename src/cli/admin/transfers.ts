@@ -22,7 +22,7 @@ type Transfers = TransferStatus & { readonly streams: readonly NodeStreams[] };
 export const addTransfersCommand = (program: Command): void => {
   const example = 'transfers --watch';
   const transfers = shows(program.command('transfers'), example, 'until all transfers are done')
-    .description('show moving partitions, with bytes, rate and time left')
+    .description('show the moving partitions of all sites, with bytes, rate and time left')
     .action(show);
   for (const verb of ['pause', 'resume'] as const) {
     withConnection(transfers.command(verb), `transfers ${verb}`)
@@ -87,6 +87,14 @@ const paceOf = (first: { readonly atMs: number; readonly left: number }, left: n
   return `, ${rate.toFixed(1)} a second, about ${Math.ceil(left / rate)} s left`;
 };
 
+/** Empty in a cluster of one site. */
+const sitesText = (moving: Transfers['moving']): string => {
+  const sites = [...new Set(moving.flatMap(({ site }) => site ?? []))];
+  if (sites.length < 2) return sites.map((site) => ` in the site ${site}`).join();
+  const count = (name: string): number => moving.filter(({ site }) => site === name).length;
+  return ` (${sites.map((site) => `${count(site)} in ${site}`).join(', ')})`;
+};
+
 const textOf = (now: Transfers, pace: string): string => {
   const { node, moving, filling, departing, given, paused } = now;
   // Nodes of an earlier release do not say.
@@ -104,23 +112,26 @@ const textOf = (now: Transfers, pace: string): string => {
   }
   const rows = moving
     .slice(0, ROWS_MAX)
-    .map(({ partition, version, owners, arriving, leaving }) => [
+    .map(({ site, partition, version, owners, arriving, leaving }) => [
+      ...(site === undefined ? [] : [site]),
       String(partition),
       String(version),
-      owners.join(','),
+      owners.join(',') || '-',
       arriving.join(',') || '-',
       leaving.join(',') || '-',
     ]);
   const more = moving.length - rows.length;
+  const head = ['PARTITION', 'VERSION', 'OWNERS', 'ARRIVING', 'LEAVING'];
+  const where = sitesText(moving);
   return [
-    `${moving.length} partitions are moving${pace}`,
+    `${moving.length} partitions are moving${where}${pace}`,
     own,
     ...streams,
     ...waitsFor.map(
       (each) =>
         `${counted(each.partitions, 'partition')} waiting for ${each.node}: see coterie status`,
     ),
-    tableText(['PARTITION', 'VERSION', 'OWNERS', 'ARRIVING', 'LEAVING'], rows).trimEnd(),
+    tableText(where === '' ? head : ['SITE', ...head], rows).trimEnd(),
     ...(more > 0 ? [`and ${more} more`] : []),
     '',
   ].join('\n');

@@ -35,7 +35,8 @@ import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { reachNode } from '../admin/node-clients.ts';
-import { ask, nodesIn, statusOf } from '../admin/operator.ts';
+import { ask, statusOf } from '../admin/operator.ts';
+import { filledSiteOf, nodesOfSite } from './asked-site.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { Progress } from '../shared/progress.ts';
 import { positionOf } from '../../core/ring/position.ts';
@@ -89,6 +90,7 @@ export const addBackupCommand = (program: Command): void => {
 const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<void> => {
   await refuseUnfinished(dir);
   if (existsSync(dir) && readdirSync(dir).length > 0) throw usage(`${dir} is not empty`);
+  const site = await filledSiteOf(client);
   const startedAt = new Date().toISOString();
   let sources = await sourcesOf(client, flags);
   try {
@@ -144,9 +146,14 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
     syncFolder(dir);
     const records = files.reduce((sum, file) => sum + file.records, 0);
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-    if (flags.json === true) print({ dir, records, bytes, incomplete: lacking });
+    if (flags.json === true) print({ dir, site, records, bytes, incomplete: lacking });
     else {
       process.stdout.write(`${records} records, ${bytesText(bytes)} in ${dir}\n`);
+      if (site !== undefined) {
+        process.stdout.write(
+          `read from the site ${site}: writes that had not reached it yet are missing\n`,
+        );
+      }
       if (lacking.length > 0) {
         process.stdout.write(`${lacking.length} partitions may lack writes\n`);
       }
@@ -160,11 +167,11 @@ const closeAll = async (sources: readonly Source[]): Promise<void> => {
   await Promise.all(sources.map(({ client }) => client.close('now')));
 };
 
-/** A client of each node that answers, with what it holds. */
+/** A client of each node of the site that answers, with what it holds. */
 const sourcesOf = async (client: Client, flags: BackupFlags): Promise<readonly Source[]> => {
   const status = await statusOf(client);
   const asked = await Promise.all(
-    nodesIn(status).map(async (node): Promise<Source | string> => {
+    nodesOfSite(status).map(async (node): Promise<Source | string> => {
       const { id } = node;
       const reached = await reachNode(client, flags, status.cluster, node);
       if ('unreachable' in reached) return `${id}: ${reached.unreachable}`;

@@ -9,6 +9,7 @@ import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import type { RingOwners } from '../../node/admin/operator-commands.ts';
+import { filledSiteOf, nodesOfSite } from './asked-site.ts';
 import { manifestOf, partitionsIn, readRecordsFile } from './backup-files.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
@@ -46,6 +47,7 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
     if (lacking !== undefined) throw usage(`--partition: the backup does not hold ${lacking}`);
   }
   const total = files.reduce((sum, { records }) => sum + records, 0);
+  const site = await filledSiteOf(client);
   const ring = await ownersOf(client);
   const { features } = manifest;
   if (features !== undefined) await ask(client, 'features.require', { features });
@@ -69,11 +71,13 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
     }
     progress.end();
     if (flags.json === true) {
-      print({ dir, records: progress.done, damaged: findings.length, findings });
+      print({ dir, site, records: progress.done, damaged: findings.length, findings });
     } else {
       const lacking = findings.length === 0 ? '' : ` of ${total}`;
+      const [where, others] =
+        site === undefined ? ['', 'replicas'] : [` into the site ${site}`, 'replicas and sites'];
       const lines = [
-        `${progress.done}${lacking} records merged; the other replicas receive them in the background`,
+        `${progress.done}${lacking} records merged${where}; the other ${others} receive them in the background`,
         ...findings.map((finding) => `damaged: ${finding}`),
       ];
       process.stdout.write(`${lines.join('\n')}\n`);
@@ -89,17 +93,17 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
   }
 };
 
-/** A client of each node that stays in the cluster and answers. */
+/** A client of each node of the site that stays in the cluster and answers. */
 const clientsOfTakers = async (
   client: Client,
   flags: RestoreFlags,
 ): Promise<ReadonlyMap<string, Client>> => {
-  const { cluster, nodes } = await statusOf(client);
+  const status = await statusOf(client);
   const found = await Promise.all(
-    nodes
+    nodesOfSite(status)
       .filter(({ health, state }) => health !== 'down' && state !== 'leaving')
       .map(async (node) => {
-        const reached = await reachNode(client, flags, cluster, node);
+        const reached = await reachNode(client, flags, status.cluster, node);
         return 'client' in reached ? [[node.id, reached.client] as const] : [];
       }),
   );

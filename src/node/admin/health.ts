@@ -9,6 +9,8 @@ export type HealthParts = {
   readonly state: () => NodeState;
   readonly status: () => Status;
   readonly missingForQuorum: () => number;
+  /** Why this node's site takes no requests, if so. */
+  readonly siteRefusal: () => string | undefined;
 };
 
 /** `/livez`, `/startupz` and `/readyz`, open to everyone: they say one word, and why not. */
@@ -29,8 +31,10 @@ export const healthRoutes = (parts: HealthParts): ReadonlyMap<string, AdminRoute
  * A node that has met a quorum stays ready when it loses its peers. Otherwise an outage of the
  * others would also take away the last node, which still serves requests with smaller quorums.
  */
-const readiness = ({ state, status, missingForQuorum }: HealthParts): PageReply => {
+const readiness = ({ state, status, missingForQuorum, siteRefusal }: HealthParts): PageReply => {
   if (state() !== 'serving') return no(state());
+  const refusal = siteRefusal();
+  if (refusal !== undefined) return no(refusal);
   const { shutOut, incidents, notes } = status();
   if (shutOut || incidents.readsFailed > 0) return no(notes.join('\n'));
   const missing = missingForQuorum();

@@ -17,6 +17,7 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { siteLabel } from '../ring/rings.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { Meters } from '../telemetry/meters.ts';
 import { badArgument, keyOfItem } from '../../wire/fields.ts';
@@ -70,7 +71,7 @@ export type HintsShown = ReturnType<typeof hintsOf>;
 export type TopKeys = ReturnType<typeof topKeysOf>;
 export type Explained = ReturnType<typeof explanationOf>;
 
-/** Who holds how much of the ring, and how much is on the move. */
+/** Who holds how much of this site's ring, and how much is on the move. */
 const ringOf = ({ self, ring, map }: OperatorParts) => {
   const { table, target, members, partitions, n } = ring.inForce;
   const nodes = ring.nodesOfSite().map((id) => {
@@ -87,7 +88,8 @@ const ringOf = ({ self, ring, map }: OperatorParts) => {
       target: target.filter((owners) => owners.includes(id)).length,
     };
   });
-  return { node: self, partitions, n, moving: ring.moving().length, nodes };
+  const site = { ...siteLabel(ring.inForce), ...(ring.isSiteUnfilled && { unfilled: true }) };
+  return { node: self, ...site, partitions, n, moving: ring.moving().length, nodes };
 };
 
 /** Owners by partition: of a key, of one partition, or of a page of them. */
@@ -103,7 +105,7 @@ const ownersOf = ({ self, ring }: OperatorParts, args: AdminArguments) => {
     const moving = { newcomers: ring.newcomersOf(partition), version: ring.versionOf(partition) };
     return { partition, owners: ring.ownersIn(partition), ...moving };
   });
-  return { node: self, partitions, owners };
+  return { node: self, ...siteLabel(ring.inForce), partitions, owners };
 };
 
 const hintsOf = ({ self, ring, store, clocks }: OperatorParts) => ({
@@ -131,6 +133,7 @@ const explanationOf = (parts: OperatorParts, key: Key) => {
   const record = replica.read(key);
   return {
     node: self,
+    ...siteLabel(ring.inForce),
     key: showKey(key),
     partition,
     position: hexOf(position),

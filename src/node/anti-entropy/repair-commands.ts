@@ -5,6 +5,7 @@ import type { NodeId } from '../../core/base/ids.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminCommands } from '../capability/admin-commands.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { siteLabel } from '../ring/rings.ts';
 import type { ExchangeDesk, ExchangeProgress } from './exchange-desk.ts';
 import type { ExchangeReport, ReadRepairReport, ScrubReport, Status } from '../telemetry/status.ts';
 import type { RepairProgress } from './repair-run.ts';
@@ -19,6 +20,8 @@ type RepairParts = {
 /** The answer to `repair.status`. */
 export type RepairStatus = {
   readonly node: NodeId;
+  /** Absent in a cluster of one site. A repair compares the node with others of its site. */
+  readonly site?: string;
   /** Partitions that are being refilled: reads of them are answered by the other owners (C7). */
   readonly incomplete: number;
   /** Rows found damaged since the start. */
@@ -32,12 +35,13 @@ export type RepairStatus = {
   readonly run?: RepairProgress;
 };
 
-const repairStatusOf = ({ self, exchanges, status }: RepairParts): RepairStatus => {
+const repairStatusOf = ({ self, ring, exchanges, status }: RepairParts): RepairStatus => {
   const { incomplete, damaged, repair, scrub, readRepairs } = status();
   const { underWay } = exchanges;
   const run = exchanges.repairProgress();
   return {
     node: self,
+    ...siteLabel(ring.inForce),
     incomplete,
     damaged,
     peers: repair,

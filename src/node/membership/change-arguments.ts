@@ -11,7 +11,7 @@ import type { AdminArguments } from '../capability/admin-commands.ts';
 /** What stands in for arguments that are left out. */
 export type ChangeDefaults = {
   readonly n: number;
-  /** The site that a waiting node was started for. */
+  /** The site of a node, or the one that it was started for, or the only one there is. */
   readonly siteOf: (node: NodeId) => string | undefined;
 };
 

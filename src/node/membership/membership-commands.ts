@@ -69,7 +69,11 @@ const ofChange =
     run: (change: MembershipChange, args: AdminArguments, answer: Answer) => void,
   ): AdminCommand =>
   (args, answer, timeoutMs) => {
-    const change = changeOf(args, { n: ring.inForce.n, siteOf: (node) => announced.siteOf(node) });
+    const { n, site, otherSites } = ring.inForce;
+    const only = otherSites.length === 0 ? site.name : undefined;
+    const siteOf = (node: NodeId): string | undefined =>
+      ring.siteNameOf(node) ?? announced.siteOf(node) ?? only;
+    const change = changeOf(args, { n, siteOf });
     if (!namesSite(change)) return run(change, args, answer);
     features.whenEnabled(SITES, timeoutMs, (refusal) => {
       try {

@@ -12,6 +12,8 @@ import type { Ring } from '../ring/rings.ts';
 /** What one node would own, take in and give away. */
 export type NodeShare = {
   readonly node: NodeId;
+  /** Absent if the cluster has one site, before the change and after it. */
+  readonly site?: string;
   readonly zone: string;
   readonly weight: number;
   /** Partitions owned before and after. */

@@ -69,12 +69,16 @@ export const membershipNotes = (sources: Sources): readonly (string | false)[] =
   const { self, map, ring, features, place } = sources;
   const { members, retired, n } = ring.inForce;
   const isWaiting = !members.some(({ id }) => id === self) && !retired.includes(self);
+  const home = ring.siteNameOf(self);
   return [
     map.twinAddress !== undefined &&
       `another node runs as ${self}, at ${map.twinAddress}: stop the newer one, and start it on an empty directory under another --id`,
     ...features.report().pending.map(({ feature, behind }) => pendingText(feature, behind)),
+    home !== undefined &&
+      home !== (place?.site ?? home) &&
+      `${self} was started with --site ${place?.site}, but is a member of the site ${home}: leave --site out, or it will not start again`,
     ring.isSiteGone &&
-      `the site ${ring.siteNameOf(self)} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
+      `the site ${home} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
     ring.isSiteUnfilled &&
       `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
     members.length < n &&

@@ -1,6 +1,8 @@
 /** Joins the plans of the sites that a change of membership concerns into one. */
 import type { NodeId } from '../../core/base/ids.ts';
+import type { MembershipChange } from '../../core/ring/members.ts';
 import type { Placement, SitePlacement } from '../../core/ring/placement.ts';
+import { nameOfSite } from '../../core/ring/sites.ts';
 import type { Ring, SiteRing } from '../ring/rings.ts';
 import { planChange } from './membership-plan.ts';
 import type { MembershipPlan, PlanFacts } from './membership-plan.ts';
@@ -17,8 +19,11 @@ export const planAllSites = (facts: ClusterFacts): MembershipPlan => {
   const { ring, placed, after, change } = facts;
   const ids = new Set([...placed.sites, ...after.sites].map(({ site }) => site.id));
   const changed = [...ids].filter((id) => siteIn(placed, id) !== siteIn(after, id));
-  const unchanged = ('node' in change ? ring.homes.get(change.node) : undefined) ?? ring.site.id;
-  const plans = (changed.length > 0 ? changed : [unchanged]).map((id) => planSite(facts, id));
+  const concerned = changed.length > 0 ? changed : [siteMeant(ring, change)];
+  const plans = concerned.map((id) => {
+    const plan = planSite(facts, id);
+    return ids.size === 1 ? plan : labelled(plan, nameOfSite(id), concerned.length > 1);
+  });
   const sum = (of: (plan: MembershipPlan) => number): number =>
     plans.reduce((total, plan) => total + of(plan), 0);
   return {
@@ -27,9 +32,22 @@ export const planAllSites = (facts: ClusterFacts): MembershipPlan => {
     replicas: sum(({ replicas }) => replicas),
     bytes: facts.bytesPerPartition === undefined ? undefined : sum(({ bytes = 0 }) => bytes),
     nodes: plans.flatMap(({ nodes }) => nodes),
-    warnings: [...new Set(plans.flatMap(({ warnings }) => warnings))],
+    warnings: plans.flatMap(({ warnings }) => warnings),
   };
 };
+
+/** The id of the site that a change is about, if it alters no placement. */
+const siteMeant = ({ homes, site }: Ring, change: MembershipChange): string => {
+  if ('node' in change) return homes.get(change.node) ?? site.id;
+  const name = change.site ?? site.name;
+  return [...homes.values()].findLast((home) => nameOfSite(home) === name) ?? site.id;
+};
+
+const labelled = (plan: MembershipPlan, site: string, isOneOfMany: boolean): MembershipPlan => ({
+  ...plan,
+  nodes: plan.nodes.map((share) => ({ ...share, site })),
+  warnings: plan.warnings.map((warning) => (isOneOfMany ? `in ${site}, ${warning}` : warning)),
+});
 
 const siteIn = ({ sites }: Placement, id: string): SitePlacement | undefined =>
   sites.find(({ site }) => site.id === id);

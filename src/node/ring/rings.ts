@@ -73,6 +73,10 @@ export const ringOf = (
   return { ...own, history, otherSites, isFirstSite, homes, removed, retired, partitions };
 };
 
+/** For answers to operators: names `site` if the cluster has several, and is empty otherwise. */
+export const siteLabel = (ring: Ring, { site }: SiteRing = ring): { readonly site?: string } =>
+  ring.otherSites.length === 0 ? {} : { site: site.name };
+
 /** The members of a site, and other nodes that still own a partition there. */
 export const nodesIn = ({ members, table }: SiteRing): readonly NodeId[] => {
   const nodes = new Set(members.map(({ id }) => id));

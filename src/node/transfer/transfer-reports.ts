@@ -1,11 +1,15 @@
 /** What operators are told of partitions that move and nodes that leave. */
 import { ageText } from '../../core/base/age-text.ts';
+import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { newcomersOf } from '../../core/ring/registers.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { MovePause } from '../ring/move-pause.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import { isMovingIn, siteLabel, versionIn } from '../ring/rings.ts';
+import type { Ring, SiteRing } from '../ring/rings.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { gauge, total } from '../telemetry/metric-kinds.ts';
 import type { Awaited, Status } from '../telemetry/status.ts';
@@ -23,17 +27,22 @@ type Sources = {
   readonly stalledMoves: StalledMoves;
 };
 
+type Move = {
+  /** Absent in a cluster of one site. */
+  readonly site?: string;
+  readonly partition: number;
+  readonly version: number;
+  /** Owners now, those of them who will go, and those who are still filling themselves. */
+  readonly owners: readonly NodeId[];
+  readonly leaving: readonly NodeId[];
+  readonly arriving: readonly NodeId[];
+};
+
 /** The answer to `transfers.status`: the moves of the whole cluster, and this node's part in them. */
 export type TransferStatus = {
   readonly node: NodeId;
-  readonly moving: readonly {
-    readonly partition: number;
-    readonly version: number;
-    /** Owners now, those of them who will go, and those who are still filling themselves. */
-    readonly owners: readonly NodeId[];
-    readonly leaving: readonly NodeId[];
-    readonly arriving: readonly NodeId[];
-  }[];
+  /** In all sites, this node's first. */
+  readonly moving: readonly Move[];
   /** Nodes on their way out, which may still hand over what they hold when no partition moves. */
   readonly leavers: readonly NodeId[];
   /** Nodes that are filling partitions, as far as this one knows: ask each for `streams.status`. */
@@ -46,27 +55,18 @@ export type TransferStatus = {
   /** Of them such that an owner lacked, counted for each owner, and their bytes. */
   readonly sent: { readonly records: number; readonly bytes: number };
   readonly paused: boolean;
-  /** Nodes that are down and hold moves up. */
+  /** Nodes that are down and hold up moves in this node's site. */
   readonly waitsFor: readonly Awaited[];
 };
 
 export const transferStatusOf = (sources: Sources): TransferStatus => {
   const { self, ring, movePause, transfers, stalledMoves } = sources;
+  const moving = ring.sites().flatMap((site) => movesIn(ring.inForce, site));
   return {
     node: self,
-    moving: ring.moving().map((partition) => {
-      const owners = ring.ownersIn(partition);
-      const target = ring.targetOf(partition);
-      return {
-        partition,
-        version: ring.versionOf(partition),
-        owners,
-        leaving: owners.filter((node) => !target.includes(node)),
-        arriving: ring.newcomersOf(partition),
-      };
-    }),
+    moving,
     leavers: ring.leavers(),
-    receivers: receiversOf(sources),
+    receivers: receiversOf(sources, moving),
     filling: ring.arriving().length,
     departing: transfers.departing().length,
     given: transfers.given,
@@ -76,9 +76,27 @@ export const transferStatusOf = (sources: Sources): TransferStatus => {
   };
 };
 
-const receiversOf = ({ self, ring, completeness }: Sources): readonly NodeId[] => {
+const movesIn = (ring: Ring, site: SiteRing): readonly Move[] =>
+  site.table.flatMap((owners, index) => {
+    const partition = partitionId(index);
+    if (!isMovingIn(site, partition)) return [];
+    const target = site.target[partition] ?? [];
+    return {
+      ...siteLabel(ring, site),
+      partition,
+      version: versionIn(site, partition),
+      owners,
+      leaving: owners.filter((node) => !target.includes(node)),
+      arriving: newcomersOf(owners, target),
+    };
+  });
+
+const receiversOf = (
+  { self, ring, completeness }: Sources,
+  moving: readonly Move[],
+): readonly NodeId[] => {
   const nodes = new Set([
-    ...ring.moving().flatMap((partition) => ring.newcomersOf(partition)),
+    ...moving.flatMap(({ arriving }) => arriving),
     ...completeness.refillingPeers(),
     ...(completeness.missing().length > 0 ? [self] : []),
   ]);
