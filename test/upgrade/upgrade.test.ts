@@ -1,7 +1,7 @@
 /**
  * Today's code beside each release, built from the git history: its client against today's nodes,
- * a rolling upgrade and rollback under load, a join beside it, and what it says once a cluster
- * feature is enabled.
+ * a rolling upgrade and rollback under load, a join beside it, a second site, and what it says
+ * once a cluster feature is enabled.
  */
 import * as assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -57,7 +57,7 @@ const buildWithProbe = () => {
 /** Runs `body` with three nodes of `build`, and kills whatever still runs after it. */
 const withCluster = async (build, body) => {
   const dir = mkdtempSync(join(scratch, 'cluster-'));
-  const urls = (await freePorts(4)).map((port) => `ws://127.0.0.1:${port}`);
+  const urls = (await freePorts(5)).map((port) => `ws://127.0.0.1:${port}`);
   const { connect } = await today.load('./client');
   const running = new Map();
   const start = async (at, of, flags = []) => {
@@ -143,18 +143,29 @@ for (const commit of RELEASES) {
     }
   });
 
-  upgrade(`${commit}: an upgrade, a rollback and an upgrade under load fail no request`, () =>
-    withCluster(release, async ({ urls, roll, settled }) => {
+  upgrade(`${commit}: an upgrade, a rollback, an upgrade and a second site fail no request`, () =>
+    withCluster(release, async ({ urls, start, roll, settled }) => {
       const [old, current] = [await release.load('./client'), await today.load('./client')];
-      const first = old.connect(urls);
-      await writeSample(first, old).finally(() => first.close());
+      const run = (...args) => today.cli([...args, '--url', urls[0]]);
+      await using first = old.connect(urls);
+      await writeSample(first, old);
+      const { cluster } = await first.status();
+      assert.match(
+        (await run('node', 'set-n', '2', '--site=us', '--yes')).stderr,
+        /knows no sites/,
+      );
       const loads = [loadOn(old.connect(urls), 'old'), loadOn(current.connect(urls), 'new')];
-      let ends;
+      let ends, far;
       try {
         await roll(today, ['--hold-features']);
         await roll(release);
         await roll(today);
         await settled(({ features }) => features.enabled.includes('streams'));
+        far = await Promise.all([3, 4].map((at) => start(at, today, ['--site=us'])));
+        const add = () => run('site', 'add', 'us', 'n4,n5', '--n=2', '--yes');
+        await eventually('the site is added', async () => (await add()).code === 0);
+        const isFilled = ({ sites }) => sites.length === 2 && sites.every(({ moving }) => !moving);
+        await settled((status) => isSettled(status) && isFilled(status), 5);
       } finally {
         ends = await Promise.all(loads.map((stop) => stop()));
       }
@@ -162,8 +173,26 @@ for (const commit of RELEASES) {
         assert.deepEqual(failures, []);
         assert.ok(written.length > 100, `only ${written.length} keys were written`);
       }
-      const last = current.connect(urls);
-      await checkSample(last, current).finally(() => last.close());
+      await using last = current.connect(urls);
+      await checkSample(last, current);
+      assert.equal((await first.status()).cluster, cluster);
+
+      const idsOf = async (db) => (await db.ring()).nodes.map(({ id }) => id).join();
+      assert.equal(await idsOf(first), 'n1,n2,n3');
+      for (const coordination of ['server', 'client']) {
+        await using there = old.connect(far[0].url, { coordination });
+        assert.equal(await idsOf(there), 'n4,n5');
+        await checkSample(there, old);
+        assert.deepEqual((await there.put(coordination, 'v')).acks.toSorted(), ['n4', 'n5']);
+      }
+      await using there = current.connect(far[1].url, { timeoutMs: 60_000 });
+      const keys = ends.flatMap(({ written }) => written);
+      await eventually('every write has crossed', async () => {
+        for await (const { index, values } of there.getMany(keys)) {
+          if (values?.text() !== `value of ${keys[index]}`) return false;
+        }
+        return true;
+      });
     }),
   );
 

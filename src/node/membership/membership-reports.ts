@@ -78,6 +78,7 @@ export const membershipNotes = (sources: Sources): readonly (string | false)[] =
       home !== (place?.site ?? home) &&
       `${self} was started with --site ${place?.site}, but is a member of the site ${home}: leave --site out, or it will not start again`,
     ring.isSiteGone &&
+      !ring.hasLeft(self) &&
       `the site ${home} is no longer in the cluster: ${self} refuses clients, and hands what it holds to ${ring.inForce.site.name}`,
     ring.isSiteUnfilled &&
       `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
