@@ -150,7 +150,8 @@ export class Desk {
     const { node, recorder, clock, random, self, values } = this.#parts;
     const cause = `${self}.page${recorder.nextNumber()}`;
     const key = keyOfText(operation.key);
-    const request = { key, strict: false, timeoutMs: OPERATION_TIMEOUT_MS } as const;
+    const scope = operation.scope === 'all' && ({ scope: 'all' } as const);
+    const request = { key, strict: false, timeoutMs: OPERATION_TIMEOUT_MS, ...scope } as const;
     recorder.within(cause, () => {
       const { handle } = node.handler;
       if (operation.type === 'get') {

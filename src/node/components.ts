@@ -263,7 +263,7 @@ export const composeComponents = (
     retired: hooks.retired,
   });
   const send = (to: NodeId, message: PeerMessage): void =>
-    peers.send(to, parts.watch?.stamped(message) ?? message);
+    peers.send(to, parts.watch?.stamped(message, to) ?? message);
   const readRepairs = new ReadRepairs(clock, config);
   const shared = {
     self,

@@ -180,3 +180,12 @@ groups:
         annotations:
           summary: '{{ $labels.node }} was last found equal with {{ $labels.peer }} an hour ago'
           description: 'coterie repair status says what differs.'
+      - alert: CoterieSiteBehind
+        # Each node tells of its own partitions, and says +Inf until it has compared them since its start.
+        expr: max by (from, to) (coterie_site_behind_seconds) > 300
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'the site {{ $labels.to }} is more than five minutes behind {{ $labels.from }}'
+          description: 'Writes that have not crossed are lost if {{ $labels.from }} is destroyed. coterie status says whether the link between the two is cut, or a new site is still being filled. They catch up by themselves; remove a site that is lost for good.'

@@ -18,7 +18,7 @@ export type Watch = {
   /** The supervisor of the long-lived actors; called before it starts. */
   supervises(supervisor: AnyActorRef): void;
   /** `message` with the cause of the current work, if that is recorded. */
-  stamped<T extends PeerMessage>(message: T): T;
+  stamped<T extends PeerMessage>(message: T, to: NodeId): T;
   /** Runs `task`; records it and its replies if `message` belongs to a recorded request. */
   follow(
     from: NodeId,

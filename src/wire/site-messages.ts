@@ -10,6 +10,7 @@ import {
   node,
   object,
   optional,
+  text,
   textOf,
   uint,
   uint64,
@@ -24,6 +25,8 @@ export type Relay = {
   readonly round: number;
   readonly over?: bigint | undefined;
   readonly hash?: bigint | undefined;
+  /** The recorded request that it belongs to. */
+  readonly cause?: string;
 };
 
 /** Asks an owner for the quorum of its site. A quorum that is absent is the default there. */
@@ -32,6 +35,7 @@ export type SiteQuestion = {
   readonly key: Key;
   readonly strict: boolean;
   readonly timeoutMs: number;
+  readonly cause?: string;
 } & (
   | { readonly type: 'site.read'; readonly r?: number | undefined }
   | {
@@ -64,6 +68,7 @@ export type Pulled = { readonly type: 'pulled'; readonly partition: number };
 
 export type SiteMessage = Relay | SiteQuestion | SiteAnswer | Pulled;
 
+const cause = optional(text);
 const question = { request: uint, key, strict: flag, timeoutMs: finite };
 const quorum = object<SiteQuorum>({
   acks: list(node),
@@ -72,8 +77,8 @@ const quorum = object<SiteQuorum>({
 });
 
 export const SITE_SHAPES: Shapes<SiteMessage> = {
-  relay: { key, record: bytes, round: uint, over: optional(uint64), hash: optional(uint64) },
-  'site.read': { ...question, r: optional(uint) },
+  relay: { key, record: bytes, round: uint, over: optional(uint64), hash: optional(uint64), cause },
+  'site.read': { ...question, r: optional(uint), cause },
   'site.write': {
     ...question,
     putId: textOf('a put id', isPutId),
@@ -81,6 +86,7 @@ export const SITE_SHAPES: Shapes<SiteMessage> = {
     round: uint,
     w: optional(uint),
     dw: optional(uint),
+    cause,
   },
   'site.answer': { request: uint, round: uint, quorum: optional(quorum) },
   pulled: { partition: uint },

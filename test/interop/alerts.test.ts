@@ -125,6 +125,19 @@ rule('a cut link is told, and a dead node is not taken for one', {
   fires: ['peer="n3"'],
 });
 
+const behind = (node: string, to: string): string =>
+  `coterie_site_behind_seconds{node="${node}",from="eu",to="${to}"}`;
+rule('a site that falls behind or never compares is told, one whose node restarts is not', {
+  alert: 'CoterieSiteBehind',
+  series: {
+    [behind('n1', 'us')]: '10x120',
+    [behind('n2', 'us')]: '10x60 70+60x59',
+    [behind('n3', 'ap')]: '10x60 Inf Inf 10x57',
+    [behind('n4', 'sa')]: `10x100 ${'Inf '.repeat(20).trim()}`,
+  },
+  fires: ['to="us"', 'to="sa"'],
+});
+
 for (const [alert, metric, labels, others] of [
   ['CoterieDamagedRows', 'coterie_scrub_found_total', ',kind="miscounted"', ['damaged_rows']],
   ['CoterieUnreadablePage', 'coterie_storage_read_errors_total', '', []],

@@ -10,9 +10,9 @@ import type { FaultsView } from '../../src/inspector/data/records.ts';
 import { MAIN } from './harness.ts';
 import { until } from './lone-node.ts';
 
-type Started = { id: string; pid: number; url: string; inspector: string };
+type Started = { id: string; site: string; pid: number; url: string; inspector: string };
 
-export const startLocalCluster = async () => {
+export const startLocalCluster = async (flags: readonly string[] = []) => {
   const data = mkdtempSync(join(tmpdir(), 'coterie-by-hand-'));
   const children: { child: ChildProcess; exited: Promise<unknown[]> }[] = [];
   const run = (args: string[]) => {
@@ -22,7 +22,16 @@ export const startLocalCluster = async () => {
     children.push({ child, exited: once(child, 'exit') });
     return children.at(-1)!;
   };
-  const parent = run(['cluster', '--port', '0', '--data', data, '--json', '--allow-faults']);
+  const parent = run([
+    'cluster',
+    '--port',
+    '0',
+    '--data',
+    data,
+    '--json',
+    '--allow-faults',
+    ...flags,
+  ]);
   const [line] = await Promise.race([once(parent.child.stdout!, 'data'), parent.exited]);
   const nodes: Started[] = JSON.parse(String(line)).nodes;
   const faultsAt = async (index: number) => {

@@ -1,10 +1,10 @@
 import * as assert from 'node:assert/strict';
-import { suite } from 'uvu';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { cutOff, hostsOf } from '../../src/sim/world/sites.ts';
 import type { World, WorldOptions } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
 
 const stories = suite('sites');

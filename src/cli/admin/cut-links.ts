@@ -19,16 +19,26 @@ export const seenByAll = (status: Status, views: readonly Status[]): readonly No
 /** A split of a large cluster cuts thousands of links. */
 const LINK_NOTES_MAX = 20;
 
-/** A note for each pair of nodes that both answered, and of which one finds the other down. */
+/**
+ * A note for each pair of nodes that both answered, and of which one finds the other down. If it
+ * finds a whole site down, the note is about the two sites.
+ */
 export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
   const running = new Set(views.map(({ node }) => node));
-  const pairs = views.flatMap(({ node, nodes }) =>
-    nodes
+  const pairs = views.flatMap(({ node, site: own, nodes }) => {
+    const reached = new Set(
+      nodes.filter(({ health }) => health !== 'down').map(({ site }) => site),
+    );
+    return nodes
       .filter(
         ({ id, health, state }) => running.has(id) && health === 'down' && state !== 'removed',
       )
-      .map(({ id }) => [node, id].sort().join(' and ')),
-  );
+      .map(({ id, site }) =>
+        reached.has(site)
+          ? [node, id].sort().join(' and ')
+          : `the sites ${[own, site].sort().join(' and ')}`,
+      );
+  });
   const cut = [...new Set(pairs)].sort();
   const notes = cut
     .slice(0, LINK_NOTES_MAX)

@@ -6,6 +6,8 @@ import { cutLinkNotes, seenByAll } from './cut-links.ts';
 import type { NodeSeenByAll } from './cut-links.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
+import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
+import type { StatusOfSites } from './site-status.ts';
 import { counted } from '../shared/counted.ts';
 import { byName, tableText } from '../shared/table.ts';
 
@@ -16,10 +18,15 @@ export const addStatusCommand = (program: Command): void => {
     .action((flags: OperatorFlags) =>
       showing(
         flags,
-        flags.everyNode === true ? (client) => notedByAll(client, flags) : statusOf,
+        flags.everyNode === true ? (client) => notedByAll(client, flags) : seenByOne,
         tableOf,
       ),
     );
+};
+
+const seenByOne = async (client: Client): Promise<Status> => {
+  const status = await statusOf(client);
+  return hasSites(status) ? gatherSites(client, status) : status;
 };
 
 /** Only a node itself knows that it is being refilled, for example, or that its disk is full. */
@@ -33,16 +40,29 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
     'unreachable' in each ? [`${each.node} could not be asked: ${each.unreachable}`] : [],
   );
   const notes = [...cutLinkNotes(ours), ...noted, ...silent];
-  return { ...status, nodes: seenByAll(status, ours), notes };
+  const combined = { ...status, nodes: seenByAll(status, ours), notes };
+  return hasSites(status) ? withSites(combined, ours) : combined;
 };
 
 /** Below a longer table, the nodes that are not healthy are named once more. */
 const ROWS_AT_A_GLANCE = 16;
 const NAMES_MAX = 10;
 
-export const tableOf = (status: Status): string => {
-  const head = ['NODE', 'STATE', 'HEALTH', 'ZONE', 'WEIGHT', 'PARTITIONS', 'HINTS', 'ADDRESS'];
+export const tableOf = (status: Status | StatusOfSites): string => {
+  const isOfSites = 'replication' in status;
+  const head = [
+    ...(isOfSites ? ['SITE'] : []),
+    'NODE',
+    'STATE',
+    'HEALTH',
+    'ZONE',
+    'WEIGHT',
+    'PARTITIONS',
+    'HINTS',
+    'ADDRESS',
+  ];
   const rows = status.nodes.map((node) => [
+    ...(isOfSites ? [node.site] : []),
     node.id + (node.id === status.node ? ' *' : ''),
     node.state,
     healthText(node),
@@ -53,11 +73,13 @@ export const tableOf = (status: Status): string => {
     node.id === status.node ? '-' : String(node.hints),
     node.address,
   ]);
-  const facts = `cluster ${status.cluster}, N = ${status.n}, ${status.partitions} partitions`;
+  const copies = isOfSites ? `${status.sites.length} sites` : `N = ${status.n}`;
+  const facts = `cluster ${status.cluster}, ${copies}, ${status.partitions} partitions`;
   return [
     facts,
-    tableText(head, byName(rows)).trimEnd(),
+    tableText(head, byName(rows, isOfSites ? 2 : 1)).trimEnd(),
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
+    ...(isOfSites ? siteTables(status) : []),
     ...hintsOf(status),
     ...watchesOf(status),
     ...backgroundOf(status),

@@ -13,6 +13,9 @@ export const messageFacts = (message: PeerMessage): { readonly facts?: Facts } =
           ...(message.hintFor === undefined ? {} : { hintFor: message.hintFor }),
         },
       };
+    case 'relay':
+    case 'site.write':
+      return { facts: { bytes: message.record.length } };
     case 'written':
       return { facts: { durable: message.durable } };
     case 'read':

@@ -1,21 +1,25 @@
 /** Ring, keys and replicas as the page draws them. */
 import { FNV_START, fnv1a } from '../../core/base/fnv.ts';
-import { hexOf, showKey } from '../../core/base/ids.ts';
+import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import type { Node } from '../../node/node.ts';
-import type { Ring } from '../../node/ring/rings.ts';
+import { isMovingIn, nodesIn } from '../../node/ring/rings.ts';
+import type { Ring, SiteRing } from '../../node/ring/rings.ts';
 import type { KeyPicture, RingPicture } from './records.ts';
 
 const versions = new WeakMap<object, string>();
 const TEXT_MAX = 400;
 
-/** Equal for rings with the same owners and the same plan (FNV-1a, 32 bits). */
+/** Equal for rings with the same owners and the same plan in all sites (FNV-1a, 32 bits). */
 export const ringVersionOf = (ring: Ring): string => {
   const known = versions.get(ring);
   if (known !== undefined) return known;
   let hash = FNV_START;
-  for (const owners of [...ring.table, ...ring.target]) hash = fnv1a(`${owners.join()};`, hash);
+  const sites = [ring, ...ring.otherSites].toSorted((a, b) => (a.site.id < b.site.id ? -1 : 1));
+  for (const { table, target } of sites) {
+    for (const owners of [...table, ...target]) hash = fnv1a(`${owners.join()};`, hash);
+  }
   const version = (hash >>> 0).toString(16).padStart(8, '0');
   versions.set(ring, version);
   return version;
@@ -23,26 +27,39 @@ export const ringVersionOf = (ring: Ring): string => {
 
 export const picturedRing = ({ ringView }: Node): RingPicture => {
   const { inForce: ring } = ringView;
+  const version = ringVersionOf(ring);
+  if (ring.otherSites.length === 0) return picturedSite(ring, version);
+  const named = (each: SiteRing): RingPicture => ({
+    ...picturedSite(each, version),
+    site: each.site.name,
+  });
+  return { ...named(ring), otherSites: ring.otherSites.map(named) };
+};
+
+const picturedSite = (ring: SiteRing, version: string): RingPicture => {
   const members = ring.members.map(({ id, zone }) => ({ id, zone }));
-  for (const id of ringView.nodesOfSite()) {
+  for (const id of nodesIn(ring)) {
     if (!members.some((member) => member.id === id)) members.push({ id, zone: '' });
   }
   const index = new Map(members.map(({ id }, i) => [id, i]));
   const indices = (ids: readonly NodeId[]) => ids.flatMap((id) => index.get(id) ?? []);
+  const partitions = ring.table.map((_, each) => partitionId(each));
   return {
-    version: ringVersionOf(ring),
+    version,
     n: ring.n,
     members,
     owners: ring.table.map(indices),
-    moving: ringView.moving().map((partition) => {
-      const [owners, wanted] = [ring.table[partition]!, ring.target[partition]!];
-      return {
-        partition,
-        version: ring.registers.get(partition)?.version ?? 0,
-        arriving: indices(wanted.filter((id) => !owners.includes(id))),
-        leaving: indices(owners.filter((id) => !wanted.includes(id))),
-      };
-    }),
+    moving: partitions
+      .filter((each) => isMovingIn(ring, each))
+      .map((partition) => {
+        const [owners, wanted] = [ring.table[partition]!, ring.target[partition]!];
+        return {
+          partition,
+          version: ring.registers.get(partition)?.version ?? 0,
+          arriving: indices(wanted.filter((id) => !owners.includes(id))),
+          leaving: indices(owners.filter((id) => !wanted.includes(id))),
+        };
+      }),
   };
 };
 

@@ -123,7 +123,11 @@ export type Gauges = {
 };
 
 export type RingPicture = {
+  /** Covers all sites. */
   readonly version: string;
+  /** Only where there are several sites. */
+  readonly site?: string;
+  readonly otherSites?: readonly RingPicture[];
   readonly n: number;
   /** Members first, then former ones that still own something (zone ''). */
   readonly members: readonly { readonly id: string; readonly zone: string }[];
@@ -234,7 +238,7 @@ export type Ask =
   | { readonly type: 'fault'; readonly id: number; readonly fault: Fault };
 
 /** A recorded request made from the page itself (only where faults are allowed). */
-export type Operation =
+export type Operation = { readonly scope?: 'all' } & (
   | { readonly type: 'get'; readonly key: string }
   | {
       readonly type: 'put';
@@ -242,7 +246,8 @@ export type Operation =
       readonly value: string;
       /** Base64 of the context of a get; absent: a blind put. */
       readonly context?: string;
-    };
+    }
+);
 
 /** What a node tells a viewer. */
 export type Tell =

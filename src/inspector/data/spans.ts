@@ -5,6 +5,7 @@
  */
 import { FNV_START, fnv1a } from '../../core/base/fnv.ts';
 import { parseTraceparent } from '../../core/base/traceparent.ts';
+import { isSiteQuestion } from './story-rows.ts';
 import type { Facts, InspectionRecord } from './records.ts';
 
 type Attribute = { readonly key: string; readonly value: { readonly stringValue: string } };
@@ -33,9 +34,14 @@ export type OtlpTraces = {
   }[];
 };
 
-const GOOD = ['applied', 'value', 'done'];
+const GOOD = ['applied', 'value', 'reached', 'done'];
 /** The machine that asks a replica, by the message it sends. */
-const ASKED_BY: Readonly<Record<string, string>> = { write: 'put', sync: 'put', read: 'get' };
+const ASKED_BY: Readonly<Record<string, string>> = {
+  write: 'put',
+  sync: 'put',
+  read: 'get',
+  relay: 'put',
+};
 
 /** `records` of any nodes and requests, in any order; those without a request are left out. */
 export const spansOf = (records: readonly InspectionRecord[]): OtlpTraces => {
@@ -66,18 +72,21 @@ const spansOfRequest = (
   const traceId = client?.traceId ?? hexHash(cause, 4);
   const idOf = (node: string, role: string): string => hexHash(`${cause} ${node} ${role}`, 2);
   const forward = records.find(({ type, what }) => type === 'born' && what === 'forward');
+  const relays = new Set(records.filter(({ what }) => what === 'pass on').map(({ node }) => node));
   const spans: [string, Span][] = [];
   for (const [actor, own] of grouped(records, ({ node, actor }) => `${node} ${actor}`)) {
     const { node } = own[0]!;
     const machine = actor.slice(node.length + 1).split(' ')[0]!;
     if (own[0]!.type === 'born') {
-      const parent =
+      const asker = records.find((each) => each.node === node && isSiteQuestion(each))?.peer;
+      const entry =
         forward !== undefined && machine !== 'forward'
           ? idOf(forward.node, 'forward')
           : client?.spanId;
+      const parent = asker === undefined ? entry : idOf(asker, 'all-sites');
       spans.push([node, coordinatorSpan(own, { traceId, spanId: idOf(node, machine) }, parent)]);
     } else if (machine === 'replica') {
-      spans.push(...replicaSpans(own, traceId, idOf));
+      spans.push(...replicaSpans(own, traceId, idOf, relays));
     }
   }
   return spans;
@@ -117,11 +126,12 @@ const coordinatorSpan = (
   };
 };
 
-/** One span for each question, from its arrival to the last answer. */
+/** One span for each question, from its arrival to the last answer. `relays` have passed a write on. */
 const replicaSpans = (
   records: readonly InspectionRecord[],
   traceId: string,
   idOf: (node: string, role: string) => string,
+  relays: ReadonlySet<string>,
 ): readonly [string, Span][] =>
   records.flatMap((heard, index): [string, Span][] => {
     if (heard.type !== 'heard' || heard.peer === undefined) return [];
@@ -133,7 +143,10 @@ const replicaSpans = (
     const span: Span = {
       traceId,
       spanId: idOf(node, `replica ${what} ${index}`),
-      parentSpanId: idOf(peer, ASKED_BY[what] ?? 'forward'),
+      parentSpanId: idOf(
+        peer,
+        relays.has(peer) ? 'replica relay 0' : (ASKED_BY[what] ?? 'forward'),
+      ),
       name: `replica ${what}`,
       kind: 2,
       startTimeUnixNano: nano(atMs),

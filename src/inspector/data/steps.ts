@@ -26,13 +26,24 @@ export type Step = {
 
 export const CLIENT = 'client';
 
-/** The event that a replica's answer becomes at the coordinator. */
-const ANSWERS: Readonly<Record<string, string>> = {
-  written: 'replica.acked',
-  answer: 'replica.answered',
-  refused: 'replica.refused',
-  forwarded: 'put.answered',
+/** The events that a replica's answer can become at the coordinator. */
+const ANSWERS: Readonly<Record<string, readonly string[]>> = {
+  written: ['replica.acked'],
+  answer: ['replica.answered'],
+  refused: ['replica.refused'],
+  forwarded: ['put.answered'],
+  'site.answer': ['site.answered', 'replica.refused'],
 };
+
+/** The messages that the sender records under another name. */
+const HEARD_AS: Readonly<Record<string, readonly string[]>> = {
+  repair: ['write'],
+  'pass on': ['write'],
+  'ask site': ['site.read', 'site.write'],
+};
+
+const isHeardAs = (said: string, heard: string): boolean =>
+  HEARD_AS[said]?.includes(heard) ?? said === heard;
 
 /** Milliseconds to add to each node's times so that nothing is heard before it was said. */
 const clockOffsets = (records: readonly InspectionRecord[]): ReadonlyMap<string, number> => {
@@ -48,7 +59,7 @@ const clockOffsets = (records: readonly InspectionRecord[]): ReadonlyMap<string,
       const base = offsets.get(said.node);
       if (base !== undefined && said.peer === node) {
         const heard = records.find(
-          (each) => each.node === node && each.type === 'heard' && each.what === said.what,
+          (each) => each.node === node && each.type === 'heard' && isHeardAs(said.what, each.what),
         );
         if (heard !== undefined) least = Math.max(least, said.atMs + base - heard.atMs);
       }
@@ -71,7 +82,7 @@ const clockOffsets = (records: readonly InspectionRecord[]): ReadonlyMap<string,
 const isAnswer = (said: InspectionRecord, heard: InspectionRecord): boolean =>
   heard.type === 'event' &&
   heard.node === said.peer &&
-  heard.what === ANSWERS[said.what] &&
+  ANSWERS[said.what]?.includes(heard.what) === true &&
   heard.facts?.['node'] === said.node &&
   // For a forwarded put, `durable` lists nodes.
   (typeof heard.facts['durable'] !== 'boolean' ||
@@ -102,8 +113,10 @@ export const stepsOf = (
     ),
   );
   // Nobody awaits their answers, so nobody records the arrival.
-  const repaired = new Set(
-    records.flatMap(({ type, what, peer }) => (type === 'sent' && what === 'repair' ? peer : [])),
+  const unawaited = new Set(
+    records.flatMap(({ type, what, peer }) =>
+      type === 'sent' && (what === 'repair' || what === 'pass on') ? peer : [],
+    ),
   );
   const used = new Set<InspectionRecord>();
   const steps: Step[] = [];
@@ -115,6 +128,10 @@ export const stepsOf = (
     used.add(heard);
     heardAs.set(said, heard);
   }
+  // Earlier replies go to the next coordinator: after a read ahead, or before the other sites are asked.
+  const replies = records.filter(
+    ({ type, what, node }) => type === 'did' && what === 'reply' && node === first.node,
+  );
   let entry: string | undefined;
   for (const record of records) {
     if (used.has(record)) continue;
@@ -139,8 +156,8 @@ export const stepsOf = (
         label: inPlainWords(what),
         state: record.state ?? what,
       });
-    } else if (type === 'did' && what === 'reply' && node === entry) {
-      const label = String(facts?.['outcome'] ?? 'reply');
+    } else if (entry !== undefined && record === replies.at(-1)) {
+      const label = outcomeOf(replies);
       steps.push({ ...base, ...shown, kind: 'reply-arrow', to: CLIENT, label });
     } else if (type === 'did')
       steps.push({ ...base, ...shown, kind: 'did', label: inPlainWords(what) });
@@ -148,7 +165,7 @@ export const stepsOf = (
       const heard = heardAs.get(record);
       // The pages of scans and ranges are asked for without a cause, so no replica records that.
       const isTold =
-        what !== 'list' && what !== 'read rows' && (what !== 'written' || !repaired.has(node));
+        what !== 'list' && what !== 'read rows' && (what !== 'written' || !unawaited.has(node));
       const lost = over && isTold && tellers.has(peer);
       const certainty = heard !== undefined ? 'known' : lost ? 'lost' : 'assumed';
       const kind = ANSWERS[what] === undefined ? 'arrow' : 'reply-arrow';
@@ -164,6 +181,12 @@ export const stepsOf = (
     } else if (type === 'event') steps.push(eventStep(record, base));
   }
   return counted(steps.sort((a, b) => a.atMs - b.atMs));
+};
+
+/** What the client is told, by the replies of the coordinators at the node that it asked. */
+const outcomeOf = (replies: readonly InspectionRecord[]): string => {
+  const [last = 'reply', before] = replies.map(({ facts }) => facts?.['outcome']).toReversed();
+  return last === 'reached' ? `${String(before ?? last)} · all sites` : String(last);
 };
 
 /** Merges firings of the same timer with nothing in between into one step. */
@@ -184,7 +207,7 @@ const isHearing = (said: InspectionRecord, heard: InspectionRecord): boolean =>
   (heard.type === 'heard' &&
     heard.node === said.peer &&
     heard.peer === said.node &&
-    heard.what === (said.what === 'repair' ? 'write' : said.what));
+    isHeardAs(said.what, heard.what));
 
 /** `base`: what all steps of the node that received the event have. */
 const eventStep = (

@@ -8,8 +8,8 @@ const ROWS_MAX = 1000;
 export type StoryRow = {
   readonly cause: string;
   summary: StorySummary | undefined;
-  /** Of a forwarded put: the summary by the node that the client asked. */
-  forward: StorySummary | undefined;
+  /** The summaries of its machines, from which `summary` is made. */
+  readonly parts: { own?: StorySummary; forward?: StorySummary; allSites?: StorySummary };
   readonly records: InspectionRecord[];
   startMs: number;
 };
@@ -34,14 +34,30 @@ export const takeRecord = (rows: Map<string, StoryRow>, record: InspectionRecord
   row.startMs = Math.min(row.startMs, atMs);
 };
 
+/** Whether a node was asked for the quorum of its site, for a request that began in another. */
+export const isSiteQuestion = ({ type, what }: InspectionRecord): boolean =>
+  type === 'heard' && (what === 'site.read' || what === 'site.write');
+
 export const takeStory = (rows: Map<string, StoryRow>, summary: StorySummary): void => {
   const row = rowOf(rows, summary.cause, summary.bornAtMs);
-  // A forwarded put has two machines and one cause: one tells where it was coordinated, the other
-  // what its client was told and when.
-  const isForward = summary.machine === 'forward';
-  if (isForward) row.forward = summary;
-  const { node, machine, request } = (isForward ? row.summary : undefined) ?? summary;
-  row.summary = { ...(row.forward ?? summary), node, machine, request };
+  if (row.records.some((each) => each.node === summary.node && isSiteQuestion(each))) return;
+  const { machine: name } = summary;
+  row.parts[name === 'forward' ? 'forward' : name === 'all-sites' ? 'allSites' : 'own'] = summary;
+  // One machine tells where the request was coordinated, a later one what its client was told and when.
+  const { forward, allSites, own = allSites ?? summary } = row.parts;
+  const { node, machine, request } = own;
+  row.summary = { ...(forward ?? afterAllSites(own, allSites)), node, machine, request };
+};
+
+const afterAllSites = (own: StorySummary, rest: StorySummary | undefined): StorySummary => {
+  // An earlier one belongs to the read ahead of a put.
+  if (rest?.replyMs === undefined || rest.bornAtMs <= own.bornAtMs) return own;
+  return {
+    ...own,
+    replyMs: rest.bornAtMs + rest.replyMs - own.bornAtMs,
+    outcome: rest.why === 'failed' ? rest.outcome : own.outcome,
+    why: rest.why === 'sampled' ? own.why : rest.why,
+  };
 };
 
 /**
@@ -86,7 +102,7 @@ const rowOf = (rows: Map<string, StoryRow>, cause: string, startMs: number): Sto
   const row = rows.get(cause) ?? {
     cause,
     summary: undefined,
-    forward: undefined,
+    parts: {},
     records: [],
     startMs,
   };

@@ -13,6 +13,8 @@ const PLAIN_NAMES: ReadonlyMap<string, string> = new Map([
   ['quorumWon', 'quorum met'],
   ['quorumComplete', 'quorum met'],
   ['allAnswered', 'all answered'],
+  ['nobodyLeft', 'no owner left to ask'],
+  ['isAwaited', 'was asked'],
   ['quorumLost', 'quorum impossible'],
   ['someoneHurries', 'sync wanted'],
   ['somethingWaits', 'writes buffered'],

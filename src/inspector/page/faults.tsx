@@ -4,6 +4,7 @@ import type { Fault, FaultsView, Operation } from '../data/records.ts';
 import { Empty, NodeName, Panel } from './bits.tsx';
 import { breakIt, nextId, operate, processOf, serving, trouble } from './hands.ts';
 import type { Written } from './hands.ts';
+import { Sites, siteOf } from './sites.tsx';
 import { openStory } from './story.tsx';
 import { isSilent, memberIds, nodes, recording, stories, tick, welcome } from './store.ts';
 import { SceneList } from './tour.tsx';
@@ -18,7 +19,7 @@ const SKEWS = [
 ] as const;
 
 const answer = signal<(Written & { readonly key: string }) | undefined>(undefined);
-const draft = signal({ key: 'cart:alice', value: 'milk', node: '' });
+const draft = signal({ key: 'cart:alice', value: 'milk', node: '', isForAll: false });
 
 const faultsOf = (id: string): FaultsView | undefined => nodes.value.get(id)?.gauges.faults;
 
@@ -67,6 +68,7 @@ export const Faults = () => {
             </button>
           </p>
         </Panel>
+        <Sites />
         <Panel name="links" title="Links between nodes">
           <Links ids={ids} />
         </Panel>
@@ -222,7 +224,7 @@ const Links = ({ ids }: { readonly ids: readonly string[] }) => {
 };
 
 const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
-  const { key, value, node } = draft.value;
+  const { key, value, node, isForAll } = draft.value;
   const at = ids.includes(node) ? node : serving();
   const seen = answer.value;
   // A context is valid only for the key that was read.
@@ -231,7 +233,7 @@ const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
     draft.value = { ...draft.value, ...part };
   };
   const send = (operation: Operation): void => {
-    operate(at, operation).then(
+    operate(at, isForAll ? { ...operation, scope: 'all' } : operation).then(
       (written) => (answer.value = { ...written, key: operation.key }),
       (error: Error) => (trouble.value = `${at}: ${error.message}`),
     );
@@ -263,6 +265,18 @@ const RequestForm = ({ ids }: { readonly ids: readonly string[] }) => {
           ))}
         </select>
       </label>
+      {siteOf(at) === undefined ? null : (
+        <label>
+          scope
+          <select
+            value={isForAll ? 'all' : 'site'}
+            onChange={({ currentTarget }) => change({ isForAll: currentTarget.value === 'all' })}
+          >
+            <option value="site">its site</option>
+            <option value="all">all sites</option>
+          </select>
+        </label>
+      )}
       <span class="buttons">
         <button type="button" onClick={() => send({ type: 'get', key })}>
           get

@@ -4,7 +4,8 @@ import { useEffect } from 'preact/hooks';
 import { PAIRED_NODES_MAX } from '../data/records.ts';
 import type { KeyPicture } from '../data/records.ts';
 import { Empty, Health, NodeName, Panel, clockTime } from './bits.tsx';
-import { ask, colourOf, memberIds, welcome } from './store.ts';
+import { shownRing, siteOf } from './sites.tsx';
+import { ask, colourOf, isSilent, memberIds, ring, welcome } from './store.ts';
 
 type Replica = {
   readonly node: string;
@@ -30,13 +31,18 @@ export const lookUp = async (key: string, hex?: string): Promise<void> => {
   await refreshKey();
 };
 
-/** Of a large cluster, the first nodes of the key's preference list. */
+/** Of a large cluster, the first nodes of the key's preference list in each site. */
 const likelyHolders = async (
   sought: NonNullable<typeof looked.value>,
 ): Promise<readonly string[]> => {
   const serving = welcome.value?.node ?? '';
-  const picture = await ask<KeyPicture>(serving, { type: 'key', ...sought }).catch(() => undefined);
-  return picture?.preference.slice(0, PAIRED_NODES_MAX).map(({ node }) => node) ?? [serving];
+  const heard = [...memberIds.value.filter((id) => !isSilent(id)), serving];
+  const asked = new Map(heard.map((id) => [siteOf(id), id]));
+  const lists = [...asked.values()].map(async (id) => {
+    const picture = await ask<KeyPicture>(id, { type: 'key', ...sought }).catch(() => undefined);
+    return picture?.preference.slice(0, PAIRED_NODES_MAX).map(({ node }) => node) ?? [id];
+  });
+  return (await Promise.all(lists)).flat();
 };
 
 /** Asks the nodes about the key, and shows each answer at once, since a dead node gives none. */
@@ -77,7 +83,9 @@ export const KeyDetail = () => {
     return () => clearInterval(timer);
   }, []);
   const found = replicas.value;
-  const first = found.find(({ picture }) => picture !== undefined)?.picture;
+  const answered = found.filter(({ picture }) => picture !== undefined);
+  const shown = answered.find(({ node }) => siteOf(node) === shownRing.value?.site);
+  const first = (shown ?? answered[0])?.picture;
   if (first === undefined) {
     return (
       <Panel name="key" title={looked.value?.key}>
@@ -87,7 +95,7 @@ export const KeyDetail = () => {
   }
   const dotsOf = ({ picture }: Replica): string =>
     (picture?.siblings ?? []).map(({ dot }) => dot).join();
-  const owners = first.preference.filter(({ role }) => role === 'owner').map(({ node }) => node);
+  const owners = ownersOf(first);
   const owning = owners.flatMap((owner) => found.find(({ node }) => node === owner) ?? []);
   const [keeping, others] = [true, false].map((keeps) =>
     found.filter((each) => !owning.includes(each) && keepsIt(each) === keeps),
@@ -133,6 +141,16 @@ export const KeyDetail = () => {
   );
 };
 
+/** The owners in the preference list, then those in the other sites. */
+const ownersOf = ({ preference, partition }: KeyPicture): readonly string[] => {
+  const listed = preference.filter(({ role }) => role === 'owner').map(({ node }) => node);
+  const sites = ring.value?.otherSites === undefined ? [] : [ring.value, ...ring.value.otherSites];
+  const elsewhere = sites.flatMap(({ owners, members }) =>
+    (owners[partition] ?? []).map((index) => members[index]!.id),
+  );
+  return [...new Set([...listed, ...elsewhere])];
+};
+
 const noOtherText = (asked: number): string =>
   asked < memberIds.value.length
     ? `No other of these ${asked} nodes holds it.`
@@ -150,10 +168,15 @@ const ReplicaCard = ({
   readonly owner: boolean;
 }) => {
   const { node, picture, trouble } = replica;
+  const site = siteOf(node);
   return (
     <div class={`replica ${colourOf(node)}`} data-replica={node}>
       <h3>
-        <NodeName id={node} /> <span class="muted">{owner ? 'owner' : 'not an owner'}</span>
+        <NodeName id={node} />{' '}
+        <span class="muted">
+          {owner ? 'owner' : 'not an owner'}
+          {site === undefined ? '' : ` in ${site}`}
+        </span>
         {(picture?.siblings.length ?? 0) > 1 ? (
           <span class="tag siblings">{picture!.siblings.length} siblings</span>
         ) : null}

@@ -4,7 +4,8 @@ import { computed, signal } from '@preact/signals';
 import type { RingPicture } from '../data/records.ts';
 import { NodeName } from './bits.tsx';
 import { looked, replicas } from './key.tsx';
-import { colourOf, memberIds, nodes, ring } from './store.ts';
+import { shownRing, siteOf } from './sites.tsx';
+import { colourOf, memberIds, nodes } from './store.ts';
 
 const SIZE = 520;
 const OUTER = 236;
@@ -17,7 +18,7 @@ const pointed = signal<number | undefined>(undefined);
 
 /** The arcs change only with the ring. */
 const arcs = computed(() => {
-  const picture = ring.value;
+  const picture = shownRing.value;
   if (picture === undefined) return [];
   const count = Math.min(ARCS_MAX, picture.owners.length);
   const step = picture.owners.length / count;
@@ -46,7 +47,7 @@ const arcPath = (from: number, to: number, outer: number, inner: number): string
 
 /** Ticks outside the ring, in the colours of future owners. */
 const moveMarks = computed(() => {
-  const picture = ring.value;
+  const picture = shownRing.value;
   if (picture === undefined) return [];
   const total = picture.owners.length;
   return picture.moving.map(({ partition, arriving, leaving }) => {
@@ -156,7 +157,7 @@ export const Moves = ({ picture }: { readonly picture: RingPicture }) => {
   const { moving, members } = picture;
   const working = memberIds.value.flatMap((id) => {
     const status = nodes.value.get(id)?.gauges.status;
-    if (status === undefined) return [];
+    if (status === undefined || siteOf(id) !== picture.site) return [];
     return [{ id, ...status.transfers, incomplete: status.incomplete, streams: status.streams }];
   });
   const busy = working.filter(

@@ -5,13 +5,14 @@ import { Empty, Health, NodeName, Panel } from './bits.tsx';
 import { KeyDetail, lookUp, looked, typed } from './key.tsx';
 import { RecordedMoment } from './moment.tsx';
 import { Legend, Moves, RingDrawing } from './ring-drawing.tsx';
+import { SiteChoice, Sites, shownRing } from './sites.tsx';
 import { isSilent, memberIds, nodes, recording, ring, welcome } from './store.ts';
 
 export const Ring = () => {
   if (recording.value !== undefined) {
     return <RecordedMoment />;
   }
-  const picture = ring.value;
+  const picture = shownRing.value;
   if (picture === undefined) {
     return (
       <Empty title="No ring yet">
@@ -25,26 +26,29 @@ export const Ring = () => {
         name="ring"
         title={`${picture.owners.length} partitions, N = ${picture.n}`}
         aside={
-          <form
-            class="key-form"
-            onSubmit={(event) => {
-              event.preventDefault();
-              const { key, hex } = looked.value ?? {};
-              void lookUp(typed.value, typed.value === key ? hex : undefined);
-            }}
-          >
-            <input
-              class="filter"
-              type="search"
-              placeholder="type a key, Enter   /"
-              aria-label="key to look up"
-              value={typed.value}
-              onInput={(event) => {
-                typed.value = event.currentTarget.value;
-                if (typed.value === '') void lookUp('');
+          <>
+            <SiteChoice />
+            <form
+              class="key-form"
+              onSubmit={(event) => {
+                event.preventDefault();
+                const { key, hex } = looked.value ?? {};
+                void lookUp(typed.value, typed.value === key ? hex : undefined);
               }}
-            />
-          </form>
+            >
+              <input
+                class="filter"
+                type="search"
+                placeholder="type a key, Enter   /"
+                aria-label="key to look up"
+                value={typed.value}
+                onInput={(event) => {
+                  typed.value = event.currentTarget.value;
+                  if (typed.value === '') void lookUp('');
+                }}
+              />
+            </form>
+          </>
         }
       >
         <RingDrawing picture={picture} />
@@ -52,6 +56,7 @@ export const Ring = () => {
         <Legend picture={picture} />
       </Panel>
       <div class="column">
+        <Sites />
         {looked.value === undefined ? <HotKeys /> : <KeyDetail />}
         {memberIds.value.length > PAIRED_NODES_MAX ? <Troubled /> : <Members />}
       </div>

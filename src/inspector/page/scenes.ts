@@ -3,6 +3,7 @@ import type { KeyPicture } from '../data/records.ts';
 import { allowsFaults, breakIt, nextId, operate, processOf, serving } from './hands.ts';
 import { lookUp, refreshKey, replicas } from './key.tsx';
 import { heal, inject } from './scene-faults.ts';
+import { siteOf } from './sites.tsx';
 import { playStory, selectStory } from './story.tsx';
 import { SILENT_MS, ask, memberIds, nodes, stories } from './store.ts';
 import { show } from './views.ts';
@@ -57,10 +58,14 @@ const hintsFor = (id: string): number =>
     .filter(({ target }) => target === id)
     .reduce((sum, { count }) => sum + count, 0);
 
-/** A node to kill: one that `coterie cluster` runs, and not the one that serves this page. */
+/** A node to kill: one that `coterie cluster` runs, in the site of the one that serves this page. */
 const victim = (): string => {
   const spared = memberIds.value.filter(
-    (id) => id !== serving() && heard(id) && processOf(id) === 'running',
+    (id) =>
+      id !== serving() &&
+      siteOf(id) === siteOf(serving()) &&
+      heard(id) &&
+      processOf(id) === 'running',
   );
   if (spared[0] === undefined) {
     throw new Error('this scene needs a second node that is alive and run by coterie cluster');

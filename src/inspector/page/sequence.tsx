@@ -15,7 +15,9 @@ const ROW_PX = 26;
 const HEAD_PX = 34;
 const TIME_PX = 54;
 /** Lanes share the width, but labels must fit between two of them. */
-const LANE_PX = { least: 112, most: 190 } as const;
+const LANE_PX = { least: 112, leastOfMany: 80, most: 190 } as const;
+/** With more lanes, as in a request that reaches other sites, the overview matters more. */
+const FEW_LANES = 6;
 const MARGIN_PX = 44;
 
 /** The client, then the nodes by id. */
@@ -28,7 +30,8 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
   const lanes = lanesOf(steps);
   const [place, roomPx] = useWidth();
   const share = (roomPx - TIME_PX - MARGIN_PX) / lanes.length;
-  const lanePx = Math.max(LANE_PX.least, Math.min(LANE_PX.most, share));
+  const leastPx = lanes.length > FEW_LANES ? LANE_PX.leastOfMany : LANE_PX.least;
+  const lanePx = Math.max(leastPx, Math.min(LANE_PX.most, share));
   const width = TIME_PX + lanes.length * lanePx + MARGIN_PX - 16;
   const height = steps.length * ROW_PX + 10;
   const x = (lane: string): number => TIME_PX + (Math.max(0, lanes.indexOf(lane)) + 0.5) * lanePx;
@@ -37,6 +40,8 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
     const box = place.current!;
     const end = HEAD_PX + (cursor + 2) * ROW_PX;
     box.scrollTop = Math.min(cursor * ROW_PX, Math.max(box.scrollTop, end - box.clientHeight));
+    const at = x(steps[cursor]?.from ?? CLIENT);
+    box.scrollLeft = Math.min(at - lanePx, Math.max(box.scrollLeft, at + lanePx - box.clientWidth));
   }, [cursor]);
   return (
     <div class="diagram" ref={place} tabIndex={0}>

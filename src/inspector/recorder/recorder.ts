@@ -66,6 +66,9 @@ const NEAR_MS = 1000;
 /** Turns in one period of the hot keys, a minute, so that people have time to read the list. */
 const HOT_KEYS_TURNS = 12;
 
+/** Messages for which the receiver starts a coordinator. */
+const ROUTED: ReadonlySet<string> = new Set(['forward', 'site.read', 'site.write']);
+
 export type RecorderParts = {
   readonly self: NodeId;
   readonly clock: Clock;
@@ -104,6 +107,8 @@ export class Recorder implements Watch {
   #lastNumber: number;
   /** The cause of the current work, which is synchronous. */
   #cause: string | undefined;
+  /** Whether the current work is a write from another site. */
+  #isPassingOn = false;
   /** Takes what the inspectors of other nodes ask and tell; set by the feed of this one. */
   receive: (from: NodeId, message: PeerMessage) => void = () => undefined;
 
@@ -184,8 +189,9 @@ export class Recorder implements Watch {
 
   /** Runs the kept events of a request through its machine again; undefined if it is not kept. */
   replay(cause: string): readonly InspectionRecord[] | undefined {
-    const story = this.#stories.get(cause);
-    return story === undefined ? undefined : replay(story);
+    const kept = [cause, secondHalfOf(cause)].flatMap((name) => this.#stories.get(name) ?? []);
+    if (kept.length === 0) return undefined;
+    return kept.flatMap(replay).toSorted((a, b) => a.atMs - b.atMs);
   }
 
   /** A trace that writes to `trace` and is recorded. */
@@ -212,7 +218,8 @@ export class Recorder implements Watch {
     const cause = batch === undefined ? this.#cause : undefined;
     const ear = new Ear(this, machine, request, input as object, cause, sampled);
     // A forwarded put is counted where it is coordinated, and a batch by its requests.
-    if (this.isWatched && machine !== 'forward' && batch === undefined) {
+    const isCounted = machine !== 'forward' && machine !== 'all-sites' && batch === undefined;
+    if (this.isWatched && isCounted) {
       const key = keyOf(input as object);
       if (key !== undefined) this.#hotKeys.touch(key);
     }
@@ -247,8 +254,15 @@ export class Recorder implements Watch {
     if (this.isWatched) this.#actors.observe();
   }
 
-  stamped<T extends PeerMessage>(message: T): T {
-    return this.#cause === undefined ? message : { ...message, cause: this.#cause };
+  stamped<T extends PeerMessage>(message: T, to: NodeId): T {
+    const cause = this.#cause;
+    if (cause === undefined) return message;
+    // Other messages are recorded at the ports of the coordinator that sends them.
+    if (message.type === 'relay' || (this.#isPassingOn && message.type === 'write')) {
+      const what = this.#isPassingOn ? 'pass on' : 'relay';
+      this.tell('replica', { type: 'sent', what, peer: to, cause, ...messageFacts(message) });
+    }
+    return { ...message, cause };
   }
 
   follow(
@@ -259,20 +273,25 @@ export class Recorder implements Watch {
   ): void {
     const { cause, type } = message;
     if (cause === undefined) return task(reply);
-    const actor = type === 'forward' ? 'router' : 'replica';
+    const actor = ROUTED.has(type) ? 'router' : 'replica';
     this.tell(actor, { type: 'heard', what: type, peer: from, cause, ...messageFacts(message) });
-    this.within(cause, () =>
-      task((answer) => {
-        this.tell(actor, {
-          type: 'sent',
-          what: answer.type,
-          peer: from,
-          cause,
-          ...messageFacts(answer),
-        });
-        reply(answer);
-      }),
-    );
+    this.#isPassingOn = type === 'relay';
+    try {
+      this.within(cause, () =>
+        task((answer) => {
+          this.tell(actor, {
+            type: 'sent',
+            what: answer.type,
+            peer: from,
+            cause,
+            ...messageFacts(answer),
+          });
+          reply(answer);
+        }),
+      );
+    } finally {
+      this.#isPassingOn = false;
+    }
   }
 
   /** Recorded if the client records its trace and somebody watches here. */
@@ -317,7 +336,8 @@ export class Recorder implements Watch {
   }
 
   keep(story: Story): void {
-    this.#stories.set(story.summary.cause, story);
+    const { cause, machine } = story.summary;
+    this.#stories.set(machine === 'all-sites' ? secondHalfOf(cause) : cause, story);
     if (this.#stories.size > this.#limits.storiesMax) {
       for (const oldest of this.#stories.keys()) {
         this.#stories.delete(oldest);
@@ -395,6 +415,9 @@ export class Recorder implements Watch {
     for (const sink of this.#sinks) sink.record(record);
   }
 }
+
+/** A recorded request for all sites has two coordinators on one node, and one cause. */
+const secondHalfOf = (cause: string): string => `${cause} all-sites`;
 
 /** A scan has none. */
 const keyOf = (input: object): Key | undefined => {

@@ -74,6 +74,7 @@ const factsOf = (event: Record<string, unknown>): Facts | undefined => {
     else if (value instanceof Uint8Array) facts[`${name}Bytes`] = value.length;
     else if (name === 'record') Object.assign(facts, recordFacts(value));
     else if (name === 'reply' || name === 'failure') Object.assign(facts, replyFacts(value));
+    else if (name === 'quorum') Object.assign(facts, quorumFacts(value));
     else if (name === 'message') facts['message'] = String((value as { type?: unknown }).type);
   }
   return Object.keys(facts).length === 0 ? undefined : facts;
@@ -82,6 +83,12 @@ const factsOf = (event: Record<string, unknown>): Facts | undefined => {
 const recordFacts = (record: unknown): Facts => {
   const siblings = (record as { siblings?: readonly unknown[] } | undefined)?.siblings;
   return siblings === undefined ? { holds: 'nothing' } : { siblings: siblings.length };
+};
+
+/** Who has acknowledged a put in another site. */
+const quorumFacts = (quorum: unknown): Facts => {
+  const { acks } = quorum as { readonly acks: readonly string[] };
+  return acks.length === 0 ? {} : { acks };
 };
 
 /** The answer to a request, in few words. */
@@ -180,7 +187,7 @@ const callParts = (
 
 /** The key of a coordinator's input (of a scan: its partition), and what it was asked for. */
 export const inputFacts = (input: unknown): { readonly key: string; readonly facts: Facts } => {
-  const { key, partition, put, batchOf, tally, coordinators } = input as {
+  const { key, partition, put, batchOf, tally, coordinators, routes } = input as {
     readonly key?: Key;
     /** Of a scan, which has no key. */
     readonly partition?: number;
@@ -192,6 +199,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     readonly batchOf?: number;
     readonly tally?: Record<string, unknown>;
     readonly coordinators?: readonly string[];
+    readonly routes?: readonly { readonly site: string }[];
   };
   const one = put?.key ?? key;
   const shown = one === undefined ? `partition ${partition}` : showKey(one);
@@ -206,6 +214,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),
       ...(coordinators === undefined ? {} : { coordinators }),
+      ...(routes === undefined ? {} : { sites: routes.map(({ site }) => site) }),
       ...tallyFacts(input as object),
     },
   };

@@ -64,7 +64,11 @@ export const antiEntropy = (dependencies: Dependencies): Capability => {
         else sites.want(node);
       },
     },
-    commands: repairCommands({ ...dependencies, exchanges }),
+    commands: {
+      ...repairCommands({ ...dependencies, exchanges }),
+      'sites.links': (_, answer) =>
+        answer({ node: dependencies.self, siteLinks: siteLinkReports(dependencies, sites) }),
+    },
     status: () => ({
       repair: exchanges.reports(),
       siteLinks: siteLinkReports(dependencies, sites),

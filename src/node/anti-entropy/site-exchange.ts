@@ -109,6 +109,8 @@ export class SiteExchange {
    */
   behindMs(other: SiteRing): number {
     const { clock, config, ring } = this.#dependencies;
+    // Nobody leads the partitions that a new site has yet to fill.
+    if (ring.isSiteUnfilled) return Infinity;
     const nowMs = clock.monotonicMs();
     let oldestMs = nowMs;
     for (const partition of this.#led()) {

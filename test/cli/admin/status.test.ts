@@ -1,6 +1,7 @@
 /** `coterie status` of a large cluster. */
 import * as assert from 'node:assert/strict';
 import { cutLinkNotes, seenByAll } from '../../../src/cli/admin/cut-links.ts';
+import { withSites } from '../../../src/cli/admin/site-status.ts';
 import { tableOf } from '../../../src/cli/admin/status.ts';
 import { suite } from '../../suite.ts';
 
@@ -37,6 +38,39 @@ statuses('stays short when the cluster is split in halves', () => {
   assert.deepEqual([notes.length, notes.at(-1)], [21, '22480 more links are down']);
   const lines = tableOf({ ...views[0], nodes: seenByAll(views[0], views) }).split('\n');
   assert.ok(lines.every(({ length }) => length < 200));
+});
+
+const siteOf = (id) => (IDS.indexOf(id) < 150 ? 'eu' : 'us');
+const siteViewOf = (node, behindMs, isCut = false) => {
+  const view = viewOf(node, (id) => isCut && siteOf(id) !== siteOf(node));
+  return {
+    ...view,
+    site: siteOf(node),
+    sites: ['us', 'eu'].map((name) => ({ name, n: 3, members: 150, moving: 0 })),
+    nodes: view.nodes.map((each) => ({ ...each, site: siteOf(each.id) })),
+    siteLinks: [{ site: siteOf(node) === 'eu' ? 'us' : 'eu', behindMs, sentBytes: 1024 }],
+  };
+};
+
+statuses('of two sites has the greatest lag and the sum of bytes, and notes a long lag', () => {
+  const lags = { n7: 9000, n200: 600_000 };
+  const views = IDS.map((node) => siteViewOf(node, lags[node] ?? 2000));
+  const text = tableOf(withSites(views[0], views));
+  assert.match(text, /^eu +us +10 min +150 KiB\nus +eu +9 s +150 KiB$/m);
+  assert.deepEqual(text.match(/^note: [^:]*/gm), ['note: the site us is up to 10 min behind eu']);
+  views[9] = siteViewOf('n10', undefined);
+  assert.match(tableOf(withSites(views[0], views)), /^us +eu +unknown: not compared yet/m);
+});
+
+statuses('of two sites tells of a cut between them in one note', () => {
+  const views = IDS.map((node) => siteViewOf(node, 2000, true));
+  const text = tableOf(withSites(views[0], views.slice(0, 150)));
+  assert.match(text, /^eu +us +unknown: us is unreachable +150 KiB\nus +eu +2 s +-$/m);
+  assert.match(text, /^note: n1 reaches no node of the site us/m);
+  assert.match(
+    cutLinkNotes(views).join('|'),
+    /^the link between the sites eu and us is down[^|]*$/,
+  );
 });
 
 statuses.run();

@@ -1,0 +1,85 @@
+/** The part of `coterie status` that only a cluster of several sites has. */
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import { ageText } from '../../core/base/age-text.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
+import type { Status } from '../../index.ts';
+import { isFarBehind, siteFigures } from '../../inspector/data/site-figures.ts';
+import type { AllSiteFigures, NodeLinks, SitePair } from '../../inspector/data/site-figures.ts';
+import type { Relayed } from '../../node/admin/admin-relay.ts';
+import { tableText } from '../shared/table.ts';
+import { nodesIn } from './operator.ts';
+
+export type StatusOfSites = Status & AllSiteFigures;
+
+/** A node that has just died is not yet known to be down, and is waited for this long. */
+const ANSWER_TIMEOUT_MS = 2000;
+
+/** Nodes of the first release name no sites. */
+export const hasSites = ({ sites }: Partial<Status>): boolean => (sites?.length ?? 0) > 1;
+
+/** Asks all nodes that are not down, through the node that has given `status`. */
+export const gatherSites = async (client: Client, status: Status): Promise<StatusOfSites> => {
+  const others = nodesIn(status).filter(
+    ({ id, health }) => id !== status.node && health !== 'down',
+  );
+  let isForbidden = false;
+  const linksOf = async (node: string): Promise<readonly NodeLinks[]> => {
+    try {
+      const args = { node, command: 'sites.links' };
+      const options = { timeoutMs: ANSWER_TIMEOUT_MS };
+      const relayed = (await client.admin('relay', args, options)) as Relayed;
+      return 'result' in relayed ? [relayed.result as NodeLinks] : [];
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+      isForbidden ||= error.code === 'FORBIDDEN';
+      return [];
+    }
+  };
+  const reports = await Promise.all(others.map(({ id }) => linksOf(id)));
+  const whole = withSites(status, [status, ...reports.flat()]);
+  if (!isForbidden) return whole;
+  const why = `the figures of sites are those of ${status.node} alone: the others need an admin's token, or --every-node`;
+  return { ...whole, notes: [...whole.notes, why] };
+};
+
+/** `status` with the figures of its sites, and notes on those that need attention. */
+export const withSites = (status: Status, reports: readonly NodeLinks[]): StatusOfSites => {
+  const { sites, replication } = siteFigures(status, reports);
+  const unreached = sites
+    .filter(({ up }) => up === 0)
+    .map(
+      ({ name }) =>
+        `${status.node} reaches no node of the site ${name}: writes follow when it is back; until then reaping waits, and scope 'all' fails`,
+    );
+  const behind = replication
+    .filter(isFarBehind)
+    .map(
+      ({ from, to, behindMs }) =>
+        `the site ${to} is up to ${ageText(behindMs)} behind ${from}: if ${from} is destroyed, its writes of that time may be lost`,
+    );
+  return { ...status, sites, replication, notes: [...status.notes, ...unreached, ...behind] };
+};
+
+export const siteTables = ({ sites, replication }: AllSiteFigures): readonly string[] => [
+  tableText(
+    ['SITE', 'N', 'MEMBERS', 'UP', 'REPORTING', 'MOVING'],
+    sites.map(({ name, n, members, up, reporting, moving }) =>
+      [name, n, members, up, reporting, moving].map(String),
+    ),
+  ).trimEnd(),
+  tableText(
+    ['FROM', 'TO', 'BEHIND AT MOST', 'SENT'],
+    replication.map((pair) => [
+      pair.from,
+      pair.to,
+      behindText(pair),
+      pair.sentBytes === undefined ? '-' : bytesText(pair.sentBytes),
+    ]),
+  ).trimEnd(),
+];
+
+const behindText = ({ to, state, behindMs }: SitePair): string => {
+  if (state === 'unreachable') return `unknown: ${to} is unreachable`;
+  return state === 'not-compared' ? 'unknown: not compared yet' : ageText(behindMs);
+};

@@ -1,0 +1,72 @@
+/** Adds up what each node reports of other sites, for `coterie status` and the page. */
+import type { SiteLinkReport, SiteStatus, Status } from '../../node/telemetry/status.ts';
+
+export type NodeLinks = Pick<Status, 'node' | 'siteLinks'>;
+
+export type SiteFigures = SiteStatus & {
+  /** Its nodes that the asked node does not find down. */
+  readonly up: number;
+  /** Its nodes whose reports are included. */
+  readonly reporting: number;
+};
+
+/** Replication in one direction. */
+export type SitePair = {
+  readonly from: string;
+  readonly to: string;
+  /** `unreachable`: no node of `to` has reported. `not-compared`: one of them has no figure yet. */
+  readonly state: 'known' | 'not-compared' | 'unreachable';
+  /** If known: `to` has everything that `from` had so many ms ago. */
+  readonly behindMs: number | undefined;
+  /** Sent by the reporting nodes of `from` since their starts; undefined if none has reported. */
+  readonly sentBytes: number | undefined;
+};
+
+export type AllSiteFigures = {
+  readonly sites: readonly SiteFigures[];
+  readonly replication: readonly SitePair[];
+};
+
+/** Beyond this, operators are told; the rule in `src/ops/alerts.yaml` has the same limit. */
+const FAR_BEHIND_MS = 300_000;
+
+export const isFarBehind = ({ behindMs = 0 }: SitePair): boolean => behindMs > FAR_BEHIND_MS;
+
+/** The sites and nodes are those of `status`. */
+export const siteFigures = (status: Status, reports: readonly NodeLinks[]): AllSiteFigures => {
+  const homes = new Map(status.nodes.map(({ id, site }) => [id, site]));
+  const reportsIn = (site: string): readonly NodeLinks[] =>
+    reports.filter(({ node }) => homes.get(node) === site);
+  const linksOf = (site: string, other: string): readonly SiteLinkReport[] =>
+    reportsIn(site).flatMap(({ siteLinks }) => siteLinks.filter((link) => link.site === other));
+  const sites = status.sites
+    .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    .map((site) => ({
+      ...site,
+      up: status.nodes.filter((node) => node.site === site.name && node.health !== 'down').length,
+      reporting: reportsIn(site.name).length,
+    }));
+  const replication = sites.flatMap(({ name: from }) =>
+    sites
+      .filter(({ name }) => name !== from)
+      .map(({ name: to }) => ({
+        from,
+        to,
+        ...lagOf(linksOf(to, from)),
+        sentBytes: bytesOf(linksOf(from, to)),
+      })),
+  );
+  return { sites, replication };
+};
+
+/** Each node knows only of the partitions that it leads, so the one that is furthest behind counts. */
+const lagOf = (links: readonly SiteLinkReport[]): Pick<SitePair, 'state' | 'behindMs'> => {
+  if (links.length === 0) return { state: 'unreachable', behindMs: undefined };
+  const behindMs = Math.max(...links.map((link) => link.behindMs ?? Infinity));
+  return behindMs === Infinity
+    ? { state: 'not-compared', behindMs: undefined }
+    : { state: 'known', behindMs };
+};
+
+const bytesOf = (links: readonly SiteLinkReport[]): number | undefined =>
+  links.length === 0 ? undefined : links.reduce((sum, { sentBytes }) => sum + sentBytes, 0);
