@@ -28,10 +28,10 @@ const options = wakefulCommand('npm run bench:watch --')
   .option('--nodes <count>', 'nodes of the cluster', positiveInteger, 3)
   .option('--idle <count>', 'watches of keys that nobody writes', positiveInteger, 10_000)
   .option('--watchers <count>', 'watchers of the one key', positiveInteger, 1000)
-  .option('--puts <count>', 'puts of the one key', positiveInteger, 200)
+  .option('--puts <count>', 'puts of the one key', positiveInteger, 100)
   .option('--rounds <count>', 'turns with and without the idle watches', positiveInteger, 6)
-  .option('--seconds <seconds>', 'length of a turn', positiveNumber, 2)
-  .option('--warm <seconds>', 'warm-up', positiveNumber, 8)
+  .option('--seconds <seconds>', 'length of a turn', positiveNumber, 1.5)
+  .option('--warm <seconds>', 'warm-up', positiveNumber, 5)
   .option('--json <file>', 'also write the results there')
   .parse()
   .opts<Options>();
@@ -149,9 +149,11 @@ const oneKey = async (nodes: Nodes): Promise<object> => {
 const main = async (): Promise<void> => {
   const nodes = await Nodes.start({ nodes: options.nodes });
   try {
-    const results = { idle: await besideIdleWatches(nodes), oneKey: await oneKey(nodes) };
-    for (const row of Object.values(results)) console.table([row]);
-    if (options.json !== undefined) writeJson(options.json, results);
+    const idle = await besideIdleWatches(nodes);
+    console.table([idle]);
+    const many = await oneKey(nodes);
+    console.table([many]);
+    if (options.json !== undefined) writeJson(options.json, { idle, oneKey: many });
   } finally {
     await nodes.stop();
   }

@@ -11,7 +11,7 @@ export type SeenState = {
 };
 
 /** A watcher learns of an expiry within this time, if nothing is in its way, ms. */
-const EXPIRY_NOTICED_MS = 5000;
+const EXPIRY_NOTICED_MS = 2000;
 
 export class WatcherCheck {
   readonly #name: string;
