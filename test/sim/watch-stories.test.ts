@@ -169,6 +169,15 @@ stories('ends when its anchor gives the partition away, and leaves nothing subsc
   for (const each of world.hosts.keys()) assert.equal(report(each).topics, 0);
 });
 
+stories('goes on at a node that is leaving and owns nothing any more, until it has left', () => {
+  const { world, watch, strangerTo } = setUp({ nodes: 5 });
+  const host = world.hosts[strangerTo('k')];
+  const watcher = watch(strangerTo('k'), 'k');
+  host.node.changeMembership({ type: 'leave', node: host.id });
+  until(world, 'the watch ends', () => watcher.seen.length > 1);
+  assert.deepEqual(watcher.seen, ['-', 'GOING_AWAY']);
+});
+
 stories('keeps the link to its anchor from going idle', () => {
   const config = { neighbours: 2, linkIdleMs: 3000 };
   const { world, write, watch, ownersOf, pass } = setUp({ nodes: 8, config });

@@ -36,7 +36,8 @@ const replyOf = (row: ChangedRow, { node, degraded }: ChangesReply): ValueReply 
 
 const termsOf = (key: Key, options: SiteReadOptions) => {
   checkOneSite(options);
-  const { r, strict, degraded, mode } = newGet(key, options, 'one-owner');
+  const { r, strict, degraded, mode, scope } = newGet(key, options, 'one-owner');
+  if (scope === 'all') throw new CoterieError('BAD_ARGUMENT', 'a watch stays in its site');
   return { r, strict, mode, degraded: degraded !== undefined };
 };
 

@@ -24,7 +24,11 @@ type Subscriber = {
   readonly topics: Set<Key>;
   /** What it is told at the end of this turn. */
   readonly changes: Map<Key, Change>;
+  /** Gossip rounds since its last message. */
+  silentRounds: number;
 };
+
+const SILENT_ROUNDS_MAX = 3;
 
 export class Publisher {
   readonly #dependencies: PublisherDependencies;
@@ -61,6 +65,7 @@ export class Publisher {
     if (isNew && this.#dependencies.state() === 'serving') this.#open(node, session, send);
     const subscriber = this.#subscribers.get(node);
     if (subscriber?.session !== session) return send({ type: 'watch.closed', session });
+    subscriber.silentRounds = 0;
     const order = subscriber.sequence.hear(sequence);
     if (order === 'next') this.#serve(subscriber, ask);
     else if (order === 'gap') this.#close(subscriber);
@@ -81,7 +86,9 @@ export class Publisher {
     const { ring, store } = this.#dependencies;
     const isFull = store.refusal === 'INSUFFICIENT_STORAGE';
     for (const subscriber of this.#subscribers.values()) {
-      if (ring.healthOf(subscriber.node) === 'down') this.#close(subscriber);
+      // Health alone does not tell: a node that is leaving and owns nothing is never judged healthy.
+      const isSilent = ++subscriber.silentRounds > SILENT_ROUNDS_MAX;
+      if (isSilent && ring.healthOf(subscriber.node) === 'down') this.#close(subscriber);
       else this.#tell(subscriber, { type: 'renew', isFull });
     }
   }
@@ -116,7 +123,7 @@ export class Publisher {
     this.forget(node);
     this.#lastSessions.set(node, session);
     const sequence = new Sequence();
-    const subscriber = { node, session, sequence, send };
+    const subscriber = { node, session, sequence, send, silentRounds: 0 };
     this.#subscribers.set(node, { ...subscriber, topics: new Set(), changes: new Map() });
   }
 
