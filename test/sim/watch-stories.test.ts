@@ -133,6 +133,22 @@ stories('both sides of a cut go on, say so if degraded, and agree after it', () 
   assert.deepEqual(right.seen, ['caught up', 'b=eggs', 'a=milk']);
 });
 
+stories('sees the writes of another site, also those from while it was cut off', () => {
+  const sites = ['eu', 'eu', 'eu', 'us', 'us', 'us'];
+  const config = { siteExchangeIntervalMs: 1000 };
+  const { world, write, watchRoom, cut, pass } = setUp({ nodes: 6, sites, config });
+  until(world, 'the founding', () => world.hosts.every(({ node }) => !node.incomplete().length));
+  const room = watchRoom(4);
+  write(0, ['a'], 'relayed');
+  for (const eu of [0, 1, 2]) for (const us of [3, 4, 5]) cut(eu, us);
+  pass(3000);
+  write(0, ['b'], 'streamed');
+  assert.deepEqual(room.take(), ['caught up', 'a=relayed']);
+  world.network.heal();
+  until(world, 'the row arrives', () => room.seen.length > 0);
+  assert.deepEqual(room.seen, ['b=streamed']);
+});
+
 stories('outlasts the death of an owner that is not its anchor, and ends with its anchor', () => {
   const { world, write, watch, ownersOf, strangerTo, report, pass } = setUp({ nodes: 5 });
   const at = strangerTo('k');
