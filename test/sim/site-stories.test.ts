@@ -1,5 +1,6 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
+import { rowKey } from '../../src/core/base/row-keys.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { cutOff, hostsOf } from '../../src/sim/world/sites.ts';
 import type { World, WorldOptions } from '../../src/sim/world/world.ts';
@@ -252,6 +253,23 @@ stories('a destroyed site is removed, and a new one takes its name', () => {
   world.clock.advance(1000);
   until(world, 'the new site is filled', () => isSettled(world), 60_000, 100);
   assert.deepEqual(get(6, 2, 'k', 20).texts, ['a', 'b']);
+});
+
+stories('a large group that both sites write all the time is not compared all the time', () => {
+  const config = { streams: { ...DEFAULT_CONFIG.streams, pageBytes: 1 } };
+  const { world, put } = sites({ config, partitions: 1 });
+  const putRow = (sort: number) =>
+    put(
+      sort % 2 === 0 ? EU : US,
+      'v',
+      { key: rowKey(keyOfText('g'), `${sort}`), mode: 'last-write-wins' },
+      25,
+    );
+  for (let sort = 0; sort < 100; sort++) putRow(sort);
+  const crossed = crossings(world);
+  for (let i = 0; i < 1200; i++) putRow(i % 100);
+  // Each site walks the hundred rows once, which takes 8 s. Without rests it would four times.
+  assert.ok(crossed['page.ask']! >= 100 && crossed['page.ask']! <= 300, `${crossed['page.ask']}`);
 });
 
 stories('a peer 150 ms away is never suspect, and a dead one is down', () => {

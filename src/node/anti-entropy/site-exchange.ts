@@ -34,6 +34,11 @@ type Question = {
 
 /** Peers that are asked ahead of their turns, in one gossip round. */
 const URGENT_MAX = 8;
+/**
+ * A partition rests so long for each page that brought nothing. Otherwise a large group that is written
+ * all the time, and so always differs, would be compared without a pause.
+ */
+const EMPTY_PAGE_REST_MS = 250;
 
 export class SiteExchange {
   readonly #dependencies: SiteExchangeDependencies;
@@ -43,6 +48,7 @@ export class SiteExchange {
   readonly #heard = new Set<NodeId>();
   /** Everything that each peer held of a partition at this time is here. */
   readonly #caughtUpAtMs = new Map<PartitionId, Map<NodeId, number>>();
+  readonly #restsUntilMs = new Map<PartitionId, number>();
   #turnAtMs = -Infinity;
 
   constructor(dependencies: SiteExchangeDependencies) {
@@ -77,7 +83,7 @@ export class SiteExchange {
   answered(from: NodeId, answer: TreeAnswer): void {
     const question = this.#questions.get(from);
     if (answer.type !== 'roots' || question?.request !== answer.request) return;
-    const { completeness, pulls, ring, store } = this.#dependencies;
+    const { pulls, ring, store } = this.#dependencies;
     this.#questions.delete(from);
     this.#heard.add(from);
     const { ours, snapshot, atMs } = question;
@@ -89,11 +95,10 @@ export class SiteExchange {
     snapshot?.offered(roots, answer.views);
     snapshot?.received(equal);
     for (const partition of equal) this.#caughtUp(partition, from, atMs);
-    const behind = held.filter(
-      (each) =>
-        !isEqual(each) && this.#leads(each.partition) && completeness.isComplete(each.partition),
+    const differing = held.filter((each) => !isEqual(each)).map(({ partition }) => partition);
+    pulls.add(
+      differing.filter((each) => this.#mayPull(each)).map((each) => this.#pullOf(each, from)),
     );
-    pulls.add(behind.map(({ partition }) => this.#pullOf(partition, from)));
   }
 
   /** Another owner in this site has taken rows from another site. */
@@ -136,16 +141,23 @@ export class SiteExchange {
     else send(peer, { type: 'roots.ask', request, digest: digestOfRoots(digest, ours) });
   }
 
+  #mayPull(partition: PartitionId): boolean {
+    const { clock, completeness } = this.#dependencies;
+    const isResting = clock.monotonicMs() < (this.#restsUntilMs.get(partition) ?? -Infinity);
+    return !isResting && this.#leads(partition) && completeness.isComplete(partition);
+  }
+
   #pullOf(partition: PartitionId, source: NodeId): Pull {
-    const { ring, self, send } = this.#dependencies;
-    const done = (begunAtMs: number, rows: number): void => {
+    const { clock, ring, self, send } = this.#dependencies;
+    const done: Pull['done'] = ({ begunAtMs, rows, emptyPages }) => {
+      this.#restsUntilMs.set(partition, clock.monotonicMs() + emptyPages * EMPTY_PAGE_REST_MS);
       this.#caughtUp(partition, source, begunAtMs);
       if (rows === 0) return;
       for (const owner of ring.ownersIn(partition)) {
         if (owner !== self) send(owner, { type: 'pulled', partition });
       }
     };
-    return { partition, source, done };
+    return { partition, source, isWanted: () => this.#mayPull(partition), done };
   }
 
   #caughtUp(partition: PartitionId, peer: NodeId, atMs: number): void {

@@ -7,8 +7,18 @@ import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 export type Pull = {
   readonly partition: PartitionId;
   readonly source: NodeId;
-  /** All that the source held at `begunAtMs`, by the monotonic clock, is durable here. */
-  readonly done?: (begunAtMs: number, rows: number) => void;
+  /** Asked when its turn has come. */
+  readonly isWanted?: () => boolean;
+  /** All that the source held when the stream began is durable here. */
+  readonly done?: (tally: StreamTally) => void;
+};
+
+export type StreamTally = {
+  /** By the monotonic clock. */
+  readonly begunAtMs: number;
+  rows: number;
+  /** Pages in which the source had nothing that this node lacked. */
+  emptyPages: number;
 };
 
 export class Pulls {
@@ -33,7 +43,7 @@ export class Pulls {
     for (const [name, pull] of this.#waiting) {
       if (isOpen(pull.partition)) continue;
       this.#waiting.delete(name);
-      if (!isFutile(pull)) return pull;
+      if (!isFutile(pull) && pull.isWanted?.() !== false) return pull;
     }
     return undefined;
   }

@@ -13,7 +13,7 @@ import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { reachOf } from '../storage/stored.ts';
 import type { Cursors } from './cursors.ts';
-import type { Pull, Pulls } from './pulls.ts';
+import type { Pull, Pulls, StreamTally } from './pulls.ts';
 import type { Rebuild } from './rebuild.ts';
 import { SourceLink } from './source-link.ts';
 import { StreamPace, pageBytesNow } from './stream-pace.ts';
@@ -47,8 +47,7 @@ type Open = {
   readonly stream: Stream;
   /** Undefined for a stream that fills its partition. */
   readonly pull: Pull | undefined;
-  readonly begunAtMs: number;
-  rows: number;
+  readonly tally: StreamTally;
   phase: Phase;
 };
 
@@ -158,7 +157,7 @@ export class Streams implements StreamsPorts {
   }
 
   #take(open: Open, phase: Phase & Question, answer: StreamAnswer): boolean {
-    const { stream, pull } = open;
+    const { stream, pull, tally } = open;
     const { admission, clock, rebuild, ring, store, tell } = this.#parts;
     const { partition, source, after } = stream;
     const { askedAtMs } = phase;
@@ -172,7 +171,8 @@ export class Streams implements StreamsPorts {
     const size = stream.take(answer);
     if (size === undefined) return false;
     this.#linkTo(source).paged(tookMs, size.weight, phase.bytesMax, admission.isAlone);
-    open.rows += size.rows;
+    tally.rows += size.rows;
+    if (size.rows === 0) tally.emptyPages += 1;
     const isShortOfCopy = this.#isShortOfCopy(open);
     this.#pace.charge({ ...size, source, askedAtMs, sourceRestMs: answer.restMs, isShortOfCopy });
     const { partitions } = ring.inForce;
@@ -193,10 +193,10 @@ export class Streams implements StreamsPorts {
     return pull !== undefined || this.#parts.rebuild.isShortOfCopy(stream.partition);
   }
 
-  #finished({ stream: { partition }, pull, begunAtMs, rows }: Open): void {
+  #finished({ stream: { partition }, pull, tally }: Open): void {
     this.#open.delete(partition);
     this.#queue.continueWith(partition);
-    pull?.done?.(begunAtMs, rows);
+    pull?.done?.(tally);
     this.#parts.tell({ type: 'page.stored' });
   }
 
@@ -235,7 +235,8 @@ export class Streams implements StreamsPorts {
       const stream = new Stream(parts, choice.partition, choice.source);
       const question = this.#questionTo(stream.source, nextNumber(), 0, nowMs);
       const phase = { name: 'comparing', ...question } as const;
-      this.#open.set(stream.partition, { stream, pull, begunAtMs: nowMs, rows: 0, phase });
+      const tally = { begunAtMs: nowMs, rows: 0, emptyPages: 0 };
+      this.#open.set(stream.partition, { stream, pull, tally, phase });
       send(stream.source, stream.comparison(question.request));
     }
   }
