@@ -89,7 +89,7 @@ watch('refuses bad input, too many watches, and a first state that does not come
   await using db = connect(node.url);
   assert.throws(() => db.watch(''), { code: 'KEY_EMPTY' });
   assert.throws(() => db.watch('k', { sginal: 1 }), { code: 'BAD_ARGUMENT' });
-  assert.throws(() => db.watch('k', { scope: 'all' }), /stays in its site/);
+  assert.throws(() => db.watch('k', { scope: 'all' }), /expected site/);
   assert.throws(() => db.watchGroup(''), { code: 'KEY_EMPTY' });
   assert.throws(() => db.watchGroup('g', { from: 'b', to: 'a' }), { code: 'BAD_RANGE' });
   assert.throws(() => db.watchGroup('g', { limit: 5 }), /limit is not an option of watchGroup/);

@@ -36,8 +36,7 @@ const replyOf = (row: ChangedRow, { node, degraded }: ChangesReply): ValueReply 
 
 const termsOf = (key: Key, options: SiteReadOptions) => {
   checkOneSite(options);
-  const { r, strict, degraded, mode, scope } = newGet(key, options, 'one-owner');
-  if (scope === 'all') throw new CoterieError('BAD_ARGUMENT', 'a watch stays in its site');
+  const { r, strict, degraded, mode } = newGet(key, options, 'one-owner');
   return { r, strict, mode, degraded: degraded !== undefined };
 };
 
