@@ -38,7 +38,7 @@ export const claimOf = (
   >,
 ): Claim => {
   const id = options.id === undefined ? undefined : nodeId(options.id);
-  const founders = options.bootstrap === undefined ? undefined : parseFounders(options.bootstrap);
+  const founders = options.bootstrap === undefined ? undefined : foundersIn(options.bootstrap);
   const {
     dataDir,
     seeds = [],
@@ -62,6 +62,25 @@ export const claimOf = (
   }
   const sitesWithN = Object.keys(siteN);
   return { dataDir, id, founders, seeds, site, sitesWithN, zone, weight, clusterName };
+};
+
+/** Refuses two slips that would found sites which nobody meant, and which cannot be renamed. */
+const foundersIn = (list: string): readonly Founder[] => {
+  const founders = parseFounders(list);
+  const bare = list.includes('/') && list.split(',').find((entry) => !entry.includes('/'));
+  if (bare) {
+    throw new RangeError(
+      `--bootstrap names sites, but none for ${bare}: write site/id for every node`,
+    );
+  }
+  const sites = [...new Set(founders.map(siteOf))];
+  const twins = sites.filter((site) =>
+    sites.some((other) => other !== site && other.toLowerCase() === site.toLowerCase()),
+  );
+  if (twins.length > 0) {
+    throw new RangeError(`--bootstrap names the sites ${twins.join(' and ')}: use one spelling`);
+  }
+  return founders;
 };
 
 const siteOf = ({ site = DEFAULT_SITE }: Founder): string => site;

@@ -15,6 +15,8 @@ import { gzipSync } from 'node:zlib';
 import type { BrowserContext, Page } from 'playwright-core';
 import { launchProfile } from '../../bench/support/chromium.ts';
 import type * as Library from '../../src/client/browser.ts';
+import { startNode } from '../../src/index.ts';
+import { eventually, isSettled } from '../release/build.ts';
 import { connect } from '../../src/client/index.ts';
 import { OPS } from '../../src/wire/client-messages.ts';
 import { LiveCluster } from '../live/harness.ts';
@@ -114,6 +116,38 @@ it('asks a node by message whether it is there, as a page can send no pings', as
     { url: urls[0]!, ping: OPS.ping },
   );
   assert.equal(asked, 'asked');
+});
+
+it('keeps to the site of its first address, and moves when that is lost', async ({ page }) => {
+  const dir = mkdtempSync(join(tmpdir(), 'coterie-page-sites-'));
+  const common = { bootstrap: 'eu/a,us/b', n: 1, partitions: 2, logLevel: 'silent' } as const;
+  const origins = [new URL(page.url()).origin];
+  const start = (id: string, seeds: string[]) =>
+    startNode({ ...common, id, dataDir: join(dir, id), seeds, origins });
+  cleanups.push(async () => rmSync(dir, { recursive: true, force: true }));
+  await using near = await start('a', []);
+  await using far = await start('b', [near.url]);
+  await eventually('the founding', () => isSettled(near.status()) && isSettled(far.status()));
+  const client = await page.evaluateHandle(
+    (urls) => {
+      const db = globalThis.coterie.connect(urls, { scope: 'all' });
+      const moves: string[] = [];
+      db.on((event) => event.type === 'site-changed' && moves.push(event.site));
+      return { db, moves };
+    },
+    [near.url, far.url],
+  );
+  assert.deepEqual(await client.evaluate(async ({ db }) => (await db.put('k', 'v')).acks), [
+    'a',
+    'b',
+  ]);
+  await near.stop();
+  const seen = await client.evaluate(async ({ db, moves }) => {
+    const read = await db.get('k', { scope: 'site' });
+    await db.close();
+    return [read.text(), read.node, moves];
+  });
+  assert.deepEqual(seen, ['v', 'b', ['us']]);
 });
 
 it('asks for no other file', async ({ asked }) => {
