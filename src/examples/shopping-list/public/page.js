@@ -1,0 +1,94 @@
+// Draws the list, and turns clicks and keys into changes of it.
+import { connect } from 'coterie/browser';
+import { GROUP, shoppingList } from './list.js';
+import { networkSwitch } from './network.js';
+
+const $ = (selector, parent = document) => parent.querySelector(selector);
+
+const nodes = await (await fetch('/nodes.json')).json();
+const wanted = new URLSearchParams(location.search).get('node');
+const [here, there] = wanted === nodes[1].id ? nodes.toReversed() : nodes;
+
+// `given` keeps this tab on its own node. Otherwise the client would use any that it can reach.
+const db = connect(here.url, { addresses: 'given' });
+const list = shoppingList(db);
+
+document.title = `Shopping list · ${here.id}`;
+$('#here').textContent = here.id;
+$('#there').textContent = `Open a tab on ${there.id}`;
+$('#there').href = `?node=${there.id}`;
+$('#inspector').href = `${here.inspectorUrl}#data?group=${GROUP}`;
+networkSwitch($('#network'), nodes);
+
+/** Waits for a write. If that fails, it says so and calls `undo`. */
+const save = async (write, undo) => {
+  try {
+    await write;
+    $('#error').textContent = '';
+  } catch (error) {
+    const outcome = error.outcome === 'unknown' ? 'may not have been' : 'was not';
+    $('#error').textContent = `Your change ${outcome} saved: ${error.message}`;
+    undo?.();
+  }
+};
+
+$('form').addEventListener('submit', (event) => {
+  event.preventDefault();
+  const input = $('#new');
+  const name = input.value.trim();
+  input.value = '';
+  if (name !== '') save(list.add(name), () => (input.value ||= name));
+});
+
+/** Makes the element of one item. Users' text only goes into `value` and attributes, never HTML. */
+const newLine = () => {
+  const element = $('template').content.firstElementChild.cloneNode(true);
+  const [bought, name, remove] = element.children;
+  let item;
+  let isTyping = false;
+  const show = (latest = item) => {
+    item = latest;
+    bought.checked = item.bought === true;
+    if (!isTyping) name.value = item.name;
+    bought.ariaLabel = `Bought ${item.name}`;
+    remove.ariaLabel = `Remove ${item.name}`;
+  };
+  bought.addEventListener('change', () => save(list.tick(item, bought.checked), show));
+  remove.addEventListener('click', () => save(list.remove(item)));
+  name.addEventListener('input', () => (isTyping = true));
+  name.addEventListener('keydown', ({ key, isComposing }) => {
+    if (key === 'Enter' && !isComposing) name.blur();
+  });
+  name.addEventListener('blur', () => {
+    const typed = isTyping ? name.value.trim() : '';
+    isTyping = false;
+    if (typed === '' || typed === item.name) show();
+    else save(list.rename(item, typed), show);
+  });
+  return { element, show };
+};
+
+// Lines are kept and updated, not drawn anew, so that a change from afar takes nobody's focus.
+const lines = new Map();
+const draw = (items) => {
+  const ids = new Set(items.map(({ id }) => id));
+  for (const [id, { element }] of lines) {
+    if (ids.has(id)) continue;
+    lines.delete(id);
+    element.remove();
+  }
+  for (const [index, item] of items.entries()) {
+    if (!lines.has(item.id)) {
+      lines.set(item.id, newLine());
+      $('ul').insertBefore(lines.get(item.id).element, $('ul').children[index]);
+    }
+    lines.get(item.id).show(item);
+  }
+  $('#empty').hidden = items.length > 0;
+};
+
+try {
+  for await (const items of list.watch()) draw(items);
+} catch (error) {
+  $('#error').textContent = `The list cannot be shown: ${error.message}`;
+}

@@ -1,0 +1,140 @@
+/** The shopping list of src/examples in two tabs of a real Chromium, each on its own node. */
+import * as assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { isDeepStrictEqual } from 'node:util';
+import { launchChromium } from '../../bench/support/chromium.ts';
+import { suite } from '../suite.ts';
+
+const shopping = suite('the shopping list');
+const SERVER = fileURLToPath(
+  new URL('../../../src/examples/shopping-list/server.js', import.meta.url),
+);
+const DEADLINE_MS = 20_000;
+const MARKUP = '<img src=x onerror=alert(1)> & "crème" 🥛';
+
+const complaints = [];
+let temporary, server, browser, home, shop;
+
+shopping.before(async () => {
+  temporary = mkdtempSync(join(tmpdir(), 'coterie-example-'));
+  server = spawn(process.execPath, [SERVER], {
+    env: { ...process.env, PORT: '0', TMPDIR: temporary },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const printed = await new Promise((resolve, reject) => {
+    server.stdout.once('data', resolve);
+    server.once('exit', (code) => reject(new Error(`the example ended with ${code}`)));
+  });
+  browser = await launchChromium();
+  const context = await browser.newContext();
+  context.setDefaultTimeout(DEADLINE_MS);
+  context.on('weberror', (error) => complaints.push(error.error().message));
+  [home, shop] = await Promise.all(
+    String(printed)
+      .match(/http:\S+/g)
+      .map(async (address) => {
+        const tab = await context.newPage();
+        await tab.goto(address);
+        await tab.getByText('Nothing to buy.').waitFor();
+        return tab;
+      }),
+  );
+});
+
+shopping.after(async () => {
+  await browser?.close();
+  server.kill('SIGKILL');
+  rmSync(temporary, { recursive: true, force: true });
+});
+
+/** Waits until the tab shows these items; a tick is written as ✓ before the name. */
+const shows = async (tab, expected) => {
+  const read = () =>
+    tab.$$eval('li', (lines) =>
+      lines.map(({ children: [box, name] }) => `${box.checked ? '✓' : ''}${name.value}`),
+    );
+  const endMs = Date.now() + DEADLINE_MS;
+  while (!isDeepStrictEqual(await read(), expected) && Date.now() < endMs) await sleep(25);
+  assert.deepEqual(await read(), expected);
+};
+
+const add = async (tab, name) => {
+  await tab.getByLabel('New item').fill(name);
+  await tab.keyboard.press('Enter');
+};
+const box = (tab, name) => tab.getByLabel(`Bought ${name}`, { exact: true });
+const nameField = (tab, name) => box(tab, name).locator('+ input');
+const remove = (tab, name) => tab.getByLabel(`Remove ${name}`, { exact: true }).click();
+const rename = async (tab, name, next) => {
+  await nameField(tab, name).fill(next);
+  await tab.keyboard.press('Enter');
+  await box(tab, next).waitFor();
+};
+
+shopping('what one tab adds appears in the other, as text', async () => {
+  assert.equal(await home.locator('#here').innerText(), 'home');
+  assert.equal(await shop.locator('#here').innerText(), 'shop');
+  await add(home, MARKUP);
+  await add(home, '   ');
+  await shows(shop, [MARKUP]);
+  assert.equal(await shop.locator('img').count(), 0);
+});
+
+shopping('a change from the other tab leaves alone what is being typed', async () => {
+  await nameField(home, MARKUP).fill('cre');
+  await box(shop, MARKUP).check();
+  await shows(home, ['✓cre']);
+  await home.keyboard.type('am\n');
+  await shows(shop, ['✓cream']);
+  await remove(shop, 'cream');
+  await shows(home, []);
+});
+
+shopping('both sides of a cut are edited, and agree once it is healed', async () => {
+  const before = ['milk', 'eggs', 'tea', 'rice', 'jam'];
+  for (const name of before) await add(home, name);
+  await shows(shop, before);
+  await home.getByRole('button', { name: 'Cut the network' }).click();
+  await shop.getByText('The network is cut.').waitFor();
+
+  await rename(home, 'milk', 'oat milk');
+  await box(shop, 'milk').check();
+  await remove(home, 'eggs');
+  await box(shop, 'eggs').check();
+  await rename(home, 'tea', 'green tea');
+  await remove(shop, 'tea');
+  await remove(home, 'rice');
+  await rename(shop, 'jam', 'fig jam');
+  await rename(home, 'jam', 'plum jam');
+  await add(home, 'soap');
+  await add(shop, 'apples');
+  await shows(home, ['oat milk', 'green tea', 'plum jam', 'soap']);
+  await shows(shop, ['✓milk', '✓eggs', 'rice', 'fig jam', 'apples']);
+
+  await shop.getByRole('button', { name: 'Heal the network' }).click();
+  const after = ['✓oat milk', '✓eggs', 'green tea', 'plum jam', 'soap', 'apples'];
+  for (const tab of [home, shop]) await shows(tab, after);
+
+  // This row has two siblings, and one delete removes both.
+  await remove(shop, 'oat milk');
+  await home.reload();
+  for (const tab of [home, shop]) await shows(tab, after.slice(1));
+  for (const tab of [home, shop]) assert.equal(await tab.locator('#error').innerText(), '');
+  assert.deepEqual(complaints, []);
+});
+
+shopping('Ctrl-C leaves no data behind, and the tabs say that the nodes are gone', async () => {
+  assert.equal(readdirSync(temporary).length, 1);
+  server.kill('SIGINT');
+  assert.deepEqual(await once(server, 'exit'), [0, null]);
+  assert.deepEqual(readdirSync(temporary), []);
+  await shop.getByText('The nodes do not answer.').waitFor();
+});
+
+shopping.run();
