@@ -28,6 +28,7 @@ import type {
   Tell,
   Usage,
 } from './data/records.ts';
+import { base64Of, bytesOfBase64 } from './data/value-text.ts';
 import type { Recorder } from './recorder/recorder.ts';
 
 export type DeskParts = {
@@ -347,8 +348,3 @@ const shownReply = (reply: object, cause: string, values: 'shown' | 'hidden'): o
       : { values: bytes.map((value) => new TextDecoder().decode(value)) }),
   };
 };
-
-const base64Of = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes));
-
-const bytesOfBase64 = (text: string): Uint8Array =>
-  Uint8Array.from(atob(text), (character) => character.charCodeAt(0));

@@ -9,6 +9,7 @@ import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
+import type { DataSession } from './data-session.ts';
 import type { Desk } from './desk.ts';
 import type { Ask, FeedMessage, PageMessage, Tell } from './data/records.ts';
 
@@ -19,6 +20,7 @@ export type FeedParts = {
   readonly clock: Clock;
   readonly mayFault: boolean;
   readonly valuesShown: boolean;
+  readonly openData: (viewer: string) => DataSession;
 };
 
 type Viewer = {
@@ -30,6 +32,8 @@ type Viewer = {
   dropped: number;
   /** Questions it may still ask in this second. */
   asksLeft: number;
+  /** Opened by the first question of its Data view. */
+  data?: DataSession;
 };
 
 const LEASE_RENEWAL_MS = 1000;
@@ -93,6 +97,7 @@ export class Feed {
 
   close(): void {
     if (this.#timer !== undefined) this.#parts.clock.clearTimeout(this.#timer);
+    for (const { data } of this.#viewers.values()) data?.close();
     this.#viewers.clear();
   }
 
@@ -130,11 +135,21 @@ export class Feed {
   /** Passes on a question of the page, unless it may not ask that. */
   #askFor(viewer: Viewer, to: NodeId, ask: Ask): void {
     const { mayFault, self } = this.#parts;
+    if (ask.type === 'data') return this.#askData(viewer, ask);
     if (mayFault || (ask.type !== 'fault' && ask.type !== 'operate')) {
       return this.#ask(viewer, to, ask);
     }
     const reason = `faults and writes from a page of ${self} need --allow-faults there`;
     this.#tell(viewer, to, { type: 'refused', id: ask.id, reason });
+  }
+
+  #askData(viewer: Viewer, { id, request }: Extract<Ask, { type: 'data' }>): void {
+    const { self, openData } = this.#parts;
+    if (!this.#viewers.has(viewer.name)) return;
+    (viewer.data ??= openData(viewer.name)).answer(request).then(
+      (answer) => this.#tell(viewer, self, { type: 'answer', id, answer }),
+      (error: Error) => this.#tell(viewer, self, { type: 'refused', id, reason: error.message }),
+    );
   }
 
   #ask(viewer: Viewer, to: NodeId, ask: Ask): void {
@@ -154,6 +169,7 @@ export class Feed {
 
   #leave(viewer: Viewer): void {
     this.#viewers.delete(viewer.name);
+    viewer.data?.close();
     for (const { id } of this.#parts.node.status().nodes) this.#ask(viewer, id, { type: 'leave' });
   }
 
@@ -199,7 +215,7 @@ type Shown = (name: string, value: unknown) => unknown;
 const send = ({ socket }: Viewer, message: FeedMessage, shown?: Shown): void =>
   socket.send(JSON.stringify(message, shown));
 
-/** Only answers have values: the `text` of a key's siblings, and the `values` of a get. */
+/** Only answers have values: the `text` of a sibling or a row, and the `values` of a key. */
 const withoutValues: Shown = (name, value) =>
   name === 'text' || name === 'values' ? undefined : value;
 

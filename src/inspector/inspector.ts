@@ -1,9 +1,12 @@
 /** Composes the inspector of one node: recorder, desk and feeds. */
+import { clientOver } from '../client/direct-transport.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
+import type { ClientHandler } from '../wire/client-messages.ts';
+import { DataSession } from './data-session.ts';
 import { Desk } from './desk.ts';
 import type { InspectorAddress } from './data/records.ts';
 import type { Faults } from './faults.ts';
@@ -46,8 +49,17 @@ export type Inspector = {
   };
 };
 
+/** One search makes hundreds of scans, which would push all other requests out of the page. */
+const withUnsampledScans = (handler: ClientHandler, recorder: Recorder): ClientHandler => ({
+  welcome: () => handler.welcome(),
+  handle: (request, reply) => {
+    if (request.type === 'scan') recorder.unsampled(() => handler.handle(request, reply));
+    else handler.handle(request, reply);
+  },
+});
+
 export const createInspector = (parts: InspectorParts): Inspector => {
-  const { self, clock, limits, values, faults } = parts;
+  const { self, clock, random, limits, values, faults } = parts;
   const recorder = new Recorder({ self, clock, limits });
   return {
     recorder,
@@ -55,7 +67,12 @@ export const createInspector = (parts: InspectorParts): Inspector => {
       const usage = usageSampler({ clock, metrics: () => node.metrics(), keys, memoryBytes });
       const desk = new Desk({ ...parts, node, recorder, usage, address });
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
-      const feed = new Feed({ self, clock, node, desk, ...shown });
+      const writes = shown.mayFault ? 'allowed' : 'refused';
+      const openData = (name: string): DataSession => {
+        const client = clientOver(withUnsampledScans(node.handler, recorder), { clock, random });
+        return new DataSession({ name, client, clock, values, writes });
+      };
+      const feed = new Feed({ self, clock, node, desk, openData, ...shown });
       const stately = new StatelyFeed({ self, clock, desk });
       recorder.receive = (from, message) => feed.receive(from, message);
       return {

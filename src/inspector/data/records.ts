@@ -4,6 +4,7 @@
  */
 import type { Status } from '../../node/telemetry/status.ts';
 import type { RequestSeen } from '../../ports/request-seen.ts';
+import type { DataRequest } from './data-messages.ts';
 
 /** Short values that fit into JSON; they never hold value bytes unless asked to. */
 export type Facts = { readonly [name: string]: string | number | boolean | readonly string[] };
@@ -235,7 +236,9 @@ export type Ask =
       readonly id: number;
       readonly operation: Operation;
     }
-  | { readonly type: 'fault'; readonly id: number; readonly fault: Fault };
+  | { readonly type: 'fault'; readonly id: number; readonly fault: Fault }
+  /** Answered by the node that serves the page, and never passed on. */
+  | { readonly type: 'data'; readonly id: number; readonly request: DataRequest };
 
 /** A recorded request made from the page itself (only where faults are allowed). */
 export type Operation = { readonly scope?: 'all' } & (

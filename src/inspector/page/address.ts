@@ -1,8 +1,9 @@
 /**
  * The address says what is shown, so that links, reloads and the back button work:
- * `#ring?key=cart:alice`, `#requests?request=n2.349`.
+ * `#ring?key=cart:alice`, `#requests?request=n2.349`, `#data?group=room:7&sort=alice`.
  */
 import { batch, effect } from '@preact/signals';
+import { partsOfPlace, place } from './data-store.ts';
 import { lookUp, looked } from './key.tsx';
 import { selectedCause } from './store.ts';
 import { selectStory } from './story.tsx';
@@ -11,6 +12,7 @@ import { VIEWS, show, view } from './views.ts';
 const addressed = (): string => {
   const open = {
     ring: { ...looked.value },
+    data: partsOfPlace(),
     requests: selectedCause.value === undefined ? {} : { request: selectedCause.value },
   };
   const parts = new URLSearchParams(open[view.value as keyof typeof open]).toString();
@@ -25,6 +27,7 @@ const follow = (): void => {
   batch(() => {
     show(next);
     if (next === 'requests') selectStory(parts.get('request') ?? undefined);
+    if (next === 'data') place.value = Object.fromEntries(parts);
     if (next === 'ring') void lookUp(parts.get('key') ?? '', parts.get('hex') ?? undefined);
   });
 };

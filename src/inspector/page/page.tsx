@@ -6,6 +6,8 @@ import type { Recording } from '../data/records.ts';
 import { Actors } from './actors.tsx';
 import { followAddress } from './address.ts';
 import { NodeName } from './bits.tsx';
+import { closeInnermost } from './data-store.ts';
+import { Data } from './data.tsx';
 import { HealthView } from './health.tsx';
 import { Log } from './log.tsx';
 import { LostNode } from './lost-node.tsx';
@@ -58,6 +60,7 @@ const Page = () => {
         {view.value === 'health' ? <HealthView /> : null}
         {view.value === 'log' ? <Log /> : null}
         {view.value === 'faults' ? <Faults /> : null}
+        {view.value === 'data' ? <Data /> : null}
       </main>
       <TourCard />
       {helping.value ? <Help /> : null}
@@ -228,6 +231,8 @@ const Help = () => (
       <dd>rows</dd>
       <dt>← →</dt>
       <dd>steps of an open request</dd>
+      <dt>Ctrl+Enter</dt>
+      <dd>save an edited value</dd>
       <dt>t</dt>
       <dd>guided tour, where faults are allowed</dd>
       <dt>Esc</dt>
@@ -250,7 +255,9 @@ document.addEventListener('keydown', (event) => {
     if (typing) target.blur();
     if (helping.value) helping.value = false;
     else if (tour.value !== undefined) closeTour();
-    else selectStory(undefined);
+    else if (view.value !== 'data') selectStory(undefined);
+    // What is being edited stays until it is saved or cancelled.
+    else if (!typing && document.querySelector('.editor') === null) closeInnermost();
   }
   if (typing || event.ctrlKey || event.metaKey || event.altKey) return;
   const numbered = VIEWS[Number(event.key) - 1];

@@ -1,7 +1,7 @@
 /** Which view is shown. */
 import { signal } from '@preact/signals';
 
-export const VIEWS = ['ring', 'requests', 'actors', 'health', 'log', 'faults'] as const;
+export const VIEWS = ['ring', 'requests', 'actors', 'health', 'log', 'faults', 'data'] as const;
 export type View = (typeof VIEWS)[number];
 
 export const view = signal<View>('ring');

@@ -149,6 +149,17 @@ export class Recorder implements Watch {
     this.#sampleEvery = every;
   }
 
+  /** Requests that begin within `task` are kept only if they are slow or fail. */
+  unsampled(task: () => void): void {
+    const every = this.#sampleEvery;
+    this.#sampleEvery = 0;
+    try {
+      task();
+    } finally {
+      this.#sampleEvery = every;
+    }
+  }
+
   /** Tells `sink` everything until the returned function is called. */
   subscribe(sink: Sink): () => void {
     this.#sinks.add(sink);

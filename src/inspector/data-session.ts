@@ -1,0 +1,171 @@
+/**
+ * Serves the Data view of one page, as a client of the node that serves the page. It runs at most
+ * one query of each type and keeps only its latest result, which the page fetches by long polling.
+ * So a slow page costs bounded memory, and a query that the page no longer asks for is stopped.
+ */
+import type { Client, KeyInput } from '../client/api/client.ts';
+import type { Values } from '../client/api/values.ts';
+import type { Clock, Timer } from '../ports/clock.ts';
+import { badArgument } from '../wire/fields.ts';
+import { followRows, keyNamed, keyResultOf, search } from './data-queries.ts';
+import type { QueryRun } from './data-queries.ts';
+import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';
+import { bytesOfBase64 } from './data/value-text.ts';
+
+export type DataSessionParts = {
+  /** Unique to this page, also across restarts of the node. */
+  readonly name: string;
+  readonly client: Client;
+  readonly clock: Clock;
+  readonly values: 'shown' | 'hidden';
+  readonly writes: 'allowed' | 'refused';
+};
+
+type Running = {
+  /** The query as JSON. */
+  readonly id: string;
+  readonly stop: AbortController;
+  latest?: { readonly version: string; readonly build: () => unknown };
+  failure?: Error;
+  /** Of a key, the state behind `latest`. */
+  opened?: { readonly key: KeyInput; readonly seen: Values };
+  /** Ends the poll that waits. */
+  wake?: (() => void) | undefined;
+  idleTimer?: Timer;
+};
+
+const POLL_MS = 3000;
+/** A query that nobody has asked for in this time is stopped. */
+const IDLE_MS = 2 * POLL_MS;
+/** A person waits for the outcome. */
+const WRITE_TIMEOUT_MS = 3000;
+
+export class DataSession {
+  readonly #parts: DataSessionParts;
+  readonly #running = new Map<DataQuery['type'], Running>();
+  #versions = 0;
+
+  constructor(parts: DataSessionParts) {
+    this.#parts = parts;
+  }
+
+  /** Rejects with a message for the user. A page may send anything. */
+  async answer(request: DataRequest): Promise<unknown> {
+    if (request?.type === 'follow') return this.#follow(request.query, request.seen);
+    if (this.#parts.writes === 'allowed') return this.#write(request);
+    throw new Error('writing from the page needs --allow-faults');
+  }
+
+  close(): void {
+    for (const type of this.#running.keys()) this.#stop(type);
+    void this.#parts.client.close('now');
+  }
+
+  async #follow(query: DataQuery, seen: string | undefined): Promise<Followed<unknown>> {
+    const { clock } = this.#parts;
+    if (!['search', 'rows', 'key'].includes(query?.type)) {
+      throw badArgument('a query', 'of the type search, rows or key', query?.type);
+    }
+    let running = this.#running.get(query.type);
+    if (running?.id !== JSON.stringify(query)) running = this.#start(query);
+    running.wake?.();
+    if (running.idleTimer !== undefined) clock.clearTimeout(running.idleTimer);
+    running.idleTimer = clock.setTimeout(() => this.#stop(query.type), IDLE_MS);
+    const isNew = running.latest !== undefined && running.latest.version !== seen;
+    if (!isNew && running.failure === undefined) await this.#untilChanged(running);
+    const { latest, failure, stop } = running;
+    if (stop.signal.aborted) return { version: '' };
+    if (failure !== undefined) {
+      // The next poll starts it again.
+      this.#stop(query.type);
+      throw failure;
+    }
+    if (latest === undefined || latest.version === seen) return { version: seen ?? '' };
+    return { version: latest.version, result: latest.build() };
+  }
+
+  #untilChanged(running: Running): Promise<void> {
+    const { clock } = this.#parts;
+    return new Promise((resolve) => {
+      const timer = clock.setTimeout(() => running.wake?.(), POLL_MS);
+      running.wake = () => {
+        running.wake = undefined;
+        clock.clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  #start(query: DataQuery): Running {
+    const { name, client, values } = this.#parts;
+    this.#stop(query.type);
+    const running: Running = { id: JSON.stringify(query), stop: new AbortController() };
+    this.#running.set(query.type, running);
+    const changed = (build: () => unknown): void => {
+      running.latest = { version: `${name} ${++this.#versions}`, build };
+      running.wake?.();
+    };
+    const { signal } = running.stop;
+    this.#run(query, running, { client, signal, values, changed }).catch((error: Error) => {
+      running.failure = error;
+      running.wake?.();
+    });
+    return running;
+  }
+
+  async #run(query: DataQuery, running: Running, run: QueryRun<unknown>): Promise<void> {
+    if (query.type === 'search') return search(query, run);
+    if (query.type === 'rows') return followRows(query, run);
+    const key = keyNamed(query);
+    for await (const seen of run.client.watch(key, { signal: run.signal })) {
+      running.opened = { key, seen };
+      run.changed(() => keyResultOf(seen, run.values));
+    }
+  }
+
+  #stop(type: DataQuery['type']): void {
+    const running = this.#running.get(type);
+    if (running === undefined) return;
+    this.#running.delete(type);
+    if (running.idleTimer !== undefined) this.#parts.clock.clearTimeout(running.idleTimer);
+    running.stop.abort();
+    running.wake?.();
+  }
+
+  async #write(write: DataWrite): Promise<'applied'> {
+    const { client } = this.#parts;
+    const seeing = (context: Uint8Array) => ({ context, timeoutMs: WRITE_TIMEOUT_MS });
+    switch (write?.type) {
+      case 'put': {
+        const value = decoded(write.value, 'the value');
+        await client.put(keyNamed(write), value, seeing(decoded(write.context, 'the context')));
+        return 'applied';
+      }
+      case 'delete':
+        await client.delete(keyNamed(write), seeing(decoded(write.context, 'the context')));
+        return 'applied';
+      case 'keep': {
+        // The page may have only the beginning of the sibling, or only its size.
+        const { latest, opened } = this.#running.get('key') ?? {};
+        if (opened === undefined || latest?.version !== write.version) {
+          throw new Error('the key has changed meanwhile: look at its siblings again');
+        }
+        const value = opened.seen.values.find((_, index) => index === write.index);
+        if (value === undefined) throw badArgument('the index', 'that of a sibling', write.index);
+        await client.put(opened.key, value, seeing(opened.seen.context));
+        return 'applied';
+      }
+      default:
+        throw badArgument('a request', 'of the type follow, put, delete or keep', write);
+    }
+  }
+}
+
+const decoded = (text: unknown, what: string): Uint8Array => {
+  try {
+    if (typeof text === 'string') return bytesOfBase64(text);
+  } catch {
+    // The message of atob does not say which field is meant.
+  }
+  throw badArgument(what, 'base64', text);
+};

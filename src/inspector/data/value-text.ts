@@ -1,0 +1,87 @@
+/** The bytes of a value as text, JSON and hex, and back. */
+import { bytesOfString, hexOf } from '../../core/base/ids.ts';
+
+export const FORMATS = ['text', 'JSON', 'hex'] as const;
+export type Format = (typeof FORMATS)[number];
+
+const HEX_LINE_BYTES = 8;
+/** Deeper levels are indented no further, so that the text grows only linearly. */
+const INDENT_LEVELS_MAX = 12;
+
+export const base64Of = (bytes: Uint8Array): string =>
+  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+
+export const bytesOfBase64 = (text: string): Uint8Array => bytesOfString(atob(text));
+
+/** Undefined unless it is UTF-8. The beginning of a value may end within a character. */
+export const textOf = (bytes: Uint8Array, extent: 'whole' | 'beginning'): string | undefined => {
+  try {
+    const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+    return decoder.decode(bytes, { stream: extent === 'beginning' });
+  } catch {
+    return undefined;
+  }
+};
+
+export const isJson = (text: string): boolean => {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+};
+
+const JSON_TOKEN = /"(?:[^"\\]|\\.)*"?|\[\s*\]|\{\s*\}|\s+|[[\]{},:]/gs;
+
+/** Changes only white space: parsing and writing would round large numbers and reorder members. */
+export const indentedJson = (text: string): string => {
+  let level = 0;
+  const newLine = (): string => `\n${'  '.repeat(Math.max(0, Math.min(level, INDENT_LEVELS_MAX)))}`;
+  return text.replace(JSON_TOKEN, (token) => {
+    if (token === '[' || token === '{') {
+      level += 1;
+      return token + newLine();
+    }
+    if (token === ']' || token === '}') {
+      level -= 1;
+      return newLine() + token;
+    }
+    if (token === ',') return token + newLine();
+    return token === ':' ? ': ' : token.trim();
+  });
+};
+
+const linesOf = (bytes: Uint8Array): readonly Uint8Array[] =>
+  Array.from({ length: Math.ceil(bytes.length / HEX_LINE_BYTES) }, (_, line) =>
+    bytes.subarray(line * HEX_LINE_BYTES, (line + 1) * HEX_LINE_BYTES),
+  );
+
+export const spacedHex = (bytes: Uint8Array): string => hexOf(bytes).replace(/..(?!$)/g, '$& ');
+
+/** Each line has an offset, bytes in hex, and those of them that are printable ASCII. */
+export const hexDump = (bytes: Uint8Array): string =>
+  linesOf(bytes)
+    .map((line, index) => {
+      const offset = (index * HEX_LINE_BYTES).toString(16).padStart(4, '0');
+      const ascii = String.fromCharCode(...line).replace(/[^ -~]/g, '.');
+      return `${offset}  ${spacedHex(line).padEnd(3 * HEX_LINE_BYTES)} ${ascii}`;
+    })
+    .join('\n');
+
+/** What was typed in `format`. Throws an Error whose message says what is wrong with it. */
+export const bytesOfTyped = (typed: string, format: Format): Uint8Array => {
+  if (format !== 'hex') {
+    try {
+      if (format === 'JSON') JSON.parse(typed);
+    } catch (error) {
+      throw new RangeError(`this is not JSON: ${(error as Error).message}`, { cause: error });
+    }
+    return new TextEncoder().encode(typed);
+  }
+  const digits = typed.replace(/\s/g, '');
+  const [wrong] = /[^\da-f]/iu.exec(digits) ?? [];
+  if (wrong !== undefined) throw new RangeError(`expected hex digits, found "${wrong}"`);
+  if (digits.length % 2 !== 0) throw new RangeError('expected two hex digits for each byte');
+  return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+};

@@ -1,0 +1,88 @@
+/** The field in which the Data view edits a value, as text, JSON or hex. */
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
+import { FORMATS, base64Of, bytesOfTyped, isJson, spacedHex, textOf } from '../data/value-text.ts';
+import type { Format } from '../data/value-text.ts';
+
+export const Formats = (props: {
+  readonly label: string;
+  readonly chosen: Format;
+  readonly choose: (format: Format) => void;
+}) => (
+  <div class="segments" role="group" aria-label={props.label}>
+    {FORMATS.map((each) => (
+      <button type="button" aria-pressed={each === props.chosen} onClick={() => props.choose(each)}>
+        {each}
+      </button>
+    ))}
+  </div>
+);
+
+type Typed = { readonly format: Format; readonly text: string };
+
+/** Hex, if a text field would change the bytes: it turns carriage returns into line feeds. */
+const typedOf = (bytes: Uint8Array, format: Format): Typed => {
+  const text = textOf(bytes, 'whole');
+  return format === 'hex' || text === undefined || text.includes('\r')
+    ? { format: 'hex', text: spacedHex(bytes) }
+    : { format, text };
+};
+
+export const Editor = (props: {
+  readonly bytes: Uint8Array;
+  readonly preferred: Format;
+  readonly save: (base64: string) => void;
+  /** Shows what is wrong, or with undefined that nothing is. */
+  readonly refuse: (reason: string | undefined) => void;
+  readonly cancel: () => void;
+}) => {
+  const [{ format, text }, setTyped] = useState(() => {
+    const typed = typedOf(props.bytes, props.preferred);
+    const isOther = typed.format === 'JSON' && typed.text !== '' && !isJson(typed.text);
+    return isOther ? { ...typed, format: 'text' as const } : typed;
+  });
+  const field = useRef<HTMLTextAreaElement>(null);
+  useLayoutEffect(() => field.current?.focus(), []);
+  const attempt = (task: () => void): void => {
+    props.refuse(undefined);
+    try {
+      task();
+    } catch (error) {
+      props.refuse((error as Error).message);
+    }
+  };
+  const convert = (to: Format): void => {
+    const next = typedOf(bytesOfTyped(text, format === 'hex' ? 'hex' : 'text'), to);
+    if (next.format !== to) throw new RangeError('these bytes can only be edited as hex');
+    setTyped(next);
+  };
+  const save = (): void => {
+    const bytes = bytesOfTyped(text, format);
+    if (bytes.length > VALUE_BYTES_MAX) {
+      const limit = `the page writes at most ${VALUE_BYTES_MAX} bytes, found ${bytes.length}`;
+      throw new RangeError(`${limit}: use coterie put`);
+    }
+    props.save(base64Of(bytes));
+  };
+  return (
+    <div class="data-bar editor">
+      <textarea
+        ref={field}
+        aria-label="new value"
+        rows={6}
+        spellcheck={false}
+        value={text}
+        onInput={(event) => setTyped({ format, text: event.currentTarget.value })}
+        onKeyDown={({ key, ctrlKey, metaKey }) => {
+          if (key === 'Enter' && (ctrlKey || metaKey)) attempt(save);
+        }}
+      />
+      <button class="primary" title="Ctrl+Enter" onClick={() => attempt(save)}>
+        save
+      </button>
+      <button onClick={props.cancel}>cancel</button>
+      <Formats label="edit as" chosen={format} choose={(to) => attempt(() => convert(to))} />
+      <span class="muted">Saving replaces all that was shown when you began.</span>
+    </div>
+  );
+};

@@ -1,0 +1,195 @@
+/** The open key or row of the Data view: its siblings side by side, live, and what changes them. */
+import { signal } from '@preact/signals';
+import { useMemo, useRef, useState } from 'preact/hooks';
+import { bytesText } from '../../core/base/bytes-text.ts';
+import type { DataWrite, KeyName, KeyResult } from '../data/data-messages.ts';
+import {
+  FORMATS,
+  bytesOfBase64,
+  hexDump,
+  indentedJson,
+  isJson,
+  textOf,
+} from '../data/value-text.ts';
+import type { Format } from '../data/value-text.ts';
+import { Empty, Panel } from './bits.tsx';
+import { Editor, Formats } from './data-editor.tsx';
+import { askData, closeInnermost, useLive } from './data-store.ts';
+import { welcome } from './store.ts';
+
+const format = signal<Format>(FORMATS[0]);
+
+export const Trouble = ({ text }: { readonly text: string | undefined }) =>
+  text === undefined ? null : (
+    <p class="note failed" role="alert">
+      {text}
+    </p>
+  );
+
+/** A change that is being prepared. It replaces only what `context` had seen when it began. */
+type Draft = { readonly context: string } & (
+  { readonly type: 'edit'; readonly bytes: Uint8Array } | { readonly type: 'delete' }
+);
+
+export const OpenKey = (props: {
+  readonly name: KeyName;
+  readonly onCreatedOrDeleted: () => void;
+}) => {
+  const { name } = props;
+  const { version = '', result, trouble } = useLive<KeyResult>({ type: 'key', ...name });
+  const [draft, setDraft] = useState<Draft | undefined>(undefined);
+  const [refusal, setRefusal] = useState<string | undefined>(undefined);
+  const isWriting = useRef(false);
+  const body = useRef<HTMLDivElement>(null);
+  const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
+  const { sizes = [], values, context = '' } = result ?? {};
+  const begin = (next: Draft | undefined): void => {
+    setDraft(next);
+    setRefusal(undefined);
+    // The button that has the focus is about to go.
+    body.current?.focus();
+  };
+  const edit = (bytes: Uint8Array): void => begin({ type: 'edit', bytes, context });
+  const write = async (request: DataWrite): Promise<void> => {
+    if (isWriting.current) return;
+    isWriting.current = true;
+    try {
+      await askData(request);
+      begin(undefined);
+      if (request.type === 'delete' || sizes.length === 0) props.onCreatedOrDeleted();
+    } catch (error) {
+      setRefusal((error as Error).message);
+    }
+    isWriting.current = false;
+  };
+  const isIdle = mayWrite && result !== undefined && draft === undefined;
+  return (
+    <Panel
+      name="value"
+      title={
+        <>
+          {name.sort === undefined ? 'Key' : 'Row'} <code>{name.sort ?? name.key}</code>{' '}
+          {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
+          {result?.degraded ? <span class="tag slow">too few owners in reach</span> : null}
+        </>
+      }
+      aside={
+        <>
+          {valuesShown ? (
+            <Formats label="show as" chosen={format.value} choose={(to) => (format.value = to)} />
+          ) : null}
+          {isIdle ? <button onClick={() => edit(new Uint8Array())}>new value</button> : null}
+          {isIdle && sizes.length > 0 ? (
+            <button class="danger" onClick={() => begin({ type: 'delete', context })}>
+              delete
+            </button>
+          ) : null}
+          <button onClick={closeInnermost}>close</button>
+        </>
+      }
+    >
+      <div ref={body} tabIndex={-1} class="open-key">
+        <Trouble text={trouble} />
+        {result === undefined ? (
+          trouble === undefined && <p class="muted pad">Reading…</p>
+        ) : sizes.length === 0 ? (
+          <Empty title={result.state === 'deleted' ? 'Deleted or expired' : 'No value'}>
+            One appears here as soon as it is written.
+          </Empty>
+        ) : (
+          <div class="values">
+            {sizes.map((size, index) => (
+              <Sibling
+                title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
+                size={size}
+                base64={values?.[index]}
+                edit={isIdle ? edit : undefined}
+                keep={
+                  isIdle && sizes.length > 1
+                    ? () => void write({ type: 'keep', index, version })
+                    : undefined
+                }
+              />
+            ))}
+          </div>
+        )}
+        {draft === undefined || draft.context === context ? null : (
+          <p class="note">It has changed since you began. What was written meanwhile will stay.</p>
+        )}
+        {draft?.type === 'edit' ? (
+          <Editor
+            bytes={draft.bytes}
+            preferred={format.value}
+            save={(value) => void write({ type: 'put', ...name, value, context: draft.context })}
+            refuse={setRefusal}
+            cancel={() => begin(undefined)}
+          />
+        ) : null}
+        {draft?.type === 'delete' ? (
+          <p class="data-bar">
+            Delete {sizes.length > 1 ? `all ${sizes.length} siblings` : 'this value'}?
+            <button
+              class="danger"
+              onClick={() => void write({ type: 'delete', ...name, context: draft.context })}
+            >
+              yes, delete
+            </button>
+            <button onClick={() => begin(undefined)}>cancel</button>
+          </p>
+        ) : null}
+        <Trouble text={refusal} />
+        {valuesShown && mayWrite ? null : (
+          <p class="muted pad">
+            {valuesShown ? '' : 'Only sizes are shown: values need --show-values. '}
+            {mayWrite ? '' : 'Changes from this page need --allow-faults.'}
+          </p>
+        )}
+      </div>
+    </Panel>
+  );
+};
+
+const Sibling = (props: {
+  readonly title: string;
+  readonly size: number;
+  readonly base64: string | undefined;
+  readonly edit: ((bytes: Uint8Array) => void) | undefined;
+  readonly keep: (() => void) | undefined;
+}) => {
+  const { title, size, base64, edit, keep } = props;
+  const bytes = useMemo(() => (base64 === undefined ? undefined : bytesOfBase64(base64)), [base64]);
+  const isWhole = bytes?.length === size;
+  const wanted = format.value;
+  const shown = useMemo(() => bytes && shownAs(wanted, bytes, isWhole), [bytes, wanted, isWhole]);
+  return (
+    <article aria-label={title}>
+      <header>
+        <h3>
+          {title} <span class="muted">{bytesText(size)}</span>
+        </h3>
+        {edit && isWhole ? <button onClick={() => edit(bytes)}>edit</button> : null}
+        {keep ? <button onClick={keep}>keep only this</button> : null}
+      </header>
+      {shown?.note === undefined ? null : <p class="muted">{shown.note}</p>}
+      {shown === undefined ? null : <pre tabIndex={0}>{shown.text}</pre>}
+      {bytes === undefined || isWhole ? null : (
+        <p class="muted">
+          The first {bytesText(bytes.length)}; <code>coterie get</code> has all of it.
+        </p>
+      )}
+    </article>
+  );
+};
+
+const shownAs = (
+  wanted: Format,
+  bytes: Uint8Array,
+  isWhole: boolean,
+): { readonly text: string; readonly note?: string } => {
+  if (wanted === 'hex') return { text: hexDump(bytes) };
+  const text = textOf(bytes, isWhole ? 'whole' : 'beginning');
+  if (text === undefined) return { text: hexDump(bytes), note: 'Not UTF-8, so shown as hex.' };
+  if (wanted === 'text') return { text };
+  const mayBeJson = isWhole ? isJson(text) : /^\s*[[{]/.test(text);
+  return mayBeJson ? { text: indentedJson(text) } : { text, note: 'Not JSON, so shown as text.' };
+};

@@ -1,0 +1,236 @@
+/** The inspector's Data view in a real Chromium, over three nodes that allow different things. */
+import * as assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { launchChromium } from '../../bench/support/chromium.ts';
+import { sortKey } from '../../src/client/index.ts';
+import { startNode } from '../../src/index.ts';
+import { until } from '../live/lone-node.ts';
+import { suite } from '../suite.ts';
+
+const data = suite('the Data view');
+const MARKUP = '<img src=x onerror=alert(1)>';
+
+const complaints = [];
+/** All that the nodes have sent to the page in this test. */
+let frames = [];
+let directory, browser, page, db;
+/** `open` allows everything, `closed` nothing, and `blind` writes but shows no values. */
+const nodes = {};
+
+data.before(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'coterie-data-'));
+  const allowed = {
+    open: { showValues: true, faults: 'allowed' },
+    closed: {},
+    blind: { faults: 'allowed' },
+  };
+  for (const [id, options] of Object.entries(allowed)) {
+    nodes[id] = await startNode({
+      id,
+      dataDir: join(directory, id),
+      bootstrap: 'open,closed,blind',
+      seeds: Object.values(nodes).map(({ url }) => url),
+      partitions: 16,
+      admin: '127.0.0.1:0',
+      logLevel: 'silent',
+      ...options,
+    });
+  }
+  db = nodes.closed.client();
+  browser = await launchChromium();
+  page = await browser.newPage({ viewport: { width: 1280, height: 860 } });
+  page.setDefaultTimeout(15_000);
+  page.on('pageerror', (error) => complaints.push(error.message));
+  page.on('websocket', (socket) =>
+    socket.on('framereceived', ({ payload }) => frames.push(payload)),
+  );
+  await db.put(['ready', ''], '', { timeoutMs: 30_000 });
+});
+
+data.after(async () => {
+  await browser?.close();
+  await db?.close();
+  await Promise.all(Object.values(nodes).map((node) => node.stop()));
+  rmSync(directory, { recursive: true, force: true });
+});
+
+data.after.each(() => assert.deepEqual(complaints, []));
+
+const visit = (id, place = {}) =>
+  page.goto(`${nodes[id].inspectorUrl}#data?${new URLSearchParams(place)}`);
+const panel = (name) => page.locator(`[data-panel=${name}]`);
+const button = (name, within = panel('value')) => within.getByRole('button', { name, exact: true });
+const says = (name, text) => panel(name).filter({ hasText: text }).waitFor();
+const sibling = (text) => panel('value').locator('article', { hasText: text });
+const firstCells = (name) => panel(name).locator('td:first-child').allTextContents();
+const shownValues = async () => (await panel('value').locator('pre').allTextContents()).sort();
+const stored = async (key) => (await db.get(key, { r: 3 })).texts().toSorted();
+const editorGone = () => page.locator('.editor').waitFor({ state: 'detached' });
+
+data('keys and groups are found and opened by keyboard, and stay text', async () => {
+  await db.put(`shop:${MARKUP}`, MARKUP);
+  await db.put(Uint8Array.of(...Buffer.from('shop:'), 0xff), 'of a binary key');
+  await db.put(['shop:rows', MARKUP], MARKUP);
+  await db.put('other', 'x');
+  await page.goto(nodes.open.inspectorUrl);
+  await page.keyboard.press('7');
+  await says('search', 'other');
+  await page.keyboard.type('/shop:\n');
+  await says('search', '3 found');
+  const names = [`shop:${MARKUP}`, 'shop:\\xff', 'shop:rows'];
+  assert.deepEqual((await firstCells('search')).sort(), names);
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('Enter');
+  await sibling('of a binary key').waitFor();
+  await page.reload();
+  await sibling('of a binary key').waitFor();
+  await panel('search').getByText(MARKUP).click();
+  await sibling(MARKUP).waitFor();
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('Enter');
+  await panel('group').locator('tbody tr').click();
+  await sibling(MARKUP).waitFor();
+  assert.deepEqual(await firstCells('group'), [MARKUP]);
+  assert.equal(await page.locator('main img').count(), 0);
+  await page.keyboard.press('Escape');
+  await panel('value').waitFor({ state: 'detached' });
+  // This page records every request, but not the scans of its own searches.
+  await page.keyboard.press('2');
+  await says('requests', 'shop:rows');
+  assert.ok((await panel('requests').locator('tr', { hasText: 'scan' }).count()) < 16);
+});
+
+data('siblings appear live as text, JSON and hex, and one can be kept', async () => {
+  await visit('open', { key: 'cart' });
+  await says('value', 'No value');
+  await db.put('cart', '{"id":12345678901234567890}');
+  await db.put('cart', 'milk');
+  await says('value', '2 siblings');
+  const [left, right] = await Promise.all(['milk', 'id'].map((t) => sibling(t).boundingBox()));
+  assert.equal(left.y, right.y);
+  await button('hex').click();
+  await sibling('6d 69 6c 6b').waitFor();
+  await button('JSON').click();
+  await sibling('Not JSON').waitFor();
+  assert.deepEqual(await shownValues(), ['milk', '{\n  "id": 12345678901234567890\n}']);
+  await button('text').click();
+  await button('keep only this', sibling('milk')).click();
+  await sibling('id').waitFor({ state: 'detached' });
+  assert.deepEqual(await stored('cart'), ['milk']);
+});
+
+data('an edit replaces only what was shown when it began; a delete asks first', async () => {
+  await db.put('note', 'first');
+  await visit('open', { key: 'note' });
+  await button('edit', sibling('first')).click();
+  await page.keyboard.type(', edited');
+  await db.put('note', 'meanwhile');
+  await says('value', 'changed since you began');
+  await page.keyboard.press('Control+Enter');
+  await editorGone();
+  assert.deepEqual(await stored('note'), ['first, edited', 'meanwhile']);
+  await sibling('edited').waitFor();
+  await button('delete').click();
+  await says('value', 'Delete all 2 siblings?');
+  await button('yes, delete').click();
+  await says('value', 'Deleted or expired');
+  assert.deepEqual(await stored('note'), []);
+});
+
+data('bad input is named, and bytes that are no text are edited as hex', async () => {
+  await visit('open', { find: 'a\\q', key: 'k'.repeat(1025) });
+  await says('search', 'a backslash in the prefix begins no escape');
+  await says('value', /1,?024 bytes/);
+  await db.put('bytes', Uint8Array.of(0xff, 0));
+  await visit('open', { key: 'bytes' });
+  await button('edit', sibling('Not UTF-8')).click();
+  const field = page.getByLabel('new value');
+  assert.equal(await field.inputValue(), 'ff 00');
+  for (const [typed, format, message] of [
+    ['ff 0g', 'hex', 'expected hex digits, found "g"'],
+    ['{', 'JSON', 'this is not JSON'],
+    ['x'.repeat(40_000), 'text', 'at most 32768 bytes'],
+  ]) {
+    await field.fill('');
+    await button(format, page.locator('.editor')).click();
+    await field.fill(typed);
+    await button('save').click();
+    await says('value', message);
+  }
+  await field.fill('x'.repeat(32_768));
+  await button('save').click();
+  await editorGone();
+  assert.deepEqual(await stored('bytes'), ['x'.repeat(32_768)]);
+});
+
+data('a group is paged in both directions, and its page is live', async () => {
+  const put = async (numbers) => {
+    const rows = numbers.map((n) => ({ key: ['meter', sortKey(n)], value: `reading ${n}` }));
+    for await (const { error } of db.putMany(rows)) assert.equal(error, undefined);
+  };
+  const count = (from, length) => Array.from({ length }, (_, index) => from + index);
+  const shows = (numbers) =>
+    until(`rows from ${numbers[0]}`, async () => `${await firstCells('group')}` === `${numbers}`);
+  await put(count(0, 120));
+  await visit('open', { group: 'meter' });
+  await shows(count(0, 50));
+  await button('next', panel('group')).click();
+  await shows(count(50, 50));
+  await db.delete(['meter', sortKey(50)]);
+  await put([99]);
+  await shows(count(51, 49));
+  await says('group', '2 siblings');
+  await button('next', panel('group')).click();
+  await shows(count(100, 20));
+  await button('previous', panel('group')).click();
+  await shows(count(51, 50));
+  await page.getByLabel('last first').check();
+  await shows(count(70, 50).toReversed());
+  // The page does not grow with the group.
+  await put(count(120, 200));
+  await says('group', 'reading 319');
+  assert.ok((await firstCells('group')).length <= 100);
+});
+
+data('of large values only the beginning is sent, and nothing sticks out', async () => {
+  for (const letter of 'abc') await db.put(['large', 'row'], letter.repeat(1_000_000));
+  frames = [];
+  await visit('open', { group: 'large', sort: 'row' });
+  await says('value', 'The first 32.0 KiB');
+  await says('group', '2.86 MiB');
+  assert.ok(Math.max(...frames.map(({ length }) => length)) < 500_000);
+  assert.equal(await button('edit').count(), 0);
+  await page.setViewportSize({ width: 390, height: 844 });
+  assert.ok((await page.evaluate('document.documentElement.scrollWidth')) <= 390);
+  const { x, width } = await page.locator('[data-view-button=data]').boundingBox();
+  assert.ok(x + width <= 390);
+  await page.setViewportSize({ width: 1280, height: 860 });
+  await button('keep only this', sibling('bbb')).click();
+  await sibling('aaa').waitFor({ state: 'detached' });
+  assert.ok(`${await stored(['large', 'row'])}` === 'b'.repeat(1_000_000));
+});
+
+data('without --show-values no byte of a value reaches the page', async () => {
+  const secrets = ['swordfish-one', 'swordfish-three'];
+  for (const secret of secrets) await db.put(['vault', 'a'], secret);
+  await page.goto('about:blank');
+  frames = [];
+  await visit('closed', { group: 'vault', sort: 'a' });
+  await says('group', '28 B');
+  await sibling('13 B').waitFor();
+  await says('value', 'values need --show-values. Changes from this page need --allow-faults');
+  assert.deepEqual(await panel('value').getByRole('button').allInnerTexts(), ['close']);
+  await visit('blind', { group: 'vault', sort: 'a' });
+  await button('keep only this', sibling('15 B')).click();
+  await sibling('13 B').waitFor({ state: 'detached' });
+  assert.deepEqual(await stored(['vault', 'a']), [secrets[1]]);
+  const sent = frames.join();
+  assert.match(sent, /"sizes"/);
+  for (const encoding of ['utf8', 'base64', 'hex']) {
+    assert.ok(!sent.includes(Buffer.from('swordfish').toString(encoding)), encoding);
+  }
+});
+
+data.run();
