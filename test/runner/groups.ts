@@ -35,6 +35,7 @@ const LONG: readonly string[] = [
   'live/unread-log',
   'sim/admission-stories',
   'sim/backup-stories',
+  'sim/group-stories',
   'sim/merger',
   'sim/move-stories',
   'sim/narrow-stories',

@@ -162,6 +162,19 @@ export class OnlineJudge {
     });
   }
 
+  /** Whether a read through `host` has to show `write`, if `r` owners answered it. */
+  mustShow(host: Host, write: WriteFate, r: number | undefined): boolean {
+    if (write.outcome !== 'applied') return false;
+    this.#rings.look();
+    if (this.#isHeldBy(host, write)) return true;
+    return r !== undefined && this.#isSeenByStrict(write, r, { site: host.site });
+  }
+
+  /** Runs a check of another checker, and keeps the promise that it finds broken. */
+  check(judge: () => void): void {
+    this.#try(judge);
+  }
+
   /** Checks that no write is lost, and that no strict read could miss one. */
   lookAtHoldings(): void {
     this.#try(() => this.#holdings.check());

@@ -32,6 +32,7 @@ import type { Stepper } from './stepper.ts';
 import type { Watchers } from './watchers.ts';
 import type { Workload } from './workload.ts';
 import type { World } from '../world/world.ts';
+import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
 
 /** If the cluster has not settled after this long, an operator removes the dead nodes. */
 const OPERATOR_COMES_MS = 15_000;
@@ -282,7 +283,7 @@ const scanAll = (
   const living = servingHosts(world);
   const partitions = [...new Set(keys.map((key) => world.partitionOf(key)))];
   for (const [i, partition] of partitions.entries()) {
-    const request = { type: 'scan', partition, limit: keys.length, timeoutMs: 5000 } as const;
+    const request = { type: 'scan', partition, limit: SCAN_LIMIT_MAX, timeoutMs: 5000 } as const;
     world.ask(living[i % living.length]!, request, (reply) => {
       if (reply.type === 'keys') listed.set(partition, reply.keys.map(showKey));
     });

@@ -20,6 +20,7 @@ import { withoutRealTime } from '../runtime/sandbox.ts';
 import { Stepper } from './stepper.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
+import { RowWorkload, hasRows } from './row-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
 
@@ -81,6 +82,9 @@ const run = (options: RunOptions): RunResult => {
   const baskets = basket && new Baskets(basket, world.random('baskets'));
   const workload = new Workload(world, scenario, history, judge, baskets);
   const watchers = new Watchers({ world, scenario, history, paths });
+  const count = (path: string): void => paths.add(path);
+  const hasGroups = basket === undefined && hasRows(scenario);
+  const rows = hasGroups ? new RowWorkload({ world, scenario, history, judge, count }) : undefined;
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -95,6 +99,7 @@ const run = (options: RunOptions): RunResult => {
     enter('faults');
     world.usualNetwork = network;
     workload.start();
+    rows?.start();
     watchers.start();
     for (const strike of scenario.strikes) {
       world.clock.schedule(() => {
@@ -104,10 +109,12 @@ const run = (options: RunOptions): RunResult => {
       }, strike.atMs);
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
+    rows?.end(stepper);
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
     settle(stepper, workload, watchers, scenario, paths, digest);
+    rows?.checkFinal(stepper);
     enter('end');
     stopAll(stepper);
   } catch (error) {

@@ -15,7 +15,7 @@ export const TRY_TIMEOUT_MS = 1500;
 const SILENCE_MS = TRY_TIMEOUT_MS + 200;
 
 export type Request = {
-  readonly plan: OperationPlan;
+  readonly plan: Pick<OperationPlan, 'via' | 'deaf' | 'twice'>;
   /** The first of the plan's fractions that this request uses. */
   readonly from: number;
   readonly build: (attempt: number) => HandledRequest;

@@ -28,6 +28,9 @@ export const INVARIANTS = {
   'scans are complete': 'a key with an applied value that stays is in every later scan',
   'watchers never go back': 'between two resets, no state of a key follows a newer one',
   'watchers catch up': 'once the faults end, every watcher holds what a get returns',
+  'ranges are complete': 'a page shows each row that a get would have to show, and as new',
+  'ranges are in order': 'a page lists each row once, in order and within its bounds',
+  'pages are full': 'a few deleted rows never make a page shorter than its limit',
   'no item lost': 'a merge function keeps every item until a write that saw it takes it out',
   'no item returns': 'what was taken out stays out, whatever is merged later',
   'mergers answer':
