@@ -102,7 +102,7 @@ export const largeGroup = async (
 ): Promise<readonly TaskRow[]> => {
   const nodes = await filledCluster(join(root, 'large'), rows, {
     keyAt: (index) => rowAt(GROUP, index),
-    lacks: (dir, index) => tasks.includes('repair') && dir === 2 && index === missingOf(rows),
+    lacks: (dir, index) => dir === 2 && index === missingOf(rows),
   });
   const clients = nodes.addresses.map((address) =>
     connect(address, { addresses: 'given', retriesMax: 0 }),

@@ -12,6 +12,7 @@ import type { PagesOptions } from './pages.ts';
 type Flags = PagesOptions & {
   readonly large?: true | readonly Task[];
   readonly rows: number;
+  readonly dir?: string;
   readonly json?: string;
 };
 
@@ -29,17 +30,18 @@ const flags = wakefulCommand('bench:ranges')
   .option('--seconds <count>', 'how long a turn lasts', positiveNumber, 1)
   .addOption(new Option('--large [tasks...]', 'background work on one group').choices(TASKS))
   .option('--rows <count>', 'of that group', positiveInteger, 1_000_000)
+  .option('--dir <dir>', 'keep the data there, and use what an earlier run has left')
   .option('--json <file>', 'also write the results there')
   .parse()
   .opts<Flags>();
 
 const folder = temporaryFolder('ranges');
 try {
-  const { large } = flags;
+  const { large, dir = folder.path } = flags;
   const rows =
     large === undefined
-      ? await pages(folder.path, flags)
-      : await largeGroup(folder.path, flags.rows, large === true ? TASKS : large);
+      ? await pages(dir, flags)
+      : await largeGroup(dir, flags.rows, large === true ? TASKS : large);
   console.table(rows);
   if (flags.json !== undefined) writeJson(flags.json, { options: flags, rows });
 } finally {

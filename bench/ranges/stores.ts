@@ -1,5 +1,5 @@
 /** Clusters of three nodes whose directories were filled with rows while they were stopped. */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
@@ -16,12 +16,14 @@ export const sortAt = (index: number): string => String(index).padStart(8, '0');
 
 export const rowAt = (group: string, index: number): Key => rowKey(keyOfText(group), sortAt(index));
 
+/** A `dir` that exists is taken as it is. */
 export const filledCluster = async (
   dir: string,
   keys: number,
   contents: Contents,
 ): Promise<Nodes> => {
-  mkdirSync(dir);
+  if (existsSync(dir)) return Nodes.start({ nodes: IDS.length, dir });
+  mkdirSync(dir, { recursive: true });
   const empty = await Nodes.start({ nodes: IDS.length, dir });
   try {
     // Rows may be stored only where the feature is enabled.

@@ -10,6 +10,7 @@ import type { KeptEvent, Story } from '../data/story.ts';
 import { inputFacts, listenedPorts, replyFacts, translator } from './translate.ts';
 import type { Happening } from './translate.ts';
 import type { CoordinatorWatch } from '../../ports/watch.ts';
+import type { RowPage } from '../../core/quorum/row-page.ts';
 
 /** Keeps the events of one coordinator, and records them at once if its request is sampled. */
 export class Ear implements CoordinatorWatch {
@@ -72,9 +73,18 @@ export class Ear implements CoordinatorWatch {
     // The log named it as slow, timed from an earlier moment than here.
     const why = this.#why() ?? (isNamed ? 'slow' : undefined);
     recorder.buried(this.#machine, why);
-    if (why !== undefined && recorder.hasRoomFor(isNamed || this.#cause !== undefined)) {
+    if (why === undefined || this.#rowsHeard() > ROWS_KEPT_MAX) return;
+    if (recorder.hasRoomFor(isNamed || this.#cause !== undefined)) {
       recorder.keep(this.#story(why, how));
     }
+  }
+
+  #rowsHeard(): number {
+    let rows = 0;
+    for (let heard = this.#heard; heard !== undefined; heard = heard.before) {
+      rows += (heard.event as { page?: Partial<RowPage> }).page?.rows?.length ?? 0;
+    }
+    return rows;
   }
 
   #story(why: StorySummary['why'], how: string): Story {
@@ -114,6 +124,9 @@ export class Ear implements CoordinatorWatch {
     };
   }
 }
+
+/** The story of a range copies every record that it heard of, so that of a large page is not kept. */
+const ROWS_KEPT_MAX = 250;
 
 /** A linked list, newest first: cheap to build, since most are thrown away unread. */
 type Heard = {

@@ -35,6 +35,20 @@ recorders('requests that fail one by one are all remembered', () => {
   assert.equal(recorder.stories().length, 10 * STORIES_PER_SECOND);
 });
 
+recorders('a range is remembered unless its page is large', () => {
+  const { recorder } = setup();
+  for (const length of [100, 1000]) {
+    const ear = recorder.born(length as RequestId, 'range', { key: keyOfText('g'), ports: {} });
+    ear.heard({ type: 'replica.read', page: { rows: Array.from({ length }, () => ({})) } });
+    ear.replied({ type: 'failed', code: 'TIMEOUT' });
+    ear.ended('done');
+  }
+  assert.deepEqual(
+    recorder.stories().map(({ request }) => request),
+    [100],
+  );
+});
+
 recorders('of thousands that fail at once a few are', () => {
   const { world, recorder, fail } = setup();
   fail(5000);
