@@ -139,9 +139,10 @@ const labelOf = (sort: Uint8Array): string | undefined => {
   }
 };
 
-export const keyResultOf = (seen: Values, values: 'shown' | 'hidden'): KeyResult => {
+export const keyResultOf = (key: KeyInput, seen: Values, values: 'shown' | 'hidden'): KeyResult => {
   const share = Math.min(VALUE_BYTES_MAX, Math.floor(KEY_RESULT_BYTES_MAX / seen.values.length));
   return {
+    label: Array.isArray(key) ? labelOf(key[1]) : undefined,
     state: seen.state,
     context: base64Of(seen.context),
     degraded: seen.degraded,

@@ -5,6 +5,7 @@
  */
 import type { Client, KeyInput } from '../client/api/client.ts';
 import type { Values } from '../client/api/values.ts';
+import { CoterieError } from '../core/base/errors.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
 import { followRows, keyNamed, keyResultOf, search } from './data-queries.ts';
@@ -52,7 +53,7 @@ export class DataSession {
   /** Rejects with a message for the user. A page may send anything. */
   async answer(request: DataRequest): Promise<unknown> {
     if (request?.type === 'follow') return this.#follow(request.query, request.seen);
-    if (this.#parts.writes === 'allowed') return this.#write(request);
+    if (this.#parts.writes === 'allowed') return this.#write(request).catch(withOutcome);
     throw new Error('writing from the page needs --allow-faults');
   }
 
@@ -119,7 +120,7 @@ export class DataSession {
     const key = keyNamed(query);
     for await (const seen of run.client.watch(key, { signal: run.signal })) {
       running.opened = { key, seen };
-      run.changed(() => keyResultOf(seen, run.values));
+      run.changed(() => keyResultOf(key, seen, run.values));
     }
   }
 
@@ -148,7 +149,7 @@ export class DataSession {
         // The page may have only the beginning of the sibling, or only its size.
         const { latest, opened } = this.#running.get('key') ?? {};
         if (opened === undefined || latest?.version !== write.version) {
-          throw new Error('the key has changed meanwhile: look at its siblings again');
+          throw new Error('the key has changed meanwhile, so look at its siblings again');
         }
         const value = opened.seen.values.find((_, index) => index === write.index);
         if (value === undefined) throw badArgument('the index', 'that of a sibling', write.index);
@@ -160,6 +161,12 @@ export class DataSession {
     }
   }
 }
+
+const withOutcome = (error: Error): never => {
+  const isUnknown = error instanceof CoterieError && error.outcome === 'unknown';
+  const outcome = isUnknown ? 'It may or may not have been written' : 'Nothing was written';
+  throw new Error(`${outcome}: ${error.message}`, { cause: error });
+};
 
 const decoded = (text: unknown, what: string): Uint8Array => {
   try {

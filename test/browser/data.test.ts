@@ -181,7 +181,8 @@ data('a group is paged in both directions, and its page is live', async () => {
   await db.delete(['meter', sortKey(50)]);
   await put([99]);
   await shows(count(51, 49));
-  await says('group', '2 siblings');
+  await panel('group').getByText('2 siblings').click();
+  await says('value', 'Row 99 2 siblings');
   await button('next', panel('group')).click();
   await shows(count(100, 20));
   await button('previous', panel('group')).click();

@@ -59,7 +59,10 @@ sessions('a sibling is not kept by a page that has not seen the latest state', a
   const { version } = await follow(query);
   await db.put('kept', 'b');
   const latest = await follow(query, version);
-  await assert.rejects(session.answer({ type: 'keep', index: 0, version }), /changed meanwhile/);
+  await assert.rejects(
+    session.answer({ type: 'keep', index: 0, version }),
+    /Nothing was written: the key has changed/,
+  );
   const beyond = { type: 'keep', index: 'length', version: latest.version };
   await assert.rejects(session.answer(beyond), /the index/);
   assert.equal((await db.get('kept')).values.length, 2);

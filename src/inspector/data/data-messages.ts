@@ -59,6 +59,7 @@ export type RowsResult = {
 };
 
 export type KeyResult = {
+  readonly label?: RowSummary['label'];
   readonly state: 'found' | 'deleted' | 'never-seen';
   readonly context: string;
   readonly degraded: boolean;

@@ -68,7 +68,8 @@ export const OpenKey = (props: {
       name="value"
       title={
         <>
-          {name.sort === undefined ? 'Key' : 'Row'} <code>{name.sort ?? name.key}</code>{' '}
+          {name.sort === undefined ? 'Key' : 'Row'}{' '}
+          <code title={name.sort}>{result?.label ?? name.sort ?? name.key}</code>{' '}
           {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
           {result?.degraded ? <span class="tag slow">too few owners in reach</span> : null}
         </>
@@ -90,29 +91,6 @@ export const OpenKey = (props: {
     >
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
-        {result === undefined ? (
-          trouble === undefined && <p class="muted pad">Reading…</p>
-        ) : sizes.length === 0 ? (
-          <Empty title={result.state === 'deleted' ? 'Deleted or expired' : 'No value'}>
-            One appears here as soon as it is written.
-          </Empty>
-        ) : (
-          <div class="values">
-            {sizes.map((size, index) => (
-              <Sibling
-                title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
-                size={size}
-                base64={values?.[index]}
-                edit={isIdle ? edit : undefined}
-                keep={
-                  isIdle && sizes.length > 1
-                    ? () => void write({ type: 'keep', index, version })
-                    : undefined
-                }
-              />
-            ))}
-          </div>
-        )}
         {draft === undefined || draft.context === context ? null : (
           <p class="note">It has changed since you began. What was written meanwhile will stay.</p>
         )}
@@ -138,6 +116,29 @@ export const OpenKey = (props: {
           </p>
         ) : null}
         <Trouble text={refusal} />
+        {result === undefined ? (
+          trouble === undefined && <p class="muted pad">Reading…</p>
+        ) : sizes.length === 0 ? (
+          <Empty title={result.state === 'deleted' ? 'Deleted or expired' : 'No value'}>
+            One appears here as soon as it is written.
+          </Empty>
+        ) : (
+          <div class="values">
+            {sizes.map((size, index) => (
+              <Sibling
+                title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
+                size={size}
+                base64={values?.[index]}
+                edit={isIdle ? edit : undefined}
+                keep={
+                  isIdle && sizes.length > 1
+                    ? () => void write({ type: 'keep', index, version })
+                    : undefined
+                }
+              />
+            ))}
+          </div>
+        )}
         {valuesShown && mayWrite ? null : (
           <p class="muted pad">
             {valuesShown ? '' : 'Only sizes are shown: values need --show-values. '}
