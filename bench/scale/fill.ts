@@ -9,7 +9,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { compareBytes } from '../../src/core/quorum/key-page.ts';
 import { actorId, keyOfText, partitionId, startId } from '../../src/core/base/ids.ts';
 import type { Key, PartitionId, PutId } from '../../src/core/base/ids.ts';
-import { foldHistory } from '../../src/core/ring/members.ts';
+import { foldHistory } from '../../src/core/ring/history-fold.ts';
 import { NO_HASH, leafOf } from '../../src/core/merkle/merkle.ts';
 import { BLIND, EMPTY_RECORD, write } from '../../src/core/record/record.ts';
 import type { RecordOfKey } from '../../src/core/record/record.ts';

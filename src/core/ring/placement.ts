@@ -6,7 +6,7 @@
  */
 import { fnv1a } from '../base/fnv.ts';
 import type { NodeId } from '../base/ids.ts';
-import { applyEvent } from './members.ts';
+import { applyEvent } from './history-fold.ts';
 import type { History, Member, Membership } from './members.ts';
 import { planOf } from './quota.ts';
 import type { Plan, Quota } from './quota.ts';

@@ -12,7 +12,8 @@ import type { Book, GossipMessage } from '../../core/ring/gossip.ts';
 import { hexOf, partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId, StartId } from '../../core/base/ids.ts';
 import { SITES, enabledIn } from '../../core/ring/features.ts';
-import { digestText, foldHistory, mergeHistories, namesSite } from '../../core/ring/members.ts';
+import { foldHistory } from '../../core/ring/history-fold.ts';
+import { digestText, mergeHistories, namesSite } from '../../core/ring/members.ts';
 import type {
   Announcement,
   Farewell,

@@ -1,6 +1,7 @@
 /** Tells an operator why a change of membership would have no effect. */
 import type { NodeId } from '../../core/base/ids.ts';
-import { applyEvent, siteNamed } from '../../core/ring/members.ts';
+import { applyEvent } from '../../core/ring/history-fold.ts';
+import { siteNamed } from '../../core/ring/members.ts';
 import type { Membership, MembershipEvent } from '../../core/ring/members.ts';
 import { DEFAULT_SITE, nameOfSite } from '../../core/ring/sites.ts';
 

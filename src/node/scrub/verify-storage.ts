@@ -7,7 +7,7 @@ import { leafOf } from '../../core/merkle/merkle.ts';
 import { partitionId, showKey } from '../../core/base/ids.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { foldHistory } from '../../core/ring/members.ts';
+import { foldHistory } from '../../core/ring/history-fold.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';

@@ -2,12 +2,8 @@
 import * as assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { nodeId, startId } from '../../../src/core/base/ids.ts';
-import {
-  creationEvent,
-  foldHistory,
-  mergeHistories,
-  parseFounders,
-} from '../../../src/core/ring/members.ts';
+import { foldHistory } from '../../../src/core/ring/history-fold.ts';
+import { creationEvent, mergeHistories, parseFounders } from '../../../src/core/ring/members.ts';
 import type { History, MembershipEvent } from '../../../src/core/ring/members.ts';
 import { placeHistory, placeSeats } from '../../../src/core/ring/placement.ts';
 import type { OwnerTable } from '../../../src/core/ring/placement.ts';

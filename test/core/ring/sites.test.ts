@@ -1,11 +1,7 @@
 /** The fold of events that name sites (RULES E1, E6), and their form on the wire. */
 import * as assert from 'node:assert/strict';
-import {
-  creationEvent,
-  foldHistory,
-  mergeHistories,
-  parseFounders,
-} from '../../../src/core/ring/members.ts';
+import { foldHistory } from '../../../src/core/ring/history-fold.ts';
+import { creationEvent, mergeHistories, parseFounders } from '../../../src/core/ring/members.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../../src/wire/peer-codec.ts';
 import { suite } from '../../suite.ts';
 
