@@ -55,7 +55,9 @@ export const manyProcesses = async (
   const nodes = await Nodes.start({ ...shape, settings });
   try {
     const formedS = seconds();
-    tell(`${processes} nodes serve after ${formedS} s`);
+    tell(
+      `${processes} nodes serve after ${formedS} s, for ${rounded(nodes.cpu.seconds, 0)} s of CPU`,
+    );
     const tally = await servedThroughKills(nodes, kills, tell);
     tell(`${kills} kills are over after ${seconds()} s: ${JSON.stringify(tally)}`);
     await pause(LINK_IDLE_MS + 3000);
@@ -82,6 +84,8 @@ const slowedBy = (factor: number): Readonly<Record<string, string>> => {
     COTERIE_HINT_SCAN_INTERVAL_MS: config.hintScanIntervalMs,
     COTERIE_ADMISSION_TICK_MS: config.admissionTickMs,
     COTERIE_SCRUB_PACE_MS: config.scrubPaceMs,
+    COTERIE_EXCHANGE_INTERVAL_MS: config.exchangeIntervalMs,
+    COTERIE_SUSPICION_SUSPECT_AFTER_MS: suspicion.suspectAfterMs,
     COTERIE_SUSPICION_DOWN_AFTER_MS: suspicion.downAfterMs,
   };
   return Object.fromEntries(Object.entries(periods).map(([name, ms]) => [name, `${ms * factor}`]));

@@ -1,6 +1,5 @@
 /** Metrics for Prometheus: a node's own and those of its process (prom-client). */
-import { Registry, collectDefaultMetrics } from 'prom-client';
-import type { Metric as PromMetric } from 'prom-client';
+import type { Metric as PromMetric, Registry } from 'prom-client';
 import type { PageReply } from '../ports/admin.ts';
 import type { Metric } from '../ports/metric.ts';
 
@@ -10,16 +9,26 @@ import type { Metric } from '../ports/metric.ts';
  */
 const EVENT_LOOP_SAMPLE_MS = 50;
 
-/** Answers `/metrics`; calls `metrics` for each request. */
+/**
+ * Answers `/metrics`; calls `metrics` for each request. The process is measured from the first request
+ * on: sampling its event loop would be a third of the cost of an idle node that nobody scrapes.
+ */
 export const prometheus = (
   node: string,
   metrics: () => readonly Metric[],
 ): { readonly serve: () => Promise<PageReply> } => {
-  const process = new Registry();
-  process.setDefaultLabels({ node });
-  collectDefaultMetrics({ register: process, eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS });
+  let process: Registry | undefined;
   return {
     serve: async () => {
+      const { Registry, collectDefaultMetrics } = await import('prom-client');
+      if (process === undefined) {
+        process = new Registry();
+        process.setDefaultLabels({ node });
+        collectDefaultMetrics({
+          register: process,
+          eventLoopMonitoringPrecision: EVENT_LOOP_SAMPLE_MS,
+        });
+      }
       const own = new Registry();
       own.setDefaultLabels({ node });
       for (const metric of metrics()) own.registerMetric(asPromMetric(metric));
