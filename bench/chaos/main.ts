@@ -1,10 +1,12 @@
 /**
- * `npm run chaos -- --minutes 10 [--seed 7] [--nodes 5] [--n 3] [--only "thin line"]`: runs real
+ * `npm run chaos -- --minutes 10 [--seed 7] [--sites 1] [--nodes 7] [--n 3] [--only "thin line"]`: runs real
  * processes in separate network namespaces under a workload, and causes one fault after another:
  * kill -9 of one, two or all, SIGSTOP, a clean restart, nodes that join and go amid kills, a clock
  * an hour off, a pulled plug, a one-way black hole, a line too thin for its traffic, a full disk.
- * Then everything is repaired, and the oracle checks what is left. What follows another `--` goes to
- * all nodes, as `-- --replica-hints-max=20`. Prints one JSON line; exit 1 if an invariant is broken.
+ * The nodes form two sites, each with its own clients, and the middle half of the run is one long cut
+ * between the two. Then everything is repaired, the copies in both sites must become equal by
+ * themselves, and the oracle checks what is left in each. What follows another `--` goes to all nodes,
+ * as `-- --replica-hints-max=20`. Prints one JSON line; exit 1 if an invariant is broken.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
@@ -20,6 +22,7 @@ import { whenInterrupted } from '../support/processes.ts';
 import { Network } from './network.ts';
 import { Nodes } from './nodes.ts';
 import { judge } from './oracle.ts';
+import { SiteCut } from './site-cut.ts';
 import { Tallies } from './tallies.ts';
 import { Workload } from './workload.ts';
 
@@ -28,7 +31,8 @@ const { values: flags, positionals: settings } = parseArgs({
   options: {
     minutes: { type: 'string', default: '10' },
     seed: { type: 'string', default: '1' },
-    nodes: { type: 'string', default: '5' },
+    sites: { type: 'string', default: '2' },
+    nodes: { type: 'string', default: '7' },
     n: { type: 'string', default: '3' },
     only: { type: 'string', multiple: true },
   },
@@ -49,10 +53,26 @@ const ids = Array.from({ length: Number(flags.nodes) }, (_, i) => `n${i + 1}`);
 /** They join and go, one after the other: no id can be used again. */
 const newcomers = Array.from({ length: 12 }, (_, i) => `n${ids.length + i + 1}`);
 const hosts = [...ids, ...newcomers];
+const hasSites = flags.sites === '2';
+if (hasSites ? ids.length < 2 * n : flags.sites !== '1') {
+  say('--sites is 1 or 2, and two sites need twice as many nodes as --n');
+  process.exit(2);
+}
+/** The founders of eu, which newcomers join, and of us; or those of the one site. */
+const half = Math.ceil(ids.length / 2);
+const groups = hasSites ? [ids.slice(0, half), ids.slice(half)] : [ids];
+const founders = hasSites ? ids.map((id, i) => `${i < half ? 'eu' : 'us'}/${id}`) : ids;
 const dir = mkdtempSync(join(tmpdir(), 'coterie-chaos-'));
 const network = new Network(hosts);
 if (network.missing !== undefined) say(`no network faults: ${network.missing}`);
-const nodes = new Nodes(network, dir, ids, [`--n=${n}`, ...settings]);
+const nodes = new Nodes(network, dir, founders, [`--n=${n}`, ...settings]);
+const urlsOfSites = groups.map((group) => group.map((id) => nodes.urlOf(id)));
+const siteCut = hasSites
+  ? new SiteCut(network, [
+      { hosts: [...groups[0]!, ...newcomers], urls: urlsOfSites[0]! },
+      { hosts: groups[1]!, urls: urlsOfSites[1]! },
+    ])
+  : undefined;
 
 /** The last node gets a small disk of its own, if we may mount one. */
 const small = ids.at(-1)!;
@@ -105,8 +125,15 @@ const killSome = async (victims: readonly string[]): Promise<void> => {
 };
 
 const changeMembers = (type: string, node: string): Promise<void> => {
-  const change = { type, node, zone: 'default', weight: 1, yes: true };
-  return eventually(nodes.urls, (client) => client.admin('membership.change', change));
+  const change = {
+    type,
+    node,
+    zone: 'default',
+    weight: 1,
+    yes: true,
+    ...(hasSites && { site: 'eu' }),
+  };
+  return eventually(urlsOfSites[0]!, (client) => client.admin('membership.change', change));
 };
 
 /** A newcomer joins and goes again, while it and others are killed. */
@@ -245,6 +272,20 @@ const calm = async (): Promise<void> => {
   }
 };
 
+/** Begins or ends the cut between the sites, if its time has come. `progress` goes from 0 to 1. */
+const advanceCut = async (progress: number): Promise<void> => {
+  if (siteCut === undefined || network.missing !== undefined) return;
+  if (!siteCut.hasBegun) {
+    if (progress < 0.25) return;
+    say(`${new Date().toISOString()} the sites are cut apart`);
+    siteCut.begin();
+    await pause();
+  } else if (siteCut.seconds === undefined && progress >= 0.75) {
+    await siteCut.end();
+    say(`${new Date().toISOString()} the cut is over`);
+  }
+};
+
 /** Per fault: times struck, seconds with its aftermath, and operations done meanwhile. */
 const faults: Record<string, { times: number; seconds: number; operations: number }> = {};
 const end = new AbortController();
@@ -263,14 +304,16 @@ try {
   const before = ids.map((id) => nodes.footprint(id));
   say(`seed ${seed}: ${ids.length} nodes in ${dir}`);
   const workload = new Workload(random, n);
-  const clients = Array.from({ length: 4 }, () => connect(nodes.urls));
+  const clients = Array.from({ length: 4 }, (_, i) => connect(urlsOfSites[i % groups.length]!));
   const work = Array.from({ length: CLIENTS }, (_, i) =>
     workload.run(clients[i % clients.length]!, `c${i}`, end.signal),
   );
   const tallies = new Tallies(random, n);
   const tallying = clients.map((client, i) => tallies.run(client, `t${i}`, end.signal));
-  const untilMs = performance.now() + Number(flags.minutes) * 60_000;
+  const runMs = Number(flags.minutes) * 60_000;
+  const untilMs = performance.now() + runMs;
   while (performance.now() < untilMs) {
+    await advanceCut(1 - (untilMs - performance.now()) / runMs);
     const fault = pick(wanted);
     say(`${new Date().toISOString()} ${fault.name}`);
     const ledger = (faults[fault.name] ??= { times: 0, seconds: 0, operations: 0 });
@@ -282,17 +325,27 @@ try {
     ledger.operations += workload.done - doneBefore;
     if (nodes.surprises.length > 0) break;
   }
+  // After one long fault, the cut may not have begun.
+  await advanceCut(0.5);
+  await advanceCut(1);
   end.abort();
   await Promise.all([...work, ...tallying]);
+  const endedMs = performance.now();
   await calm();
-  const values = await workload.finalValues(clients[0]!);
-  const sums = await tallies.judge(clients[0]!);
+  await siteCut?.converge([...workload.keys, ...tallies.keys], CALM_MS);
+  const convergedSeconds = Math.round((performance.now() - endedMs) / 1000);
+  const broken = [...nodes.surprises];
+  for (const urls of urlsOfSites) {
+    await using client = connect(urls);
+    broken.push(...judge(workload.writes, await workload.finalValues(client)));
+    broken.push(...(await tallies.judge(client)));
+  }
   await Promise.all(clients.map((client) => client.close()));
-  const broken = [...judge(workload.writes, values), ...sums, ...nodes.surprises];
   if (broken.length > 0) throw new Error(broken.join('\n'));
   const after = ids.map((id) => nodes.footprint(id));
   const report = {
     ...{ seed, minutes: Number(flags.minutes), nodes: ids.length, n, faults },
+    ...(siteCut && { sites: 2, cutSeconds: siteCut.seconds ?? 0, convergedSeconds }),
     ...workload.counts,
     updates: { ...tallies.counts, errors: Object.fromEntries(tallies.errors) },
     errors: Object.fromEntries(workload.errors),

@@ -56,6 +56,15 @@ export class Network {
     this.#inside(from, 'route', 'del', 'blackhole', `${this.#ipOf(to)}/32`);
   }
 
+  /** Nothing passes between two groups of nodes, either way. Clients still reach both. */
+  separate(some: readonly string[], others: readonly string[]): void {
+    this.#routeBetween('add', some, others);
+  }
+
+  reunite(some: readonly string[], others: readonly string[]): void {
+    this.#routeBetween('del', some, others);
+  }
+
   /** Traffic to a node passes a thin line: it queues, arrives late, and some of it is dropped. */
   thin(id: string): void {
     execFileSync('tc', ['qdisc', 'replace', 'dev', this.#cable(id), 'root', ...THIN_LINE]);
@@ -68,6 +77,16 @@ export class Network {
   remove(ids: readonly string[]): void {
     for (const id of ids) attempt(() => ip('netns', 'del', this.#space(id)));
     attempt(() => ip('link', 'del', this.#bridge));
+  }
+
+  /** These routes have a metric, which keeps them apart from those of `blackhole`. */
+  #routeBetween(verb: 'add' | 'del', some: readonly string[], others: readonly string[]): void {
+    for (const id of [...some, ...others]) {
+      const input = (some.includes(id) ? others : some)
+        .map((to) => `route ${verb} blackhole ${this.#ipOf(to)}/32 metric 9\n`)
+        .join('');
+      execFileSync('ip', ['-n', this.#space(id), '-batch', '-'], { input });
+    }
   }
 
   #plug(id: string, address: string): void {

@@ -14,6 +14,7 @@ export class Nodes {
   readonly #network: Network;
   readonly #dir: string;
   readonly #founders: readonly string[];
+  readonly #bootstrap: string;
   readonly #settings: readonly string[];
   readonly #running = new Map<string, ChildProcess>();
   #isOver = false;
@@ -23,13 +24,15 @@ export class Nodes {
   constructor(
     network: Network,
     dir: string,
+    /** Each as `id` or `site/id`. */
     founders: readonly string[],
     settings: readonly string[],
   ) {
     this.#settings = settings;
     this.#network = network;
     this.#dir = dir;
-    this.#founders = founders;
+    this.#founders = founders.map((entry) => entry.split('/').at(-1)!);
+    this.#bootstrap = founders.join(',');
   }
 
   /** Of the founders. */
@@ -53,7 +56,7 @@ export class Nodes {
     const url = this.urlOf(id);
     const args = ['start', '--id', id, '--data', this.dataDir(id), '--listen', url.slice(5)];
     args.push('--insecure', '--admin', '127.0.0.1:0', '--log-level', 'info', '--allow-faults');
-    if (this.#founders.includes(id)) args.push('--bootstrap', this.#founders.join(','));
+    if (this.#founders.includes(id)) args.push('--bootstrap', this.#bootstrap);
     for (const seed of this.urls) if (seed !== url) args.push('--seed', seed);
     // Vectors so long that none is truncated, so that the oracle may demand everything.
     args.push('--replica-record-vector-entries-max', '1024');

@@ -38,6 +38,10 @@ export class Tallies {
     }
   }
 
+  get keys(): readonly string[] {
+    return [...this.#sums.keys(), ...new Set(this.#items.map(({ key }) => key))];
+  }
+
   /** What is broken, in sentences. */
   async judge(client: Client): Promise<readonly string[]> {
     const broken: string[] = [];

@@ -66,6 +66,10 @@ export class Workload {
     return values;
   }
 
+  get keys(): readonly string[] {
+    return Array.from({ length: KEYS }, (_, i) => `k${i}`);
+  }
+
   /** Operations that succeeded. */
   get done(): number {
     return this.counts.reads + this.counts.applied;

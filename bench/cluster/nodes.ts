@@ -28,6 +28,8 @@ export type NodeOptions = {
   readonly dir?: string;
   /** The zone of each founder, in their order; default: one for all. */
   readonly zones?: readonly string[];
+  /** The site of each founder, in their order; default: they name none. */
+  readonly sites?: readonly string[];
   /** Added to every connection, of clients and between nodes, each way. */
   readonly delayMs?: number;
   /** `off`: no node has an inspector. */
@@ -178,9 +180,11 @@ export class Nodes {
   }
 
   get #founding(): string {
-    const { zones } = this.#options;
-    if (zones === undefined) return this.#founders.join(',');
-    return this.#founders.map((id, i) => `${id}@${zones[i]}`).join(',');
+    const { sites, zones } = this.#options;
+    return this.#founders
+      .map((id, i) => (sites === undefined ? id : `${sites[i]}/${id}`))
+      .map((entry, i) => (zones === undefined ? entry : `${entry}@${zones[i]}`))
+      .join(',');
   }
 
   get #doors(): readonly number[] {
