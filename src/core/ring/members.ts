@@ -4,7 +4,7 @@
  */
 import { isNodeId, nodeId } from '../base/ids.ts';
 import type { NodeId, StartId } from '../base/ids.ts';
-import { DEFAULT_SITE, SITE_NAME_SHAPE, isSiteName, nameOfSite, newSite } from './sites.ts';
+import { DEFAULT_SITE, SITE_NAME_SHAPE, isSiteName } from './sites.ts';
 import type { Homes, Site } from './sites.ts';
 
 /** A founder, as named in the bootstrap list. */
