@@ -69,6 +69,23 @@ const addUs = (world: World) => {
   return world.hosts[0]!.node!.changeMembership({ type: 'add-site', site: 'us', n: 3, nodes });
 };
 
+/** Reads `keys` in turn, one every 10 ms, until `ended`. Returns how often one was not found. */
+const missesUntil = (world: World, at: number, keys: readonly string[], ended: () => boolean) => {
+  let [asked, misses] = [0, 0];
+  const askNext = () => {
+    const key = keyOfText(keys[asked++ % keys.length]!);
+    world.ask(world.hosts[at]!, { type: 'get', key, strict: false, timeoutMs: 500 }, (reply) => {
+      if (reply.type === 'value' && reply.values.length === 0) misses += 1;
+    });
+    return ended();
+  };
+  until(world, 'the reads have ended', askNext);
+  return misses;
+};
+
+const haveLeft = (world: World, site: string) => () =>
+  hostsOf(world, site).every(({ node }) => node!.state === 'left');
+
 stories('a put is answered within its site, and crosses to the other once', () => {
   const { world, put, get } = sites();
   const crossed = crossings(world);
@@ -230,13 +247,68 @@ stories('a site that leaves refuses clients, and hands over what had not crossed
   assert.equal(codeOf(put(US + 1, 'c', {}, 20)), 'GOING_AWAY');
   assert.deepEqual(textsAt(world, 'us'), ['b', 'b', 'b']);
   mend();
-  const haveLeft = () => hostsOf(world, 'us').every(({ node }) => node!.state === 'left');
-  until(world, 'the site has left', haveLeft, 90_000, 100);
+  until(world, 'the site has left', haveLeft(world, 'us'), 90_000, 100);
   assert.deepEqual(get(EU, 3, 'k', 20).texts, ['b']);
   assert.match(
     world.hosts[EU]!.node!.changeMembership({ type: 'leave-site', site: 'eu' })!,
     /the last site cannot leave/,
   );
+});
+
+stories('a site that has lost every disk is refilled by one that is leaving', () => {
+  const cluster = sites();
+  const { world, get } = cluster;
+  const keys = fill(cluster, EU, 20);
+  const mend = cutOff(world, 'us');
+  for (const host of hostsOf(world, 'us')) {
+    world.crash(host, 'power-loss');
+    host.disk.wipe();
+    world.start(host);
+  }
+  const change = { type: 'leave-site', site: 'eu' } as const;
+  assert.equal(world.hosts[EU]!.node!.changeMembership(change), undefined);
+  world.clock.advance(2000);
+  mend();
+  assert.equal(missesUntil(world, US, keys, haveLeft(world, 'eu')), 0);
+  until(world, 'the site is refilled', () => isSettled(world), 60_000, 100);
+  for (const key of keys) assert.equal(get(US, 3, key, 10).values.length, 1);
+});
+
+stories('a node that starts after its join does not take a filled site for a new one', () => {
+  const cluster = sites({ sites: ['default', 'us', 'us'], founders: 1 });
+  const { world, get } = cluster;
+  const [founder, first, late] = [world.hosts[0]!, world.hosts[1]!, world.hosts[2]!];
+  const keys = fill(cluster, 0, 20);
+  world.crash(late);
+  late.disk.wipe();
+  const place = { zone: 'default', weight: 1 };
+  const nodes = [{ id: first.id, ...place }];
+  founder.node!.changeMembership({ type: 'add-site', site: 'us', n: 1, nodes });
+  world.clock.advance(1000);
+  until(world, 'the site is filled', () => isSettled(world), 60_000, 100);
+  founder.node!.changeMembership({ type: 'leave-site', site: 'default' });
+  until(world, 'the founder has left', haveLeft(world, 'default'), 60_000, 100);
+  first.node!.changeMembership({ type: 'join', node: late.id, site: 'us', ...place });
+  world.clock.advance(1000);
+  world.start(late);
+  const { ringView } = late.node!;
+  until(world, 'it owns a partition', () => ringView.owned().length > 0, 10_000, 0.1);
+  const owned = keys.filter((key) => ringView.isOwner(world.partitionOf(key)));
+  assert.ok(owned.length > 0 && owned.every((key) => late.node!.recordOf(keyOfText(key))));
+  until(world, 'it has its partitions', () => isSettled(world), 60_000, 100);
+  for (const key of keys) assert.equal(get(2, 1, key, 10).values.length, 1);
+});
+
+stories('a site that is cut off just as it is filled does not count as caught up', () => {
+  const { world, put } = sites({ sites: ['default', 'us'], founders: 1 });
+  const [founder, added] = [world.hosts[0]!.node!, world.hosts[1]!.node!];
+  addUs(world);
+  const isFilled = () => added.state === 'serving' && !added.ringView.isSiteUnfilled;
+  until(world, 'the site is filled', isFilled);
+  cutOff(world, 'us');
+  assert.equal(put(1, 'a').type, 'applied');
+  const { behindMs = Infinity } = founder.status().siteLinks[0]!;
+  assert.ok(behindMs >= 7000, `${behindMs} ms behind`);
 });
 
 stories('a destroyed site is removed, and a new one takes its name', () => {

@@ -116,6 +116,8 @@ export class SiteExchange {
     const { clock, config, ring } = this.#dependencies;
     // Nobody leads the partitions that a new site has yet to fill.
     if (ring.isSiteUnfilled) return Infinity;
+    // It may have filled them during a cut, and be taking writes.
+    if (other.table.some(({ length }) => length === 0)) return Infinity;
     const nowMs = clock.monotonicMs();
     let oldestMs = nowMs;
     for (const partition of this.#led()) {

@@ -160,6 +160,12 @@ export class RingView {
     return (homes.get(this.#self) ?? site.id) !== site.id;
   }
 
+  /** Whether `node` was admitted to a site that has left or was removed. */
+  isSiteGoneOf(node: NodeId): boolean {
+    const home = this.#ring.homes.get(node);
+    return home !== undefined && this.sites().every(({ site }) => site.id !== home);
+  }
+
   /** E5: whether this is a new site in which some partition has no owner yet. */
   get isSiteUnfilled(): boolean {
     return (this.#lists.isSiteUnfilled ??= this.#ring.table.some(({ length }) => length === 0));

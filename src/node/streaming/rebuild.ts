@@ -82,8 +82,7 @@ export class Rebuild {
     }
     const held = this.#heldOf(partition);
     return this.#sourcesOf(partition).filter(
-      (node) =>
-        !held.has(node) && ring.healthOf(node) !== 'down' && !this.isPaused(partition, node),
+      (node) => !held.has(node) && !this.#isDown(node) && !this.isPaused(partition, node),
     );
   }
 
@@ -135,9 +134,7 @@ export class Rebuild {
   neededFor(partition: PartitionId): readonly NodeId[] {
     const held = this.#heldOf(partition);
     const sources = this.#sourcesOf(partition);
-    const down = sources.filter(
-      (node) => !held.has(node) && this.#dependencies.ring.healthOf(node) === 'down',
-    );
+    const down = sources.filter((node) => !held.has(node) && this.#isDown(node));
     const isEnough = sources.length - down.length >= this.enoughOf(partition);
     if (this.#needsOtherSite(partition)) return down;
     return isEnough && !this.#mayHaveForgottenMove(partition) ? [] : down;
@@ -292,12 +289,13 @@ export class Rebuild {
   /** E5: whether this site has turned out to have no complete owner of the partition. */
   #needsOtherSite(partition: PartitionId): boolean {
     const { completeness, ring } = this.#dependencies;
-    if (ring.inForce.otherSites.length === 0 || completeness.isComplete(partition)) return false;
+    if (completeness.isComplete(partition)) return false;
+    if (ring.inForce.otherSites.length + this.#lastSources(partition).length === 0) return false;
     const held = this.#heldOf(partition);
     return this.#sourcesInSite(partition).every((source) => held.get(source) === false);
   }
 
-  /** E5: C4 holds for some site that has a complete owner, or no source is left in any. */
+  /** E5: C4 holds for some site that has a complete owner, or no source is left anywhere. */
   #isFilledFromOtherSite(partition: PartitionId): boolean {
     const { ring, defaultW } = this.#dependencies;
     const held = this.#heldOf(partition);
@@ -307,7 +305,11 @@ export class Rebuild {
       const complete = this.#sourcesAt(site, partition).filter((source) => held.get(source));
       return complete.length >= (isExhausted(site) ? 1 : enoughOwnersIn(site, partition, defaultW));
     };
-    return ring.inForce.otherSites.some(isEnough) || ring.inForce.otherSites.every(isExhausted);
+    const { otherSites } = ring.inForce;
+    if (otherSites.some(isEnough)) return true;
+    return (
+      otherSites.every(isExhausted) && this.#lastSources(partition).every((node) => held.has(node))
+    );
   }
 
   /** Nodes that may have what this one lacks. */
@@ -316,7 +318,36 @@ export class Rebuild {
     if (!this.#needsOtherSite(partition)) return this.#sourcesInSite(partition);
     // Later newcomers copy from the first, so that a new site's data crosses once.
     if (!ring.isOwner(partition) && !ring.isNext(partition)) return [];
-    return ring.inForce.otherSites.flatMap((site) => this.#sourcesAt(site, partition));
+    const held = this.#heldOf(partition);
+    const owners = this.#sourcesElsewhere(partition);
+    return owners.every((owner) => held.has(owner))
+      ? [...owners, ...this.#lastSources(partition)]
+      : owners;
+  }
+
+  #sourcesElsewhere(partition: PartitionId): readonly NodeId[] {
+    const { otherSites } = this.#dependencies.ring.inForce;
+    return otherSites.flatMap((site) => this.#sourcesAt(site, partition));
+  }
+
+  /**
+   * E5: nodes that are no owners, and may yet hold what no owner has. Those of a site that is leaving
+   * do. If no owner is known at all, any node may be one by a register that has yet to arrive.
+   */
+  #lastSources(partition: PartitionId): readonly NodeId[] {
+    const { ring, self } = this.#dependencies;
+    const isUnowned =
+      ring.ownersIn(partition).length === 0 && this.#sourcesElsewhere(partition).length === 0;
+    const nodes = isUnowned
+      ? [...ring.nodesOfSite(), ...ring.leavers()]
+      : ring.leavers().filter((node) => ring.isSiteGoneOf(node));
+    return nodes.filter((node) => node !== self);
+  }
+
+  /** The health of a leaver that owns nothing is not judged, so it is simply asked. */
+  #isDown(node: NodeId): boolean {
+    const { ring } = this.#dependencies;
+    return ring.healthOf(node) === 'down' && ring.nodes().includes(node);
   }
 
   #sourcesAt({ table }: SiteRing, partition: PartitionId): readonly NodeId[] {
