@@ -33,8 +33,8 @@ type Dependencies = {
 type Row = RowsReply['rows'][number];
 
 /** One name begins the other, and so do some sort keys. */
-const GROUP_NAMES = ['room', 'rooms'];
-const SORTS = ['', 'a', 'aa', 'ab', 'b', 'c', 'd', 'e'];
+export const GROUP_NAMES: readonly string[] = ['room', 'rooms'];
+export const SORTS: readonly string[] = ['', 'a', 'aa', 'ab', 'b', 'c', 'd', 'e'];
 const CLIENTS = 5;
 const PAUSE_MS_MAX = 150;
 const PAGE_ROWS_MAX = 3;

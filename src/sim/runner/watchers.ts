@@ -3,6 +3,9 @@
  * again after a loss, at any node, and counts that as a reset. Some are slow.
  */
 import { keyOfText } from '../../core/base/ids.ts';
+import { rowKey } from '../../core/base/row-keys.ts';
+import { isInRange } from '../../core/base/sort-range.ts';
+import { shownValues } from '../../core/record/record.ts';
 import type { Random } from '../../ports/random.ts';
 import type {
   ChangesReply,
@@ -10,14 +13,17 @@ import type {
   HandledRequest,
   OpenWatch,
 } from '../../wire/client-messages.ts';
+import { livingOwners } from '../checkers/checks.ts';
 import type { FinalValues } from '../checkers/checks.ts';
 import type { Paths } from '../checkers/paths.ts';
+import { rowText } from '../checkers/ranges.ts';
 import { WatcherCheck } from '../checkers/watchers.ts';
 import { demand } from '../runtime/invariants.ts';
 import { nameIn, shownIn } from '../world/history.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
+import { GROUP_NAMES, SORTS, hasRows } from './row-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS } from './tries.ts';
 
@@ -36,7 +42,7 @@ type Target = {
   readonly keys: ReadonlyMap<string, string>;
 };
 
-const WATCHERS_MAX = 10;
+const KEYS_WATCHED_MAX = 10;
 const CLIENT_DELAY_MS = 0.3;
 const SLOW_MS_MAX = 3000;
 const REOPEN_MS_MAX = 400;
@@ -51,14 +57,46 @@ const targetOfKey = (key: string): Target => ({
   keys: new Map([['', key]]),
 });
 
+const BOUNDS = [{ from: '' }, { from: '' }, { from: 'a', to: 'c' }];
+
+const targetsOfGroup = (group: string): readonly Target[] =>
+  BOUNDS.map((bounds) => {
+    const range = { ...bounds, reverse: false };
+    const sorts = SORTS.filter((sort) => isInRange(range, sort));
+    return {
+      name: `the group ${group}`,
+      request: { type: 'watch-group', group: keyOfText(group), range, ...TERMS },
+      keys: new Map(sorts.map((sort) => [sort, rowText(group, sort)])),
+    };
+  });
+
+const targetsOf = (scenario: Scenario): readonly Target[] => [
+  ...scenario.keys.slice(0, KEYS_WATCHED_MAX).map(targetOfKey),
+  ...(hasRows(scenario) ? GROUP_NAMES.flatMap(targetsOfGroup) : []),
+];
+
+/** What the owners hold of each row, once they are equal. */
+const valuesOfRows = (world: World): FinalValues =>
+  new Map(
+    GROUP_NAMES.flatMap((group) => {
+      const node = livingOwners(world, group)[0]?.node;
+      return SORTS.map((sort) => {
+        const record = node?.recordOf(rowKey(keyOfText(group), sort)) ?? { siblings: [] };
+        return [rowText(group, sort), shownValues(record, 'causal').map(nameIn)] as const;
+      });
+    }),
+  );
+
 export class Watchers {
+  readonly #world: World;
   readonly #watchers: readonly Watcher[];
 
   constructor(surroundings: Omit<Surroundings, 'random'>) {
     const { world, scenario } = surroundings;
     const random = world.random('watchers');
     const isWatched = random.fraction() < 0.5 && !scenario.holdsFeatures;
-    const targets = isWatched ? scenario.keys.slice(0, WATCHERS_MAX).map(targetOfKey) : [];
+    const targets = isWatched ? targetsOf(scenario) : [];
+    this.#world = world;
     this.#watchers = targets.map(
       (target, index) => new Watcher({ ...surroundings, random }, `watcher ${index}`, target),
     );
@@ -94,7 +132,8 @@ export class Watchers {
 
   /** Throws InvariantBroken unless each watcher ended with the final values. */
   check(values: FinalValues): void {
-    for (const watcher of this.#watchers) watcher.check(values);
+    const all = new Map([...values, ...valuesOfRows(this.#world)]);
+    for (const watcher of this.#watchers) watcher.check(all);
   }
 }
 
