@@ -10,7 +10,7 @@ import { CORPUS } from './corpus.ts';
 const swarm = suite('the simulator');
 
 const FIRST_SEED = 1;
-const BATCH = 12;
+const BATCH = 13;
 /** Too rare for a batch this small; fresh seeds of every change visit them. */
 const RARE: readonly string[] = [
   'old retry',

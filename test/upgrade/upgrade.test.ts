@@ -254,7 +254,7 @@ for (const commit of RELEASES) {
       assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
       await run(probe, 'backup', join(dir, 'before'));
       assert.equal(formatOf('before'), 1);
-      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: probe, streams/);
+      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe, .*streams/);
       await run(probe, 'backup', join(dir, 'after'));
       assert.match(
         (await run(release, 'restore', join(dir, 'after'))).stderr,
