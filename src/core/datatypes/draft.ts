@@ -1,0 +1,315 @@
+/**
+ * A typed key while the commands of one write read and change it. The state that it was made from
+ * stays as it is. A method that throws a CommandError has changed nothing.
+ */
+import { datatypeOf, expiryOf, expiryOfStrings, fieldValueOf, stringOf } from './content.ts';
+import type { Datatype } from './content.ts';
+import { incremented, withoutRuns } from './counter.ts';
+import { integerIn, isInRange } from './integers.ts';
+import {
+  CommandError,
+  FIELD_NO_INTEGER,
+  NO_INTEGER,
+  OVERFLOW,
+  TOO_LARGE,
+  WRONG_TYPE,
+} from './results.ts';
+import { NO_ENTRIES, NO_FIELD, isLive } from './state.ts';
+import type { Dotted, Field, Stamp, State, WriterId } from './state.ts';
+
+export type DatatypeLimits = {
+  /** Of a string, and of all the members, or fields and values, of one key together. */
+  readonly valueBytesMax: number;
+  /** Of a set, and fields of a map. */
+  readonly membersMax: number;
+};
+
+/** The write that will carry the outcome. */
+export type Write = {
+  readonly nowMs: number;
+  /** 16 hex digits that no other write has. */
+  readonly id: string;
+  /**
+   * A writer whose last write is in the state, or a new one. No other write may ever go on from
+   * that same last write (RULES T4).
+   */
+  readonly writer: WriterId;
+  /** Kept as the writer's `mark`. */
+  readonly mark: string;
+  readonly limits: DatatypeLimits;
+};
+
+/** Deleted fields that remember their removed runs. Beyond it, the first ones are forgotten. */
+const REMOVED_FIELDS_MAX = 1000;
+
+type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
+
+export class Draft {
+  readonly #before: State;
+  readonly #write: Write;
+  #state: Mutable<State>;
+  #hasDot = false;
+  /** Copies of the state's maps, made at the first change. */
+  #members: Map<string, readonly Dotted[]> | undefined;
+  #fields: Map<string, Field> | undefined;
+  /** Of the members or live fields; counted when first needed. */
+  #size: { count: number; bytes: number } | undefined;
+
+  constructor(state: State, write: Write) {
+    this.#before = state;
+    this.#state = state;
+    this.#write = write;
+  }
+
+  get nowMs(): number {
+    return this.#write.nowMs;
+  }
+
+  /** `none` if the key is absent or has expired. */
+  get type(): Datatype {
+    return expiryOf(this.#state) <= this.nowMs ? 'none' : datatypeOf(this.#state);
+  }
+
+  /** Of a key that exists: ms since the epoch, or Infinity. */
+  get expiresAt(): number {
+    return expiryOf(this.#state);
+  }
+
+  /** The next state; the very same object if nothing has changed. */
+  finish(): State {
+    const state = this.#state;
+    if (state === this.#before) return state;
+    const { writer, mark } = this.#write;
+    const last = state.writers.get(writer);
+    if (last !== undefined || this.#hasDot) {
+      state.writers = new Map(state.writers).set(writer, { seq: (last?.seq ?? 0) + 1, mark });
+    }
+    const removed = [...(this.#fields ?? [])].filter(([, field]) => !isLive(field));
+    for (const [name] of removed.slice(0, -REMOVED_FIELDS_MAX)) this.#fields!.delete(name);
+    return state;
+  }
+
+  /** Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. */
+  delete(): boolean {
+    if (this.type === 'none') return false;
+    this.#keepOnly('none');
+    return true;
+  }
+
+  /** Whether there is a key. `at` is Infinity for "never"; a time that has come deletes the key. */
+  expire(at: number): boolean {
+    if (at <= this.nowMs) return this.delete();
+    if (this.type === 'none') return false;
+    const over = this.#latestStamp();
+    this.#changed().expiries = [{ at, over, ...this.#dot() }];
+    return true;
+  }
+
+  /** A counter's value is its decimal text. */
+  string(): Uint8Array | undefined {
+    return this.#is('string') ? stringOf(this.#state) : undefined;
+  }
+
+  /** Replaces a key of any type. `expiresAt` is Infinity for "never". */
+  setString(value: Uint8Array, expiresAt: number | 'keep'): void {
+    const { id, limits, nowMs } = this.#write;
+    if (value.length > limits.valueBytesMax) {
+      throw new CommandError(`${TOO_LARGE} a string has at most ${limits.valueBytesMax} bytes`);
+    }
+    const isKept = expiresAt === 'keep' && this.type !== 'none';
+    const own = isKept ? expiryOfStrings(this.#state) : expiresAt === 'keep' ? Infinity : expiresAt;
+    this.#keepOnly('none');
+    const state = this.#changed();
+    const { time, count } = state.floor;
+    const stamp = time < nowMs ? { time: nowMs, count: 0, id } : { time, count: count + 1, id };
+    state.strings = [{ stamp, value, expiresAt: own }];
+    if (!isKept) state.expiries = [];
+  }
+
+  /** Returns the new value. */
+  increment(by: bigint): bigint {
+    const total = sumOf(this.string(), by, NO_INTEGER);
+    this.#begin('string');
+    const state = this.#changed();
+    state.counter = incremented(state.counter, by, this.#dot());
+    return total;
+  }
+
+  /** As byte strings, here and below. */
+  members(): readonly string[] {
+    return this.#is('set') ? [...this.#state.members.keys()] : [];
+  }
+
+  memberCount(): number {
+    return this.#is('set') ? this.#state.members.size : 0;
+  }
+
+  hasMember(member: string): boolean {
+    return this.#is('set') && this.#state.members.has(member);
+  }
+
+  /** Returns how many were new. The others are added again, which beats a concurrent remove. */
+  addMembers(members: readonly string[]): number {
+    const added = [...new Set(members)].filter((member) => !this.hasMember(member));
+    const bytes = added.reduce((sum, member) => sum + member.length, 0);
+    this.#grow('set', added.length, bytes);
+    const dots = [this.#dot()];
+    for (const member of members) this.#ownMembers().set(member, dots);
+    return added.length;
+  }
+
+  /** Returns how many there were. */
+  removeMembers(members: readonly string[]): number {
+    const held = [...new Set(members)].filter((member) => this.hasMember(member));
+    if (held.length === 0) return 0;
+    this.#grow('set', -held.length, -held.reduce((sum, member) => sum + member.length, 0));
+    for (const member of held) this.#ownMembers().delete(member);
+    return held.length;
+  }
+
+  fieldNames(): readonly string[] {
+    if (!this.#is('map')) return [];
+    return [...this.#state.fields].filter(([, field]) => isLive(field)).map(([name]) => name);
+  }
+
+  fieldCount(): number {
+    return this.#is('map') ? this.#sizeOf('map').count : 0;
+  }
+
+  field(name: string): Uint8Array | undefined {
+    return this.#is('map') ? fieldValueOf(this.#state.fields.get(name) ?? NO_FIELD) : undefined;
+  }
+
+  /** Returns how many were new. Of two values for one name, the second counts. */
+  setFields(pairs: readonly (readonly [string, Uint8Array])[]): number {
+    const fields = new Map(pairs);
+    let [added, bytes] = [0, 0];
+    for (const [name, value] of fields) {
+      const before = this.field(name);
+      if (before === undefined) added += 1;
+      bytes += value.length - (before?.length ?? -name.length);
+    }
+    this.#grow('map', added, bytes);
+    for (const [name, value] of fields) {
+      const values = [{ time: this.nowMs, value, ...this.#dot() }];
+      this.#ownFields().set(name, { values, counter: this.#emptied(name).counter });
+    }
+    return added;
+  }
+
+  /** Returns how many there were. */
+  removeFields(names: readonly string[]): number {
+    const held = [...new Set(names)].filter((name) => this.field(name) !== undefined);
+    if (held.length === 0) return 0;
+    const bytes = held.reduce((sum, name) => sum + name.length + this.field(name)!.length, 0);
+    this.#grow('map', -held.length, -bytes);
+    for (const name of held) this.#removeField(name);
+    return held.length;
+  }
+
+  /** Returns the new value. */
+  incrementField(name: string, by: bigint): bigint {
+    const before = this.field(name);
+    const total = sumOf(before, by, FIELD_NO_INTEGER);
+    const bytes = total.toString().length - (before?.length ?? -name.length);
+    this.#grow('map', before === undefined ? 1 : 0, bytes);
+    const { values, counter } = this.#state.fields.get(name) ?? NO_FIELD;
+    this.#ownFields().set(name, { values, counter: incremented(counter, by, this.#dot()) });
+    return total;
+  }
+
+  /** Whether the key exists; throws if it has another type. */
+  #is(wanted: Datatype): boolean {
+    const { type } = this;
+    if (type !== wanted && type !== 'none') throw new CommandError(WRONG_TYPE);
+    return type === wanted;
+  }
+
+  /** Before any change to a key of `type`: what it hides must not show once it is empty. */
+  #begin(type: Datatype): void {
+    const isNew = this.type === 'none';
+    this.#keepOnly(isNew ? 'none' : type);
+    if (isNew) this.#changed().expiries = [];
+  }
+
+  /** Begins a change of the size, unless it grows past a limit. Merges may have made it larger. */
+  #grow(type: 'set' | 'map', count: number, bytes: number): void {
+    const { membersMax, valueBytesMax } = this.#write.limits;
+    const size = this.#is(type) ? this.#sizeOf(type) : { count: 0, bytes: 0 };
+    const after = { count: size.count + count, bytes: size.bytes + bytes };
+    if ((count > 0 && after.count > membersMax) || (bytes > 0 && after.bytes > valueBytesMax)) {
+      throw new CommandError(
+        `${TOO_LARGE} a ${type} is one record, of at most ${membersMax} ` +
+          `${type === 'set' ? 'members' : 'fields'} and ${valueBytesMax} bytes: ` +
+          'keep more as the rows of a group',
+      );
+    }
+    this.#begin(type);
+    this.#size = after;
+  }
+
+  #sizeOf(type: 'set' | 'map'): { count: number; bytes: number } {
+    if (this.#size !== undefined) return this.#size;
+    const names = type === 'set' ? this.members() : this.fieldNames();
+    let bytes = 0;
+    for (const name of names)
+      bytes += name.length + (type === 'set' ? 0 : this.field(name)!.length);
+    return (this.#size = { count: names.length, bytes });
+  }
+
+  /** Removes all content of the other types. */
+  #keepOnly(type: Datatype): void {
+    const state = this.#changed();
+    if (type !== 'string') {
+      state.floor = this.#latestStamp();
+      state.strings = [];
+      state.counter = withoutRuns(state.counter, this.#write.writer);
+    }
+    if (type !== 'set') [state.members, this.#members] = [NO_ENTRIES, undefined];
+    if (type === 'none') {
+      for (const [name, field] of state.fields) if (isLive(field)) this.#removeField(name);
+      this.#size = undefined;
+    }
+  }
+
+  #removeField(name: string): void {
+    const field = this.#emptied(name);
+    if (field.counter.removed.length > 0) this.#ownFields().set(name, field);
+    else this.#ownFields().delete(name);
+  }
+
+  #emptied(name: string): Field {
+    const { counter } = this.#state.fields.get(name) ?? NO_FIELD;
+    return { values: [], counter: withoutRuns(counter, this.#write.writer) };
+  }
+
+  #latestStamp(): Stamp {
+    return this.#state.strings.at(-1)?.stamp ?? this.#state.floor;
+  }
+
+  #dot(): Dotted {
+    const { writer } = this.#write;
+    this.#hasDot = true;
+    return { writer, seq: (this.#before.writers.get(writer)?.seq ?? 0) + 1 };
+  }
+
+  #changed(): Mutable<State> {
+    if (this.#state === this.#before) this.#state = { ...this.#before };
+    return this.#state;
+  }
+
+  #ownMembers(): Map<string, readonly Dotted[]> {
+    return (this.#members ??= this.#changed().members = new Map(this.#state.members));
+  }
+
+  #ownFields(): Map<string, Field> {
+    return (this.#fields ??= this.#changed().fields = new Map(this.#state.fields));
+  }
+}
+
+const sumOf = (before: Uint8Array | undefined, by: bigint, noInteger: string): bigint => {
+  const value = before === undefined ? 0n : integerIn(before);
+  if (value === undefined) throw new CommandError(noInteger);
+  if (!isInRange(value + by)) throw new CommandError(OVERFLOW);
+  return value + by;
+};

@@ -1,0 +1,69 @@
+/**
+ * Operations (RULES T1): pure functions from the state of a key to its next state and a result.
+ * They know nothing of how the state is read or replicated.
+ */
+import type { Key } from '../base/ids.ts';
+import { COMMANDS } from './commands/table.ts';
+import { Draft } from './draft.ts';
+import type { Write } from './draft.ts';
+import { CommandError, isError } from './results.ts';
+import type { Result } from './results.ts';
+import type { State } from './state.ts';
+
+/** A command of Redis for one key: its name in lower case, and its arguments without the key. */
+export type Command = { readonly name: string; readonly args: readonly Uint8Array[] };
+
+/** Commands for one key, with nothing in between. */
+export type Operation = {
+  readonly commands: readonly Command[];
+  /** Whether an error ends it. Otherwise the later commands run all the same, as in MULTI. */
+  readonly stopsAtError: boolean;
+};
+
+/** What commands may use besides the key's state. */
+export type Environment = { readonly key: Key };
+
+export type Outcome = {
+  /** The very same object if nothing has changed. */
+  readonly state: State;
+  /** For each operation, the results of the commands that ran. */
+  readonly results: readonly (readonly Result[])[];
+};
+
+/** Applies `operations` in their order, as one write. */
+export const applyOperations = (
+  state: State,
+  operations: readonly Operation[],
+  write: Write,
+  environment: Environment,
+): Outcome => {
+  const draft = new Draft(state, write);
+  const results = operations.map(({ commands, stopsAtError }) => {
+    const own: Result[] = [];
+    for (const command of commands) {
+      own.push(runCommand(draft, command, environment));
+      if (stopsAtError && isError(own.at(-1)!)) break;
+    }
+    return own;
+  });
+  return { state: draft.finish(), results };
+};
+
+/** Whether the operation can change nothing, whatever the state. */
+export const isReadOnly = ({ commands }: Operation): boolean =>
+  commands.every(({ name }) => COMMANDS.get(name)?.isWrite !== true);
+
+export const runCommand = (draft: Draft, command: Command, environment: Environment): Result => {
+  const { name, args } = command;
+  const spec = COMMANDS.get(name);
+  if (spec === undefined) return { type: 'error', text: `ERR unknown command '${name}'` };
+  if (args.length < spec.argsMin || args.length > spec.argsMax) {
+    return { type: 'error', text: `ERR wrong number of arguments for '${name}' command` };
+  }
+  try {
+    return spec.run(draft, args, environment);
+  } catch (error) {
+    if (error instanceof CommandError) return { type: 'error', text: error.message };
+    throw error;
+  }
+};

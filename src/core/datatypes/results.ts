@@ -1,0 +1,28 @@
+/** What a command answers. The kinds, and the words of the errors, are those of Redis. */
+
+/** An integer, bytes, nothing, or one of the others. The items of a `map` are name, value, name, … */
+export type Result =
+  | bigint
+  | Uint8Array
+  | null
+  | { readonly type: 'status' | 'error'; readonly text: string }
+  | { readonly type: 'array' | 'set' | 'map'; readonly items: readonly Result[] };
+
+export type ErrorResult = { readonly type: 'error'; readonly text: string };
+
+export const OK: Result = { type: 'status', text: 'OK' };
+
+export const isError = (result: Result): result is ErrorResult =>
+  typeof result === 'object' && result !== null && 'type' in result && result.type === 'error';
+
+/** Ends a command that has changed nothing. The message begins with a code such as `ERR`. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+}
+
+export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
+export const NO_INTEGER = 'ERR value is not an integer or out of range';
+export const FIELD_NO_INTEGER = 'ERR hash value is not an integer';
+export const OVERFLOW = 'ERR increment or decrement would overflow';
+/** Begins every error about a limit of coterie's own. */
+export const TOO_LARGE = 'TOOLARGE';
