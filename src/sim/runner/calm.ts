@@ -42,6 +42,8 @@ const FORGETTING_MS = 12_000;
 const LINGER_MS = 3000;
 /** Enough for a read in calm and the repairs that follow its answer. */
 const READ_MS = 1500;
+/** Enough for a flush and its commit in calm, also if nodes begin theirs one after another. */
+const FLUSH_MS = 1500;
 
 /** Some nodes never come back; each costs the durability budget a disk. */
 export const killForGood = (world: World, { leftDead }: Scenario): void => {
@@ -101,10 +103,12 @@ export const settle = (
   watchers.check(values);
   checkConvergence(world, scenario.keys);
   scanAll(stepper, scenario, history, { values, readFromMs });
-  checkIdle(world);
-  checkTrees(world);
-  // Owners that forget deletes write as well: a write would not prove that a read caused it.
-  if (scenario.forgets) return;
+  checkAtRest(stepper, scenario, digest);
+};
+
+/** Nothing stays unwritten, and no record changes any more, even if all keys are read again. */
+const checkAtRest = (stepper: Stepper, scenario: Scenario, digest: Digest): void => {
+  const { world } = stepper;
   let written = 0;
   world.observe((event) => {
     if (event.type !== 'committed' || event.host.node?.state !== 'serving') return;
@@ -112,6 +116,14 @@ export const settle = (
     const ops = event.ops.filter(({ table }) => table === 'records' || table === 'hints');
     if (!ops.every((op) => holdsExpired(op, digest))) written += 1;
   });
+  // The sweep for expired values may just have run. Any other change counts as written.
+  stepper.advanceWhile(FLUSH_MS, () =>
+    world.hosts.some(({ node }) => node !== undefined && node.status().buffered > 0),
+  );
+  checkIdle(world);
+  checkTrees(world);
+  // Owners that forget deletes write as well: a write would not prove that a read caused it.
+  if (scenario.forgets) return;
   readAll(stepper, scenario);
   demand(written === 0, 'idle', '', () => 'a read of a converged key wrote something');
 };
