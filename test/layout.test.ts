@@ -88,15 +88,16 @@ layout('no layer lists one that comes after it, so no two import each other', ()
 });
 
 layout('inside a top folder, a folder imports only those before it', () => {
+  const folderOf = (file) => dirname(file).split('/')[2] ?? '.';
   const rankOf = (file) => {
     const order = (ORDER[layerOf(file)] ?? '.').split(' ');
-    const [, , folder = '.'] = dirname(file).split('/');
+    const folder = folderOf(file);
     const rank = order.indexOf(order.includes(folder) ? folder : '*');
     assert.ok(rank >= 0, `${file} is in a folder that has no place in the order`);
     return rank;
   };
   const broken = imports.filter(({ from, to, isFile }) => {
-    const isInside = isFile && layerOf(from) === layerOf(to) && dirname(from) !== dirname(to);
+    const isInside = isFile && layerOf(from) === layerOf(to) && folderOf(from) !== folderOf(to);
     return isInside && rankOf(to) >= rankOf(from);
   });
   assert.deepEqual(shown(broken), []);

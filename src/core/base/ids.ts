@@ -131,6 +131,11 @@ const UNSEEN = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
 /** One char 0-255 per byte: strings sort as their bytes do. For a few thousand bytes at most. */
 export const byteString = (bytes: Uint8Array, from = 0, to = bytes.length): string => {
+  // A call takes only so many arguments.
+  if (to - from > 8192) {
+    const half = (from + to) >>> 1;
+    return byteString(bytes, from, half) + byteString(bytes, half, to);
+  }
   const codes = codesOf(to - from);
   for (let i = 0; i < codes.length; i++) codes[i] = bytes[from + i]!;
   return String.fromCharCode.apply(null, codes);

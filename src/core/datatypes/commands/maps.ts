@@ -1,0 +1,53 @@
+/** The commands of maps, which Redis calls hashes. */
+import { byteString, bytesOfString } from '../../base/ids.ts';
+import type { Draft } from '../draft.ts';
+import { CommandError, OK } from '../results.ts';
+import type { Result } from '../results.ts';
+import { scanned } from './scans.ts';
+import { flagOf, integerOf, namesOf, reading, writing, wrongArity } from './spec.ts';
+import type { Args, CommandSpecs } from './spec.ts';
+
+/** Returns how many fields were new. */
+const setFields = (draft: Draft, args: Args, command: string): bigint => {
+  if (args.length % 2 !== 0) throw new CommandError(wrongArity(command));
+  const pairs: [string, Uint8Array][] = [];
+  for (let at = 0; at < args.length; at += 2) pairs.push([byteString(args[at]!), args[at + 1]!]);
+  return BigInt(draft.setFields(pairs));
+};
+
+const fieldOf = (draft: Draft, name: Uint8Array): Uint8Array | null =>
+  draft.field(byteString(name)) ?? null;
+
+const arrayOf = (items: readonly Result[]): Result => ({ type: 'array', items });
+
+export const MAP_COMMANDS: CommandSpecs = {
+  hget: reading(1, (draft, [name]) => fieldOf(draft, name!)),
+  hmget: reading({ atLeast: 1 }, (draft, names) => arrayOf(names.map((it) => fieldOf(draft, it)))),
+  hexists: reading(1, (draft, [name]) => flagOf(fieldOf(draft, name!) !== null)),
+  hlen: reading(0, (draft) => BigInt(draft.fieldCount())),
+  hkeys: reading(0, (draft) => arrayOf(draft.fieldNames().map(bytesOfString))),
+  hvals: reading(0, (draft) => arrayOf(draft.fieldNames().map((name) => draft.field(name)!))),
+  hgetall: reading(0, (draft) => ({
+    type: 'map',
+    items: draft.fieldNames().flatMap((name) => [bytesOfString(name), draft.field(name)!]),
+  })),
+  hscan: reading({ atLeast: 1 }, (draft, args) =>
+    scanned(
+      args,
+      () => draft.fieldNames(),
+      (name) => draft.field(name)!,
+    ),
+  ),
+  hset: writing({ atLeast: 2 }, (draft, args) => setFields(draft, args, 'hset')),
+  hmset: writing({ atLeast: 2 }, (draft, args) => {
+    setFields(draft, args, 'hmset');
+    return OK;
+  }),
+  hsetnx: writing(2, (draft, args) =>
+    fieldOf(draft, args[0]!) === null ? setFields(draft, args, 'hsetnx') : 0n,
+  ),
+  hdel: writing({ atLeast: 1 }, (draft, names) => BigInt(draft.removeFields(namesOf(names)))),
+  hincrby: writing(2, (draft, [name, by]) =>
+    draft.incrementField(byteString(name!), integerOf(by!)),
+  ),
+};

@@ -1,0 +1,18 @@
+/** The commands of sets. */
+import { byteString, bytesOfString } from '../../base/ids.ts';
+import { scanned } from './scans.ts';
+import { flagOf, namesOf, reading, writing } from './spec.ts';
+import type { CommandSpecs } from './spec.ts';
+
+export const SET_COMMANDS: CommandSpecs = {
+  scard: reading(0, (draft) => BigInt(draft.memberCount())),
+  smembers: reading(0, (draft) => ({ type: 'set', items: draft.members().map(bytesOfString) })),
+  sismember: reading(1, (draft, [member]) => flagOf(draft.hasMember(byteString(member!)))),
+  smismember: reading({ atLeast: 1 }, (draft, members) => ({
+    type: 'array',
+    items: namesOf(members).map((member) => flagOf(draft.hasMember(member))),
+  })),
+  sscan: reading({ atLeast: 1 }, (draft, args) => scanned(args, () => draft.members())),
+  sadd: writing({ atLeast: 1 }, (draft, members) => BigInt(draft.addMembers(namesOf(members)))),
+  srem: writing({ atLeast: 1 }, (draft, members) => BigInt(draft.removeMembers(namesOf(members)))),
+};

@@ -1,0 +1,135 @@
+/** The commands of strings and counters. */
+import type { Draft } from '../draft.ts';
+import { INTEGER_MIN } from '../integers.ts';
+import { CommandError, OK } from '../results.ts';
+import type { Result } from '../results.ts';
+import { TIME_FORMS, persist, positiveTimeOf } from './expiries.ts';
+import type { TimeForm } from './expiries.ts';
+import { SYNTAX_ERROR, flagOf, integerOf, optionOf, reading, writing } from './spec.ts';
+import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
+
+const NO_BYTES = new Uint8Array(0);
+
+/** Each option with its kind. An option may be repeated, but two of one kind exclude each other. */
+type OptionKinds = ReadonlyMap<string, 'condition' | 'get' | 'expiry'>;
+
+const TIME_OPTIONS = Object.keys(TIME_FORMS).map((name) => [name, 'expiry'] as const);
+const GETEX_OPTIONS: OptionKinds = new Map([...TIME_OPTIONS, ['persist', 'expiry']]);
+const SET_OPTIONS: OptionKinds = new Map([
+  ...TIME_OPTIONS,
+  ['keepttl', 'expiry'],
+  ['nx', 'condition'],
+  ['xx', 'condition'],
+  ['get', 'get'],
+]);
+
+type Options = {
+  condition?: string;
+  get?: string;
+  expiry?: string;
+  time?: { readonly amount: Uint8Array; readonly form: TimeForm };
+};
+
+const optionsOf = (args: Args, kinds: OptionKinds): Options => {
+  const options: Options = {};
+  for (let at = 0; at < args.length; at++) {
+    const name = optionOf(args[at]!);
+    const kind = kinds.get(name);
+    if (kind === undefined || (options[kind] ?? name) !== name) {
+      throw new CommandError(SYNTAX_ERROR);
+    }
+    options[kind] = name;
+    if (name in TIME_FORMS) {
+      const amount = args[++at];
+      if (amount === undefined) throw new CommandError(SYNTAX_ERROR);
+      options.time = { amount, form: TIME_FORMS[name as keyof typeof TIME_FORMS] };
+    }
+  }
+  return options;
+};
+
+const set = (draft: Draft, args: Args): Result => {
+  const { condition, get, expiry, time } = optionsOf(args.slice(1), SET_OPTIONS);
+  const at = time === undefined ? Infinity : positiveTimeOf(draft, time.amount, time.form, 'set');
+  const before = get === undefined ? undefined : (draft.string() ?? null);
+  const isRefused = condition === (draft.type === 'none' ? 'xx' : 'nx');
+  if (isRefused) return before ?? null;
+  if (at <= draft.nowMs) draft.delete();
+  else draft.setString(args[0]!, expiry === 'keepttl' ? 'keep' : at);
+  return before === undefined ? OK : before;
+};
+
+const setWithExpiry = (command: string, form: TimeForm): CommandSpec =>
+  writing(2, (draft, [amount, value]) => {
+    draft.setString(value!, positiveTimeOf(draft, amount!, form, command));
+    return OK;
+  });
+
+const setIfAbsent = (draft: Draft, [value]: Args): Result => {
+  const isAbsent = draft.type === 'none';
+  if (isAbsent) draft.setString(value!, Infinity);
+  return flagOf(isAbsent);
+};
+
+const getAndSet = (draft: Draft, [value]: Args): Result => {
+  const before = draft.string() ?? null;
+  draft.setString(value!, Infinity);
+  return before;
+};
+
+const getAndDelete = (draft: Draft): Result => {
+  const before = draft.string() ?? null;
+  draft.delete();
+  return before;
+};
+
+const getAndExpire = (draft: Draft, args: Args): Result => {
+  const { expiry, time } = optionsOf(args, GETEX_OPTIONS);
+  const value = draft.string();
+  if (value === undefined) return null;
+  if (time !== undefined) draft.expire(positiveTimeOf(draft, time.amount, time.form, 'getex'));
+  else if (expiry === 'persist') persist(draft);
+  return value;
+};
+
+const append = (draft: Draft, [end]: Args): Result => {
+  const before = draft.string() ?? NO_BYTES;
+  const value = new Uint8Array(before.length + end!.length);
+  value.set(before);
+  value.set(end!, before.length);
+  draft.setString(value, 'keep');
+  return BigInt(value.length);
+};
+
+/** Both ends are included. Negative ones count from the end, and stop at the first byte. */
+const getRange = (draft: Draft, args: Args): Result => {
+  const [first, last] = [integerOf(args[0]!), integerOf(args[1]!)];
+  const value = draft.string() ?? NO_BYTES;
+  if (first < 0n && first > last) return NO_BYTES;
+  const indexOf = (end: bigint): number => Math.max(0, Number(end) + (end < 0n ? value.length : 0));
+  return value.subarray(indexOf(first), indexOf(last) + 1);
+};
+
+const decrementBy = (draft: Draft, [amount]: Args): Result => {
+  const by = integerOf(amount!);
+  if (by === INTEGER_MIN) throw new CommandError('ERR decrement would overflow');
+  return draft.increment(-by);
+};
+
+export const STRING_COMMANDS: CommandSpecs = {
+  get: reading(0, (draft) => draft.string() ?? null),
+  strlen: reading(0, (draft) => BigInt(draft.string()?.length ?? 0)),
+  getrange: reading(2, getRange),
+  set: writing({ atLeast: 1 }, set),
+  setex: setWithExpiry('setex', TIME_FORMS.ex),
+  psetex: setWithExpiry('psetex', TIME_FORMS.px),
+  setnx: writing(1, setIfAbsent),
+  getset: writing(1, getAndSet),
+  getdel: writing(0, getAndDelete),
+  getex: writing({ atLeast: 0 }, getAndExpire),
+  append: writing(1, append),
+  incr: writing(0, (draft) => draft.increment(1n)),
+  decr: writing(0, (draft) => draft.increment(-1n)),
+  incrby: writing(1, (draft, [amount]) => draft.increment(integerOf(amount!))),
+  decrby: writing(1, decrementBy),
+};

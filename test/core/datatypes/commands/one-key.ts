@@ -1,0 +1,36 @@
+/** One key in memory, to which commands are applied one write at a time. */
+import { byteString, bytesOfString } from '../../../../src/core/base/ids.ts';
+import { applyOperations } from '../../../../src/core/datatypes/operation.ts';
+import { EMPTY_STATE } from '../../../../src/core/datatypes/state.ts';
+
+/** Bytes as byte strings, a status as `+OK`, an error as `-ERR …`, and any list as an array. */
+export const plain = (result) => {
+  if (result instanceof Uint8Array) return byteString(result);
+  if (result === null || typeof result === 'bigint') return result;
+  if ('items' in result) return result.items.map(plain);
+  return (result.type === 'error' ? '-' : '+') + result.text;
+};
+
+export const oneKey = (environment = {}) => {
+  let writes = 0;
+  const key = {
+    state: EMPTY_STATE,
+    nowMs: 1_000_000,
+    result: (name, ...args) => {
+      const command = { name, args: args.map((arg) => bytesOfString(String(arg))) };
+      const write = {
+        nowMs: key.nowMs,
+        id: (++writes).toString(16).padStart(16, '0'),
+        writer: '00000000000000a1',
+        mark: '',
+        limits: { valueBytesMax: 1 << 20, membersMax: 10_000 },
+      };
+      const operations = [{ commands: [command], stopsAtError: true }];
+      const outcome = applyOperations(key.state, operations, write, { key: 'k', ...environment });
+      key.state = outcome.state;
+      return outcome.results[0][0];
+    },
+    run: (name, ...args) => plain(key.result(name, ...args)),
+  };
+  return key;
+};
