@@ -17,7 +17,7 @@ const LAYERS = {
   host: 'core ports xstate',
   adapters: 'core wire ports lmdb ws pino prom-client node:',
   node: 'core wire ports actors host xstate',
-  client: 'core wire ports actors host ws @noble/hashes node:',
+  client: 'core wire ports actors host ws node:',
   sim: 'core wire ports actors node',
   inspector: 'core wire ports actors node client sim xstate',
   server: 'core ports adapters node client inspector node:',

@@ -2,7 +2,8 @@
 import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
 import type { ConnectOptions } from './api/connect.ts';
-import { webClock, webMd5, webRandom, webSockets } from './transport/web-socket.ts';
+import { smallMd5 } from './transport/small-md5.ts';
+import { webClock, webRandom, webSockets } from './transport/web-socket.ts';
 
 export * from './exports.ts';
 
@@ -13,7 +14,7 @@ const WEB = {
   sockets: webSockets,
   clock: webClock,
   random: webRandom,
-  md5: webMd5,
+  md5: smallMd5,
   pingEveryMs: PING_EVERY_MS,
   coordination: 'server',
 } as const;

@@ -1,5 +1,4 @@
-/** Sockets, clock, randomness and MD5 for clients in a browser. */
-import { md5 } from '@noble/hashes/legacy.js';
+/** Sockets, clock and randomness for clients in a browser. */
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { SUBPROTOCOL } from '../../wire/client-messages.ts';
@@ -59,5 +58,3 @@ export const webRandom: Random = {
   fraction: () => Math.random(),
   bytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
 };
-
-export const webMd5 = (bytes: Uint8Array): Uint8Array => md5(bytes);
