@@ -39,7 +39,8 @@ import type {
   SortedRecord,
 } from '../src/core/quorum/row-page.ts';
 import { valueBytesIn } from '../src/core/record/record-bytes.ts';
-import { shownSiblings, withoutExpired } from '../src/core/record/record.ts';
+import { showsValue } from '../src/core/datatypes/record-state.ts';
+import { withoutExpired } from '../src/core/record/record.ts';
 import type { RecordLimits, RecordOfKey } from '../src/core/record/record.ts';
 import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../src/wire/client-messages.ts';
 import type { FailedReply, PutCommand, RequestId } from '../src/wire/peer-messages.ts';
@@ -267,7 +268,7 @@ const gather = ({ gathered, input, tally }: RangeContext, joined: RowPage): Gath
   let taken = 0;
   while (taken < joined.rows.length && !isFull(size, input)) {
     const record = withoutExpired(joined.rows[taken++]!.record, input.nowMs);
-    if (shownSiblings(record, input.mode).length > 0) size.live += 1;
+    if (showsValue(record, input.mode, input.nowMs)) size.live += 1;
     size.bytes += valueBytesIn(record);
   }
   const last = taken < joined.rows.length ? joined.rows[taken - 1]!.sort : joined.last;

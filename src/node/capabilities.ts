@@ -10,6 +10,7 @@ import { coordinator } from './coordinator/coordinator-capability.ts';
 import { failureDetector } from './failure-detector/failure-detector-capability.ts';
 import { handoff } from './handoff/handoff-capability.ts';
 import { membership } from './membership/membership-capability.ts';
+import { operating } from './operations/operations-capability.ts';
 import { peerLinks } from './peers/peers-capability.ts';
 import { reap } from './reap/reap-capability.ts';
 import { replication } from './replica/replica-capability.ts';
@@ -28,6 +29,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   replication,
   streaming,
   coordinator,
+  operating,
   clientApi,
   watching,
   background,

@@ -27,6 +27,7 @@ import { AnnouncedFeatures } from './membership/announced-features.ts';
 import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
 import type { NodeParts } from './node-parts.ts';
+import { Operations } from './operations/operations.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
@@ -91,6 +92,7 @@ export type Components = NodeBasics &
     readonly scans: Scans;
     readonly ranges: Ranges;
     readonly watches: Watches;
+    readonly operations: Operations;
   };
 
 /** Everything that a capability can name among the things it needs. */
@@ -337,6 +339,15 @@ export const composeComponents = (
     scans,
     ranges,
     watches,
+    operations: new Operations({
+      ...shared,
+      random,
+      router,
+      sites,
+      features,
+      prefixDefaults,
+      state: hooks.state,
+    }),
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };

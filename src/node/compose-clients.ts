@@ -29,6 +29,7 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     features: components.features,
     ranges: components.ranges,
     openWatch: (request, reply) => components.watches.open(request, reply),
+    operate: (request, reply) => components.operations.operate(request, reply),
     cluster: () => map.cluster,
     siteRefusal: () => siteRefusal(map.ring),
     siteWelcome: (isRefusing) =>

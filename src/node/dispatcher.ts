@@ -3,8 +3,7 @@ import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { MessageHandler } from './capability/capability.ts';
 import type { Components } from './components.ts';
-import { GROUPS } from '../core/ring/features.ts';
-import { messageNeedsGroups } from './membership/group-messages.ts';
+import { featureAwaitedBy } from './membership/message-features.ts';
 
 type Dependencies = Pick<
   Components,
@@ -29,8 +28,9 @@ export const dispatcher = (
 ): MessageHandler =>
   function dispatch(from, message, reply) {
     // The sender has the enabling event on its disk, and this node will in a moment (B6).
-    if (!features.enabled.includes(GROUPS) && messageNeedsGroups(message)) {
-      return features.whenEnabled(GROUPS, config.requestTimeoutMs, (refusal) => {
+    const awaited = featureAwaitedBy(message, features.enabled);
+    if (awaited !== undefined) {
+      return features.whenEnabled(awaited, config.requestTimeoutMs, (refusal) => {
         if (refusal === undefined) dispatch(from, message, reply);
       });
     }

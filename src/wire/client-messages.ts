@@ -13,6 +13,7 @@ import type { Key, NodeId } from '../core/base/ids.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
 import type { Degradation } from '../core/quorum/read-tally.ts';
 import type { KeyState } from '../core/record/record.ts';
+import type { OperatedReply, OperationCommand } from './operation-messages.ts';
 import type { FailedReply, PutCommand } from './peer-messages.ts';
 
 export const PROTOCOL_VERSION = 1;
@@ -150,6 +151,8 @@ export type WatchRequest = Pick<
 export type WatchGroupRequest = Omit<RangeRequest, 'type' | 'limit'> & {
   readonly type: 'watch-group';
 };
+/** Applies commands to one typed key, with nothing in between (RULES T1). */
+export type OperateRequest = OperationCommand & { readonly type: 'operate' };
 export type RingRequest = { readonly type: 'ring' };
 /** Asks what this very node holds of a key, for clients that coordinate their own reads. */
 export type ReplicaGetRequest = {
@@ -173,6 +176,7 @@ export type HandledRequest =
   | RangeRequest
   | WatchRequest
   | WatchGroupRequest
+  | OperateRequest
   | RingRequest
   | ReplicaGetRequest
   | RepairRequest
@@ -309,6 +313,7 @@ export type FinalReply =
   | KeysReply
   | RowsReply
   | ChangesReply
+  | OperatedReply
   | RingReply
   | ReplicaReplyToClient;
 export type HandledReply = FinalReply | PartReply;

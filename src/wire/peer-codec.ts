@@ -41,6 +41,7 @@ import type { Form } from './binary.ts';
 import { decodeCbor, encodeCbor } from './cbor.ts';
 import { event, features, siteName, start } from './event-form.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
+import { operationShapes } from './operation-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SITE_SHAPES } from './site-messages.ts';
 import { watchAsk, watchTell } from './watch-forms.ts';
@@ -267,6 +268,7 @@ const message = variants<PeerMessage>({
     entries: list(hashed),
     last: optional(bytes),
   },
+  ...operationShapes(failed),
 });
 
 /**

@@ -2,6 +2,7 @@
  * The messages between nodes. Every protocol here survives loss, duplication and reordering:
  * answers name their request, and everything is idempotent.
  */
+import type { OperationMessage } from './operation-messages.ts';
 import type { SiteMessage } from './site-messages.ts';
 import type { GossipMessage } from '../core/ring/gossip.ts';
 import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
@@ -500,4 +501,5 @@ export type PeerMessage =
   | PeerDown
   | SiteMessage
   | Watching
+  | OperationMessage
   | Heartbeat;

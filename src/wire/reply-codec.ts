@@ -142,6 +142,8 @@ const fieldsOf = (
     case 'pong':
     case 'going-away':
       return [OPS[reply.type], id, {}];
+    case 'operated':
+      throw new RangeError('the client protocol has no form for results yet');
     default:
       return unreachable(reply);
   }

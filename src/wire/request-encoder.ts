@@ -83,6 +83,8 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'cancel':
     case 'more':
       return encodeCbor([OPS[request.type], id, options]);
+    case 'operate':
+      throw new RangeError('the client protocol has no form for operations yet');
     default:
       return unreachable(request);
   }

@@ -32,6 +32,7 @@ export const ERROR_KINDS = {
   TOO_MANY_WATCHES: refused,
   FORBIDDEN: refused,
   CONDITION_NOT_MET: refused,
+  WRONG_TYPE: refused,
   INSUFFICIENT_STORAGE: refusedForNow,
   OVERLOADED: refusedForNow,
   NOT_READY: refusedForNow,

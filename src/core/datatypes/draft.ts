@@ -22,6 +22,8 @@ export type DatatypeLimits = {
   readonly valueBytesMax: number;
   /** Of a set, and fields of a map. */
   readonly membersMax: number;
+  /** Once the results of one operation have this size, its other commands fail. */
+  readonly resultBytesMax: number;
 };
 
 /** The write that will carry the outcome. */
@@ -37,6 +39,8 @@ export type Write = {
   /** Kept as the writer's `mark`. */
   readonly mark: string;
   readonly limits: DatatypeLimits;
+  /** For a key that a change leaves without an expiry, unless its expiry was taken away. */
+  readonly defaultTtlMs?: number | undefined;
 };
 
 /** Deleted fields that remember their removed runs. Beyond it, the first ones are forgotten. */
@@ -75,6 +79,14 @@ export class Draft {
     return expiryOf(this.#state);
   }
 
+  /** Call after each operation. */
+  applyDefaultTtl(): void {
+    const { defaultTtlMs } = this.#write;
+    if (defaultTtlMs === undefined || this.#state === this.#before) return;
+    const isUnset = this.#state.expiries.length === 0 && this.expiresAt === Infinity;
+    if (isUnset) this.expire(this.nowMs + defaultTtlMs);
+  }
+
   /** The next state; the very same object if nothing has changed. */
   finish(): State {
     const state = this.#state;
@@ -92,8 +104,13 @@ export class Draft {
   /** Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. */
   delete(): boolean {
     if (this.type === 'none') return false;
-    this.#keepOnly('none');
+    this.clear();
     return true;
+  }
+
+  /** Removes all content, expired or not. */
+  clear(): void {
+    this.#keepOnly('none');
   }
 
   /** Whether there is a key. `at` is Infinity for "never"; a time that has come deletes the key. */
@@ -306,6 +323,14 @@ export class Draft {
     return (this.#fields ??= this.#changed().fields = new Map(this.#state.fields));
   }
 }
+
+/** The state after a delete by nobody, which leaves the writers as they are. */
+export const withoutContent = (state: State): State => {
+  const limits = { valueBytesMax: 0, membersMax: 0, resultBytesMax: 0 };
+  const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits });
+  draft.clear();
+  return draft.finish();
+};
 
 const sumOf = (before: Uint8Array | undefined, by: bigint, noInteger: string): bigint => {
   const value = before === undefined ? 0n : integerIn(before);

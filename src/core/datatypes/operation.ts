@@ -6,7 +6,7 @@ import type { Key } from '../base/ids.ts';
 import { COMMANDS } from './commands/table.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
-import { CommandError, isError } from './results.ts';
+import { CommandError, TOO_LARGE, bytesIn, isError } from './results.ts';
 import type { Result } from './results.ts';
 import type { State } from './state.ts';
 
@@ -30,6 +30,11 @@ export type Outcome = {
   readonly results: readonly (readonly Result[])[];
 };
 
+const RESULTS_TOO_LARGE: Result = {
+  type: 'error',
+  text: `${TOO_LARGE} not run: the results of the commands before it fill the reply`,
+};
+
 /** Applies `operations` in their order, as one write. */
 export const applyOperations = (
   state: State,
@@ -40,10 +45,15 @@ export const applyOperations = (
   const draft = new Draft(state, write);
   const results = operations.map(({ commands, stopsAtError }) => {
     const own: Result[] = [];
+    let bytes = 0;
     for (const command of commands) {
-      own.push(runCommand(draft, command, environment));
-      if (stopsAtError && isError(own.at(-1)!)) break;
+      const isFull = bytes >= write.limits.resultBytesMax;
+      const result = isFull ? RESULTS_TOO_LARGE : runCommand(draft, command, environment);
+      own.push(result);
+      bytes += bytesIn(result);
+      if (stopsAtError && isError(result)) break;
     }
+    draft.applyDefaultTtl();
     return own;
   });
   return { state: draft.finish(), results };

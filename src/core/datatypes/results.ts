@@ -15,6 +15,16 @@ export const OK: Result = { type: 'status', text: 'OK' };
 export const isError = (result: Result): result is ErrorResult =>
   typeof result === 'object' && result !== null && 'type' in result && result.type === 'error';
 
+/** About its size in a message. */
+export const bytesIn = (result: Result): number => {
+  if (result === null || typeof result === 'bigint') return ITEM_BYTES;
+  if (result instanceof Uint8Array) return ITEM_BYTES + result.length;
+  if ('text' in result) return ITEM_BYTES + result.text.length;
+  return result.items.reduce<number>((sum, item) => sum + bytesIn(item), ITEM_BYTES);
+};
+
+const ITEM_BYTES = 8;
+
 /** Ends a command that has changed nothing. The message begins with a code such as `ERR`. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';

@@ -6,20 +6,27 @@
  *
  * An answer with only the header has the same form, its values `withheld` and the last part left
  * out. So the second replica of a read sends no values.
+ *
+ * A record with a typed sibling begins with 2 instead, and has two more kinds.
  */
 import { ByteReader } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
 import type { ActorId, PutId } from '../base/ids.ts';
-import { withoutExpired } from './record.ts';
-import type { RecordOfKey, Sibling, SiblingValue } from './record.ts';
+import { hasTyped, withoutExpired } from './record.ts';
+import type { RecordOfKey, Sibling } from './record.ts';
 import { readSeen, skipSeen, writeSeen } from './seen-puts.ts';
 import type { Dot, VersionVector } from './vector.ts';
 
 const FORMAT = 1;
+const TYPED_FORMAT = 2;
 const FORMAT_BYTES = 1;
 export const ACTOR_BYTES = 14;
 const PUT_ID_BYTES = 8;
 const KINDS = { value: 0, tombstone: 1, withheld: 2, expired: 3 } as const;
+const TYPED_KINDS = { value: 4, withheld: 5 } as const;
+
+/** Whether the record in `bytes` has a typed sibling. */
+export const isTypedForm = (bytes: Uint8Array): boolean => bytes[0] === TYPED_FORMAT;
 
 /** An encoded record, and where its canonical part ends. */
 export type RecordForm = { readonly bytes: Uint8Array; readonly headerEnd: number };
@@ -37,11 +44,11 @@ export const encodeRecord = (record: RecordOfKey, values: 'with-values' | 'heade
 
 export const encodeForm = (record: RecordOfKey, values: 'with-values' | 'header'): RecordForm => {
   const writer = new ByteWriter();
-  writer.byte(FORMAT);
+  writer.byte(hasTyped(record) ? TYPED_FORMAT : FORMAT);
   writeHeader(writer, record);
   const headerEnd = writer.length;
   const withheld = values === 'header';
-  for (const { value } of record.siblings) writeKind(writer, value, withheld);
+  for (const sibling of record.siblings) writeKind(writer, sibling, withheld);
   if (!withheld) {
     for (const { value } of record.siblings) if (value instanceof Uint8Array) writer.raw(value);
   }
@@ -59,7 +66,9 @@ export const decodeForm = (
 ): { readonly record: RecordOfKey; readonly form: RecordForm } => {
   const reader = new ByteReader(bytes);
   const format = reader.byte();
-  if (format !== FORMAT) throw new RangeError(`expected record format ${FORMAT}, found ${format}`);
+  if (format !== FORMAT && format !== TYPED_FORMAT) {
+    throw new RangeError(`expected record format ${FORMAT} or ${TYPED_FORMAT}, found ${format}`);
+  }
   const vector = readVector(reader);
   const siblings = readHeads(reader, vector);
   const seen = readSeen(reader);
@@ -70,6 +79,8 @@ export const decodeForm = (
     if (length !== undefined) sibling.value = reader.raw(length);
   });
   reader.end();
+  if (hasTyped({ siblings }) !== isTypedForm(bytes))
+    throw new RangeError('kinds of another format');
   return { record: { vector, siblings, seen }, form: { bytes, headerEnd } };
 };
 
@@ -80,22 +91,24 @@ export const decodeForm = (
  */
 export const formToKeep = (bytes: Uint8Array, nowMs: number): RecordForm | undefined => {
   const reader = new ByteReader(bytes);
-  if (reader.byte() !== FORMAT) return undefined;
+  const isTyped = isTypedForm(bytes);
+  if (reader.byte() !== FORMAT && !isTyped) return undefined;
   const actors = skipVector(reader);
   const siblings = reader.varint();
+  if (isTyped && siblings !== 1) return undefined;
   const goesOn = inOrder();
   for (let left = siblings; left > 0; left--) {
     const at = reader.varint();
     const isSound = at < actors && goesOn(at, reader.varint());
-    if (!isSound || hasExpired(skipTail(reader), nowMs)) return undefined;
+    if (!isSound || (hasExpired(skipTail(reader), nowMs) && !isTyped)) return undefined;
   }
   skipSeen(reader);
   const headerEnd = reader.offset;
   let valueBytes = 0;
   for (let left = siblings; left > 0; left--) {
     const kind = reader.byte();
-    if (kind === KINDS.value) valueBytes += reader.varint();
-    else if (kind !== KINDS.tombstone && kind !== KINDS.expired) return undefined;
+    if (kind === (isTyped ? TYPED_KINDS : KINDS).value) valueBytes += reader.varint();
+    else if (isTyped || (kind !== KINDS.tombstone && kind !== KINDS.expired)) return undefined;
   }
   reader.skip(valueBytes);
   reader.end();
@@ -128,14 +141,19 @@ export const asAnswer = (
   writer.raw(bytes, 0, reader.offset);
   for (let left = siblings; left > 0; left--) {
     const kind = reader.byte();
-    if (kind === KINDS.value) reader.varint();
-    writer.byte(kind === KINDS.value ? KINDS.withheld : kind);
+    const kinds = kind === TYPED_KINDS.value ? TYPED_KINDS : KINDS;
+    if (kind === kinds.value) reader.varint();
+    writer.byte(kind === kinds.value ? kinds.withheld : kind);
   }
   return writer.take();
 };
 
-/** The earliest expiry among the siblings of the record in `bytes`; Infinity if none has one. */
+/**
+ * The earliest expiry among the siblings of the record in `bytes`; Infinity if none has one, or if
+ * it is typed and so keeps its bytes.
+ */
 export const earliestExpiryIn = (bytes: Uint8Array): number => {
+  if (isTypedForm(bytes)) return Infinity;
   const reader = new ByteReader(bytes);
   reader.skip(FORMAT_BYTES);
   skipVector(reader);
@@ -158,9 +176,7 @@ export const isHeaderOf = (
   if (header.length !== headerEnd + siblings.length) return false;
   for (let at = 0; at < headerEnd; at++) if (header[at] !== bytes[at]) return false;
   let at = headerEnd;
-  for (const { value } of siblings) {
-    if (header[at++] !== (typeof value === 'string' ? KINDS[value] : KINDS.withheld)) return false;
-  }
+  for (const sibling of siblings) if (header[at++] !== kindOf(sibling, true)) return false;
   return true;
 };
 
@@ -257,21 +273,26 @@ const inOrder = (): ((actor: number, n: number) => boolean) => {
   };
 };
 
-const writeKind = (writer: ByteWriter, value: SiblingValue, withheld: boolean): void => {
-  if (typeof value === 'string') writer.byte(KINDS[value]);
-  else if (withheld) writer.byte(KINDS.withheld);
-  else {
-    writer.byte(KINDS.value);
-    writer.varint(value.length);
-  }
+const kindOf = ({ value, isTyped }: Sibling, withheld: boolean): number => {
+  if (value === 'tombstone' || value === 'expired') return KINDS[value];
+  const kinds = isTyped === true ? TYPED_KINDS : KINDS;
+  return withheld || value === 'withheld' ? kinds.withheld : kinds.value;
+};
+
+const writeKind = (writer: ByteWriter, sibling: Sibling, withheld: boolean): void => {
+  writer.byte(kindOf(sibling, withheld));
+  if (!withheld && sibling.value instanceof Uint8Array) writer.varint(sibling.value.length);
 };
 
 /** Returns the length of a value that has bytes; sets any other value. */
 const readKind = (reader: ByteReader, sibling: Draft): number | undefined => {
   const kind = reader.byte();
-  if (kind === KINDS.value) return reader.varint();
+  if (kind === TYPED_KINDS.value || kind === TYPED_KINDS.withheld) sibling.isTyped = true;
+  if (kind === KINDS.value || kind === TYPED_KINDS.value) return reader.varint();
   if (kind === KINDS.tombstone) sibling.value = 'tombstone';
   else if (kind === KINDS.expired) sibling.value = 'expired';
-  else if (kind !== KINDS.withheld) throw new RangeError(`unknown sibling kind ${kind}`);
+  else if (kind !== KINDS.withheld && kind !== TYPED_KINDS.withheld) {
+    throw new RangeError(`unknown sibling kind ${kind}`);
+  }
   return undefined;
 };

@@ -37,6 +37,11 @@ export type Sibling = {
   /** Absolute expiry, ms since the epoch. */
   readonly expiresAt?: number;
   readonly value: SiblingValue;
+  /**
+   * The value is the state of a typed key, which only `core/datatypes` can read (RULES T5). Then
+   * `expiresAt` says from when it shows nothing, 0 if it is deleted, and its bytes stay.
+   */
+  readonly isTyped?: true;
 };
 
 export type RecordOfKey = {
@@ -110,6 +115,7 @@ export type Mint = {
   readonly latestMs?: number;
   /** Whether an earlier attempt may have been written. */
   readonly isRetry?: boolean;
+  readonly isTyped?: boolean;
 };
 
 export type WriteResult =
@@ -143,6 +149,7 @@ export const write = (
         sibling.value === 'expired'
       : // A retry may be overwritten elsewhere already, and would take what it replaced with it.
         mint.isRetry !== true &&
+        sibling.isTyped !== true &&
         (isOlder(sibling, mint) || sibling.writtenAt > (mint.latestMs ?? Infinity)));
   const kept: Sibling[] = [];
   const overwrittenPuts = context.shown.slice();
@@ -152,7 +159,8 @@ export const write = (
   }
   const { putId, writtenAt, expiresAt, value } = mint;
   const lasting: Sibling = { dot, putId, writtenAt, value };
-  const minted: Sibling = expiresAt === undefined ? lasting : { expiresAt, ...lasting };
+  const plain: Sibling = expiresAt === undefined ? lasting : { expiresAt, ...lasting };
+  const minted: Sibling = mint.isTyped === true ? { isTyped: true, ...plain } : plain;
   return {
     type: 'minted',
     dot,
@@ -220,7 +228,7 @@ export const expired = ({ value, expiresAt }: Sibling, nowMs: number): boolean =
  */
 export const withoutExpired = (record: RecordOfKey, nowMs: number): RecordOfKey => {
   const due = (sibling: Sibling): boolean =>
-    sibling.value instanceof Uint8Array && expired(sibling, nowMs);
+    sibling.value instanceof Uint8Array && sibling.isTyped !== true && expired(sibling, nowMs);
   if (!record.siblings.some(due)) return record;
   const siblings = record.siblings.map((sibling): Sibling =>
     due(sibling) ? { ...sibling, value: 'expired' } : sibling,
@@ -234,7 +242,10 @@ export const unseenIn = (record: RecordOfKey, context: CausalContext): readonly 
     (sibling) => sibling.value !== 'expired' && !isInContext(sibling, context),
   );
 
-/** What a reader sees: no tombstones and no expired values. */
+export const hasTyped = ({ siblings }: Pick<RecordOfKey, 'siblings'>): boolean =>
+  siblings.some(({ isTyped }) => isTyped);
+
+/** What a reader sees: no tombstones and no expired values. For typed records see `shownOf`. */
 export const liveSiblings = ({ siblings }: Pick<RecordOfKey, 'siblings'>): readonly Sibling[] =>
   siblings.filter((sibling) => sibling.value !== 'tombstone' && sibling.value !== 'expired');
 
@@ -265,7 +276,8 @@ export const keyStateOf = (record: RecordOfKey, values: readonly Uint8Array[]): 
   return record.vector.length > 0 || record.siblings.length > 0 ? 'deleted' : 'never-seen';
 };
 
-const newestOf = (siblings: readonly Sibling[]): readonly Sibling[] =>
+/** The newest by the writers' clocks (A8), if there is any. */
+export const newestOf = (siblings: readonly Sibling[]): readonly Sibling[] =>
   siblings.length < 2 ? siblings : [siblings.reduce((a, b) => (isOlder(a, b) ? b : a))];
 
 /** Whether the record holds this put or has seen it overwritten. */
@@ -374,7 +386,7 @@ const sameList = <T>(a: readonly T[], b: readonly T[], same: (x: T, y: T) => boo
 
 const sameValue = (held: Sibling, mint: Mint): boolean => {
   const { value } = held;
-  if (value === 'expired' || value === 'withheld') return true;
+  if (value === 'expired' || value === 'withheld' || held.isTyped === true) return true;
   if (value === 'tombstone' || mint.value === 'tombstone') return value === mint.value;
   return value.length === mint.value.length && value.every((byte, i) => byte === mint.value[i]);
 };

@@ -15,12 +15,14 @@ export const GROUPS = 'groups';
 export const SITES = 'sites';
 /** Nodes subscribe to changes at the owners, for the watches of their clients (RULES W). */
 export const WATCH = 'watch';
+/** Records may hold typed states, which operations change (RULES T). */
+export const DATATYPES = 'datatypes';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH];
+export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH, DATATYPES];
 
 /** The features that leave records as they are. */
 const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH];

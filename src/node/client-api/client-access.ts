@@ -8,6 +8,7 @@ import type { Need, TokenEntry } from '../../core/access/access.ts';
 import { CoterieError, unreachable } from '../../core/base/errors.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
@@ -111,6 +112,8 @@ const needsOf = (request: HandledRequest): readonly Need[] => {
       return [{ type: 'role', role: 'read', key: request.key }];
     case 'put':
       return [{ type: 'role', role: 'write', key: request.key }];
+    case 'operate':
+      return [{ type: 'role', role: isReadOnly(request) ? 'read' : 'write', key: request.key }];
     case 'get-many':
     case 'put-many':
       return request.requests.flatMap(needsOf);

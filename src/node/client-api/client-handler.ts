@@ -2,10 +2,11 @@
 import type { GetReply } from '../../../actors/get.ts';
 import type { RangeReply } from '../../../actors/range.ts';
 import { CONTEXT_BYTES_MAX } from '../../core/record/context.ts';
-import { KEY_BYTES_MAX } from '../../core/base/ids.ts';
+import { KEY_BYTES_MAX, showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import { asAnswer, decodeRecord } from '../../core/record/record-bytes.ts';
-import { EMPTY_RECORD, keyStateOf, shownValues, withoutExpired } from '../../core/record/record.ts';
+import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
+import { EMPTY_RECORD, keyStateOf } from '../../core/record/record.ts';
+import { shownOf } from '../../core/datatypes/record-state.ts';
 import { unreachable } from '../../core/base/errors.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
@@ -17,6 +18,7 @@ import type {
   HandledReply,
   HandledRequest,
   ManyRequest,
+  OperateRequest,
   RangeRequest,
   ReplicaGetRequest,
   RingReply,
@@ -37,7 +39,7 @@ import type { Ranges } from '../coordinator/ranges.ts';
 import type { NodeState, Status } from '../telemetry/status.ts';
 import { GROUPS } from '../../core/ring/features.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
-import { requestNeedsGroups } from '../membership/group-messages.ts';
+import { requestNeedsGroups } from '../membership/message-features.ts';
 import type { SiteWelcome } from './site-welcome.ts';
 
 export type ClientHandlerParts = {
@@ -51,6 +53,7 @@ export type ClientHandlerParts = {
   readonly scans: Scans;
   readonly ranges: Ranges;
   readonly openWatch: (request: WatchRequest | WatchGroupRequest, reply: Answer) => void;
+  readonly operate: (request: OperateRequest, reply: Answer) => void;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly replica: Replica;
   readonly status: () => Status;
@@ -129,6 +132,8 @@ const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answ
     case 'watch':
     case 'watch-group':
       return parts.openWatch(request, answer);
+    case 'operate':
+      return parts.operate(request, answer);
     case 'ring':
       return answer(parts.ring());
     case 'replica-get':
@@ -178,8 +183,12 @@ const valueReply = (
 ): ValueReply | FailedReply => {
   if (reply.type === 'failed') return reply;
   const { fastest } = reply;
-  const record = withoutExpired(reply.record, clocks.nowMs());
-  const values = shownValues(record, mode);
+  const { record } = reply;
+  const { values, content } = shownOf(record, mode, clocks.nowMs());
+  if (content !== undefined && content.type !== 'counter') {
+    const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
+    return failed('WRONG_TYPE', message, { found: content.type });
+  }
   const value: ValueReply = {
     type: 'value',
     state: keyStateOf(record, values),
@@ -198,9 +207,8 @@ const rowsReply = (
   if (page.type === 'failed') return page;
   const nowMs = clocks.nowMs();
   const rows: RowsReply['rows'][number][] = [];
-  for (const { sort, record: merged } of page.rows) {
-    const record = withoutExpired(merged, nowMs);
-    const values = shownValues(record, mode);
+  for (const { sort, record } of page.rows) {
+    const { values } = shownOf(record, mode, nowMs);
     if (values.length === 0) continue;
     const context = replica.readerContext(rowKey(group, sort), record, page.fastest);
     rows.push({ sort, values, context });
@@ -218,6 +226,9 @@ const replicaGet = (
   replica.receive({ type: 'read', request: 0, key, want }, (reply) => {
     if (reply.type !== 'answer') return answer(failed('NOT_READY', 'this replica cannot answer'));
     const { role, record: held } = reply;
+    if (held !== undefined && isTypedForm(held)) {
+      return answer(failed('NOT_READY', 'only a node can read a typed key'));
+    }
     // The client may show it at once, so expired values are left out.
     const bytes = held && asAnswer(held, want, clocks.nowMs());
     const record = bytes === undefined ? EMPTY_RECORD : decodeRecord(bytes);

@@ -12,6 +12,7 @@ import type { AllSitesEvent } from '../../../actors/all-sites.ts';
 import type { BatchedEvent } from '../../../actors/batched.ts';
 import type { ForwardEvent } from '../../../actors/forward.ts';
 import type { GetEvent } from '../../../actors/get.ts';
+import type { OperationEvent } from '../../../actors/operation.ts';
 import type { PutEvent } from '../../../actors/put.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
@@ -25,7 +26,14 @@ import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
 
 export type CoordinatorEvent =
-  PutEvent | GetEvent | ForwardEvent | ScanEvent | RangeEvent | BatchedEvent | AllSitesEvent;
+  | PutEvent
+  | GetEvent
+  | ForwardEvent
+  | ScanEvent
+  | RangeEvent
+  | BatchedEvent
+  | AllSitesEvent
+  | OperationEvent;
 
 export type Birth = {
   readonly logic: AnyActorLogic;

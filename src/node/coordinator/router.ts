@@ -41,7 +41,7 @@ import type { RecordStore } from '../storage/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Batches, mayShare } from './batches.ts';
-import type { BatchCounts, GetCommand, Members } from './batches.ts';
+import type { BatchCounts, GetCommand, Members, SharedCoordinators } from './batches.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { Crowds } from './crowds.ts';
 import type { Nursery } from './nursery.ts';
@@ -80,6 +80,8 @@ export class Router {
   readonly #parts: RouterParts;
   readonly #throttle: Throttle;
   readonly #getPorts: GetPorts;
+  /** Starts the coordinators of requests that are checked and counted already. */
+  readonly shared: SharedCoordinators;
   readonly #batches: Batches;
   readonly #crowds = new Crowds();
   /** Those of them that are in batches. */
@@ -101,7 +103,7 @@ export class Router {
         nursery.deliver(request, { type: 'replica.lost', node });
       },
     };
-    this.#batches = new Batches(parts, {
+    this.shared = {
       read: (get, members, reply) => this.#read(get, reply, members),
       readAhead: (put, members, then) => {
         if (!this.#looksFirst(put)) return then(EMPTY_RECORD);
@@ -111,12 +113,13 @@ export class Router {
         const request = parts.ports.putReplies.expect(reply);
         this.#replicate(request, put, put.timeoutMs, parts.ports.putOfBatch(minted), members);
       },
-    });
+    };
+    this.#batches = new Batches(parts, this.shared);
   }
 
   put(put: ClientPut, reply: (reply: PutReply) => void): void {
     // First of all: a node that refuses many requests has no time to look at each.
-    const overload = this.#overload(put.key);
+    const overload = this.overload(put.key);
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
     this.#route(put, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
   }
@@ -133,7 +136,7 @@ export class Router {
     reply: (reply: PutReply) => void,
   ): void {
     if (this.#taken.seen(from, request)) return;
-    const overload = this.#overload(put.key);
+    const overload = this.overload(put.key);
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
     const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
     this.#route(put, defaults, 'node', reply);
@@ -147,7 +150,7 @@ export class Router {
     reply: (reply: PutReply) => void,
   ): void {
     const { ring, ports, prefixDefaults, rounds } = this.#parts;
-    const overload = this.#overload(asked.key);
+    const overload = this.overload(asked.key);
     if (overload !== undefined) return reply(overload);
     const put = this.#resolved(asked, defaultsOf(prefixDefaults, asked.key));
     const refusal = quorumRefusal(put, ring.ownersOf(put.key).length, false);
@@ -179,7 +182,8 @@ export class Router {
     return this.#throttle.room;
   }
 
-  #overload(key: Key): FailedReply | undefined {
+  /** Why a request for `key` cannot be taken now, if so. */
+  overload(key: Key): FailedReply | undefined {
     const { nursery } = this.#parts;
     if (nursery.isFull) return overloaded(nursery.alive);
     const { fingerprint } = this.#parts.ring.placeOf(key);
@@ -396,7 +400,7 @@ export class Router {
   }
 
   get(get: GetCommand, reply: (reply: GetReply) => void): void {
-    const overload = this.#overload(get.key);
+    const overload = this.overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
     const isBatched = get.scope !== 'all' && this.#isHot(get.key);
     if (isBatched) this.#batches.get(get, this.#countedInBatch('read', get.key, reply));
@@ -404,7 +408,7 @@ export class Router {
   }
 
   #getAlone(get: GetCommand, reply: (reply: GetReply) => void): void {
-    const overload = this.#overload(get.key);
+    const overload = this.overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
     this.#read(get, reply);
   }

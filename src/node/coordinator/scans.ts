@@ -6,7 +6,7 @@ import { scanMachine } from '../../../actors/scan.ts';
 import type { ScanInput, ScanPorts, ScanReply } from '../../../actors/scan.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import { shownSiblings, withoutExpired } from '../../core/record/record.ts';
+import { showsValue } from '../../core/datatypes/record-state.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -139,7 +139,7 @@ export class Scans {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
       const mode = readingModeOf(keyOfRingKey(ringKey));
-      return { ringKey, live: shownSiblings(withoutExpired(record, nowMs), mode).length > 0 };
+      return { ringKey, live: showsValue(record, mode, nowMs) };
     });
     const page = next === undefined ? { keys } : { keys, next };
     return {

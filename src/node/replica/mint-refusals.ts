@@ -4,7 +4,8 @@ import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { valueBytesIn } from '../../core/record/record-bytes.ts';
-import { shownSiblings, unseenIn, withoutExpired } from '../../core/record/record.ts';
+import { showsValue } from '../../core/datatypes/record-state.ts';
+import { unseenIn, withoutExpired } from '../../core/record/record.ts';
 import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { ReplicaLimits } from '../config/config.ts';
@@ -72,6 +73,12 @@ export const siblingRefusal = (
   );
 };
 
+/** T6: a plain value must not replace a counter, a set or a map. */
+export const typeRefusal = (key: Key, found: string): MintRefusal =>
+  refuse('WRONG_TYPE', `${showKey(key)} is a ${found}: delete it before you put a value`, {
+    found,
+  });
+
 /** A12: a refusal is certain, as this node has seen what stands against it; a success is not. */
 export const conditionRefusal = (
   { onlyIf, key, mode }: PutCommand,
@@ -82,8 +89,11 @@ export const conditionRefusal = (
   if (onlyIf === undefined) return undefined;
   const there = withoutExpired(record, clocks.nowMs());
   // What no get shows is absent: otherwise its clients could never write the key.
-  const inTheWay = onlyIf === 'absent' ? shownSiblings(there, mode) : unseenIn(there, context);
-  if (inTheWay.length === 0) return undefined;
+  const isInTheWay =
+    onlyIf === 'absent'
+      ? showsValue(there, mode, clocks.nowMs())
+      : unseenIn(there, context).length > 0;
+  if (!isInTheWay) return undefined;
   const found =
     onlyIf === 'absent' ? 'has a value already' : 'has a value that the context has not seen';
   return refuse('CONDITION_NOT_MET', `${showKey(key)} ${found}`);

@@ -9,21 +9,15 @@ import type { ContextSeal } from '../../core/record/context.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
-import type { ActorId, Key, NodeId, StartId } from '../../core/base/ids.ts';
+import type { Key, NodeId, StartId } from '../../core/base/ids.ts';
 import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
-import {
-  asAnswer,
-  decodeForm,
-  encodeForm,
-  formToKeep,
-  valueBytesIn,
-} from '../../core/record/record-bytes.ts';
-import type { RecordForm } from '../../core/record/record-bytes.ts';
+import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
   BLIND,
   EMPTY_RECORD,
   contextAfter,
   contextOf,
+  hasTyped,
   joinContexts,
   knowsPut,
   mayForgetSince,
@@ -32,8 +26,17 @@ import {
   withoutExpired,
   write,
 } from '../../core/record/record.ts';
-import type { CausalContext, RecordLimits, RecordOfKey } from '../../core/record/record.ts';
-import { compareDots, entryOf } from '../../core/record/vector.ts';
+import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
+import { entryOf } from '../../core/record/vector.ts';
+import { stateOf } from '../../core/datatypes/record-state.ts';
+import type { State } from '../../core/datatypes/state.ts';
+import {
+  isDeleted,
+  putOverTyped,
+  stateWrite,
+  typedValueOf,
+} from '../../core/datatypes/typed-writes.ts';
+import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -47,16 +50,19 @@ import type {
 import type { Completeness } from './completeness.ts';
 import type { ReplicaLimits } from '../config/config.ts';
 import { rateLimited } from '../telemetry/log-rate.ts';
+import { addsValue, isHeader, mergedWith } from './incoming-records.ts';
+import type { Incoming } from './incoming-records.ts';
 import {
   conditionRefusal,
   latestDate,
   refuse,
   siblingRefusal,
   timeRefusal,
+  typeRefusal,
 } from './mint-refusals.ts';
 import type { MintRefusal } from './mint-refusals.ts';
 import { hashOfForm } from '../storage/stored.ts';
-import type { StoredForm, StoredRecord } from '../storage/stored.ts';
+import type { StoredRecord } from '../storage/stored.ts';
 import type { Handed, RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -127,7 +133,7 @@ export class Replica {
    * the record that results. It takes the first put, and as many more as that record can remember.
    */
   mintBatch(puts: readonly PutCommand[], known: RecordOfKey): MintedBatch {
-    const { clock, clocks, digest, limits, self, ring, store } = this.#parts;
+    const { clock, clocks, limits, self } = this.#parts;
     const { key } = puts[0]!;
     const nowMs = clock.wallMs();
     const slot = this.#open(key, 'lent');
@@ -154,28 +160,68 @@ export class Replica {
     }
     if (context === undefined) return { outcomes, minted: undefined };
 
-    const form = encodeForm(now.record, 'with-values');
     const hasNewDot = now.record !== before;
     const isMadeOfHeld = hasNewDot && known === EMPTY_RECORD;
+    // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
+    const isNew = hasNewDot || !sameRecord(now.record, held.record);
+    const minted = this.#keep(key, slot, now, { isNew, isMadeOfHeld, context });
+    if (minted.type === 'minted') return { outcomes, minted };
+    const all = outcomes.map((it) => (it instanceof Uint8Array ? minted : it));
+    return { outcomes: all, minted: undefined };
+  }
+
+  /**
+   * T1: lets `change` make the next state of a typed key from all that this node holds and knows,
+   * and buffers that as one write. `minted` is absent if nothing has changed.
+   */
+  mintState<Outcome extends { readonly state: State }>(
+    { key, putId }: Pick<PutCommand, 'key' | 'putId'>,
+    known: RecordOfKey,
+    change: (state: State, write: StateWrite) => Outcome,
+  ): { readonly outcome: Outcome; readonly minted?: MintReply } {
+    const { clocks, limits, store } = this.#parts;
+    const nowMs = clocks.nowMs();
+    // Not lent, since results may be views of the row.
+    const slot = this.#open(key);
+    const { record: held, me } = slot.held === 'nothing' ? NOTHING : slot.held;
+    const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
+    const state = stateOf(before, nowMs);
+    const next = this.#nextDot(me, before);
+    const outcome = change(state, stateWrite(state, { nowMs, putId, next, last: this.#ownMe(me) }));
+    if (outcome.state === state) return { outcome };
+    const typed = typedValueOf(outcome.state);
+    const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
+    if (full !== undefined) return { outcome, minted: refuse(full.code, full.message) };
+    const { actor } = next;
+    const mint = { actor, putId, writtenAt: nowMs, nowMs, mode: 'causal', ...typed } as const;
+    const { record } = write(before, contextOf(before), mint, limits.record) as StoredRecord;
+    const how = { isNew: true, isMadeOfHeld: sameRecord(held, before), context: NO_CONTEXT };
+    return { outcome, minted: this.#keep(key, slot, { record, me: next }, how) };
+  }
+
+  /** Buffers a record that was minted here, with hints if this node does not own it. */
+  #keep(
+    key: Key,
+    slot: SoundSlot,
+    { record, me }: StoredRecord,
+    { isNew, isMadeOfHeld, context }: Keeping,
+  ): MintReply {
+    const { clocks, digest, self, ring, store } = this.#parts;
+    const form = encodeForm(record, 'with-values');
     const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
     const hash = isMadeOfHeld ? hashOfForm(digest, key, form) : undefined;
-    // A retry whose dot is only in `known` is written here, too: this node is about to acknowledge it.
-    if (hasNewDot || !sameRecord(now.record, held.record)) {
+    if (isNew) {
       const owners = ring.ownersIn(slot.place.partition);
       const others = owners.includes(self) ? [] : owners;
       if (!store.hints.hasRoomFor(others, key)) {
-        const why = 'this node does not own the key and its hint store is full';
-        const all = outcomes.map((it) =>
-          it instanceof Uint8Array ? refuse('OVERLOADED', why) : it,
-        );
-        return { outcomes: all, minted: undefined };
+        return refuse('OVERLOADED', 'this node does not own the key and its hint store is full');
       }
       store.change(() => {
-        store.put(slot, { form, me: now.me, hash });
+        store.put(slot, { form, me, hash });
         for (const owner of others) store.hints.keep(owner, key, clocks.nowMs());
       });
     }
-    return { outcomes, minted: { type: 'minted', record: form.bytes, over, hash, context } };
+    return { type: 'minted', record: form.bytes, over, hash, context };
   }
 
   /** The record after `put`, which is the same one if it knows the put already. Stores nothing. */
@@ -195,13 +241,18 @@ export class Replica {
         `the context of ${showKey(put.key)} names a version that this node has not written`,
       );
     }
-    const actor = living?.actor ?? this.#newborn();
+    const next = this.#nextDot(me, record);
+    const { actor } = next;
     const { value, putId, writtenAt, mode } = put;
     const expiresAt = value === 'tombstone' ? undefined : put.expiresAt;
     const isRetry = put.attempt > 1;
     const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
-    const result = write(record, context, mint, limits.record);
+    const typed = hasTyped(record)
+      ? putOverTyped(record, context, mint, { nowMs: clocks.nowMs(), next, last: this.#ownMe(me) })
+      : undefined;
+    if (typed?.type === 'wrong type') return typeRefusal(put.key, typed.found);
+    const result = write(record, typed?.context ?? context, typed?.mint ?? mint, limits.record);
     if (result.type === 'reused') {
       return refuse('PUT_ID_REUSED', `put id ${putId} was already used for a different value`);
     }
@@ -412,12 +463,18 @@ export class Replica {
 
   /** A4: an actor goes on only if it was born in this start and the vector still ends with its dot. */
   #livingMe(me: StoredRecord['me'], record: RecordOfKey): StoredRecord['me'] {
-    if (me === undefined || startOf(me.actor) !== this.#parts.start) return undefined;
-    return entryOf(record.vector, me.actor)?.n === me.n ? me : undefined;
+    const own = this.#ownMe(me);
+    return own !== undefined && entryOf(record.vector, own.actor)?.n === own.n ? own : undefined;
   }
 
-  #newborn(): ActorId {
-    return actorId(this.#parts.start, this.#births++);
+  #ownMe(me: StoredRecord['me']): StoredRecord['me'] {
+    return me !== undefined && startOf(me.actor) === this.#parts.start ? me : undefined;
+  }
+
+  #nextDot(me: StoredRecord['me'], record: RecordOfKey): NonNullable<StoredRecord['me']> {
+    const living = this.#livingMe(me, record);
+    if (living !== undefined) return { actor: living.actor, n: living.n + 1 };
+    return { actor: actorId(this.#parts.start, this.#births++), n: 1 };
   }
 
   #sealOf(key: Key): ContextSeal {
@@ -435,45 +492,17 @@ type Write = Pick<
   'key' | 'record' | 'hintFor' | 'over' | 'hash'
 >;
 
+/** `isMadeOfHeld`: the record was written over the very one that is stored here (A1). */
+type Keeping = Pick<Minted, 'context'> & {
+  readonly isNew: boolean;
+  readonly isMadeOfHeld: boolean;
+};
+
+/** An operation gives its client no context. */
+const NO_CONTEXT = new Uint8Array(0);
+
 /** Which writes the disk has room for (A14). */
 type Takes = 'all' | 'deletes';
-
-/**
- * Whether `after` has a value that `before` lacks. One that comes beside a delete does not count if
- * the record gets no larger: otherwise a concurrent put would keep the deleted value here.
- */
-const addsValue = (before: RecordOfKey, after: RecordOfKey): boolean => {
-  const added = after.siblings.filter(({ dot }) =>
-    before.siblings.every((held) => compareDots(held.dot, dot) !== 0),
-  );
-  if (added.every(({ value }) => typeof value === 'string')) return false;
-  const hasDelete = added.some(({ value }) => value === 'tombstone');
-  return !hasDelete || valueBytesIn(after) > valueBytesIn(before);
-};
-
-type Decoded = ReturnType<typeof decodeForm>;
-/** An incoming record; only its form if it simply replaces the one stored here. */
-type Incoming = Decoded | RecordForm;
-
-const isHeader = ({ siblings }: RecordOfKey): boolean =>
-  siblings.some(({ value }) => value === 'withheld');
-
-const mergedWith = (
-  { record: held, me }: StoredRecord,
-  incoming: Decoded,
-  limits: RecordLimits,
-  nowMs: number,
-): StoredRecord | StoredForm | 'the same' => {
-  const record = merge(held, withoutExpired(incoming.record, nowMs), limits);
-  if (sameRecord(held, record)) return 'the same';
-  // Mostly the incoming record simply replaces the one stored here.
-  return isJust(record, incoming.record) ? { form: incoming.form, me } : { record, me };
-};
-
-/** Whether `record` equals `other` and shares its values. */
-const isJust = (record: RecordOfKey, other: RecordOfKey): boolean =>
-  record.siblings.every((sibling, at) => sibling === other.siblings[at]) &&
-  sameRecord(record, other);
 
 type Delivery = { readonly entries: readonly KeyedRecord[]; readonly round: Round };
 

@@ -70,6 +70,7 @@ export class ExpirySweep {
       let isDue = false;
       for (const sibling of record.siblings) {
         if (typeof sibling.value === 'string' || sibling.expiresAt === undefined) continue;
+        if (sibling.isTyped === true) continue;
         if (expired(sibling, passedMs)) isDue = true;
         else this.expires(partition, sibling.expiresAt);
       }

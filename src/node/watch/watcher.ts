@@ -5,12 +5,8 @@
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
-import {
-  keyStateOf,
-  shownSiblings,
-  shownValues,
-  withoutExpired,
-} from '../../core/record/record.ts';
+import { shownOf } from '../../core/datatypes/record-state.ts';
+import { keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey } from '../../core/record/record.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -205,7 +201,7 @@ export class Watcher implements Listener, WatcherPorts {
     this.#noteExpiries(key, record, nowMs);
     const shown = shownSiblings(record, this.#mode);
     if (!this.#watched.isNews(record, shown, isListing)) return undefined;
-    const values = shownValues(record, this.#mode);
+    const { values } = shownOf(record, this.#mode, nowMs);
     const sort = isRowKey(key) ? sortOf(key) : '';
     return { sort, state: keyStateOf(record, values), values, context };
   }

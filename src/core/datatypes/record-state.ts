@@ -1,0 +1,77 @@
+/** Reads a record as a typed key: the merge of its typed siblings and its plain value (RULES T5). */
+import { isDead } from '../record/reap.ts';
+import {
+  expired,
+  hasTyped,
+  newestOf,
+  shownSiblings,
+  shownValues,
+  withoutExpired,
+} from '../record/record.ts';
+import type { Mint, RecordOfKey, Sibling } from '../record/record.ts';
+import { contentOf } from './content.ts';
+import type { Content } from './content.ts';
+import { withoutContent } from './draft.ts';
+import { bytesOfInteger } from './integers.ts';
+import { decodeState } from './state-bytes.ts';
+import { EMPTY_STATE, mergeStates } from './state.ts';
+import type { State } from './state.ts';
+
+export type Shown = {
+  /** What a plain get returns: a counter is its decimal text, and a set or a map has none. */
+  readonly values: readonly Uint8Array[];
+  /** Only of a counter, a set or a map. */
+  readonly content?: Exclude<Content, { readonly type: 'none' | 'string' }>;
+};
+
+/** The record must have its values. Throws RangeError if a typed one is malformed. */
+export const stateOf = (record: RecordOfKey, nowMs: number): State => {
+  const [plain] = newestOf(record.siblings.filter(({ isTyped }) => isTyped !== true));
+  const state = mergeStates(typedStateOf(record), plain ? lifted(plain, nowMs) : EMPTY_STATE);
+  // Reaping judges each sibling alone, and must not purge what their merge would still show.
+  return record.siblings.length > 1 && isDead(record, nowMs) ? withoutContent(state) : state;
+};
+
+/** The merge of the typed siblings alone. */
+export const typedStateOf = ({ siblings }: RecordOfKey): State => {
+  let state = EMPTY_STATE;
+  for (const { isTyped, value } of siblings) {
+    if (isTyped === true) state = mergeStates(state, decodeState(value as Uint8Array));
+  }
+  return state;
+};
+
+/** A plain value is a string. A plain delete, or a value that has expired, hides those before it. */
+const lifted = (sibling: Sibling, nowMs: number): State => {
+  const { value, putId: id, writtenAt, expiresAt = Infinity, dot } = sibling;
+  if (typeof value === 'string' || expired(sibling, nowMs)) {
+    // The time of a dot is later than all that its writer had seen, whatever the clocks say (A5).
+    return { ...EMPTY_STATE, floor: { time: dot.time, count: 0, id } };
+  }
+  const stamp = { time: writtenAt, count: 0, id };
+  return { ...EMPTY_STATE, strings: [{ stamp, value, expiresAt }] };
+};
+
+/** What a reader is shown of any record, typed or not (T6). */
+export const shownOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): Shown => {
+  if (!hasTyped(record)) return { values: shownValues(withoutExpired(record, nowMs), mode) };
+  const state = stateOf(record, nowMs);
+  const content = contentOf(state, nowMs);
+  if (content.type === 'counter') return { values: [bytesOfInteger(content.value)], content };
+  if (content.type === 'set' || content.type === 'map') return { values: [], content };
+  if (mode === 'last-write-wins') return { values: content.type === 'none' ? [] : [content.value] };
+  // Plain values stay siblings, of each other and of the latest string that an operation wrote.
+  const plain = withoutExpired(record, nowMs).siblings.filter(({ isTyped }) => isTyped !== true);
+  const values = shownValues({ siblings: plain }, mode);
+  const own = state.strings.filter(({ stamp }) => plain.every(({ putId }) => putId !== stamp.id));
+  const typed = content.type === 'string' ? own.at(-1) : undefined;
+  return { values: typed === undefined ? values : [typed.value, ...values] };
+};
+
+/** Whether a reader is shown anything. A single typed sibling is not decoded for that. */
+export const showsValue = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): boolean => {
+  if (!hasTyped(record)) return shownSiblings(withoutExpired(record, nowMs), mode).length > 0;
+  if (record.siblings.length === 1) return !isDead(record, nowMs);
+  const { values, content } = shownOf(record, mode, nowMs);
+  return values.length > 0 || content !== undefined;
+};

@@ -1,0 +1,91 @@
+/** How a typed state becomes a sibling, and what a plain put does to a typed record (RULES T4–T6). */
+import type { PutId } from '../base/ids.ts';
+import { knowsPut } from '../record/record.ts';
+import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
+import type { Dot } from '../record/vector.ts';
+import { contentOf, datatypeOf, expiryOf } from './content.ts';
+import { Draft } from './draft.ts';
+import type { DatatypeLimits, Write } from './draft.ts';
+import { stateOf, typedStateOf } from './record-state.ts';
+import { encodeState } from './state-bytes.ts';
+import type { State } from './state.ts';
+
+export type StateWrite = Pick<Write, 'nowMs' | 'id' | 'writer' | 'mark'>;
+
+type OwnDot = Pick<Dot, 'actor' | 'n'>;
+
+type Minting = {
+  readonly nowMs: number;
+  readonly putId: PutId;
+  /** The dot that the write will get. */
+  readonly next: OwnDot;
+  /** The dot of the last write of this key by this start of the node. */
+  readonly last: OwnDot | undefined;
+};
+
+type TypedValue = Pick<Mint, 'value' | 'expiresAt' | 'isTyped'>;
+
+/** T4: a writer goes on only if the state has the node's last write of the key. */
+export const stateWrite = (state: State, { nowMs, putId, next, last }: Minting): StateWrite => {
+  const lastMark = last && markOf(last);
+  let writer: string = putId;
+  for (const [id, { mark }] of state.writers) if (mark === lastMark) writer = id;
+  return { nowMs, id: putId, writer, mark: markOf(next) };
+};
+
+const markOf = ({ actor, n }: OwnDot): string => {
+  const digits = n.toString(16);
+  return actor + (digits.length % 2 === 0 ? digits : `0${digits}`);
+};
+
+export const typedValueOf = (state: State): TypedValue => {
+  const at = datatypeOf(state) === 'none' ? 0 : expiryOf(state);
+  return { value: encodeState(state), expiresAt: at === Infinity ? undefined : at, isTyped: true };
+};
+
+export const isDeleted = ({ isTyped, expiresAt }: TypedValue | Sibling): boolean =>
+  isTyped === true && expiresAt === 0;
+
+export type PutOverTyped =
+  | { readonly type: 'wrong type'; readonly found: string }
+  /** Write this instead of the put. */
+  | { readonly type: 'typed'; readonly mint: Mint; readonly context: CausalContext };
+
+/** A plain put is checked against the limits of plain puts. */
+const NO_LIMITS: DatatypeLimits = {
+  valueBytesMax: Infinity,
+  membersMax: Infinity,
+  resultBytesMax: Infinity,
+};
+
+/**
+ * T6: a delete, and a last-write-wins put, replace the typed siblings by a typed one that remembers
+ * what they removed. Undefined if the put is to be written as it is.
+ */
+export const putOverTyped = (
+  record: RecordOfKey,
+  context: CausalContext,
+  mint: Mint,
+  minting: Omit<Minting, 'putId'>,
+): PutOverTyped | undefined => {
+  const { value, putId } = mint;
+  if (knowsPut(record, putId)) return undefined;
+  const state = typedStateOf(record);
+  if (value !== 'tombstone') {
+    const { type } = contentOf(stateOf(record, minting.nowMs), minting.nowMs);
+    if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };
+    const isLater = mint.writtenAt >= (state.strings.at(-1)?.stamp.time ?? 0);
+    // As in A8, a retry may be overwritten elsewhere already, and must replace nothing.
+    if (mint.mode === 'causal' || mint.isRetry === true || !isLater) return undefined;
+  }
+  const write = { limits: NO_LIMITS, ...stateWrite(state, { putId, ...minting }) };
+  const draft = new Draft(state, write);
+  if (value === 'tombstone') draft.clear();
+  else draft.setString(value, mint.expiresAt ?? Infinity);
+  const replaced = record.siblings.filter((it) => it.isTyped).map((it) => it.putId);
+  return {
+    type: 'typed',
+    mint: { ...mint, ...typedValueOf(draft.finish()) },
+    context: { ...context, shown: [...new Set([...context.shown, ...replaced])] },
+  };
+};

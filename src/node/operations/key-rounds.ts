@@ -1,0 +1,220 @@
+/**
+ * Applies the operations that wait for a key, in their order (RULES T1). A round is one quorum
+ * read, all the operations that were waiting when it began, and one write. The next round begins as
+ * soon as this node's replica has that write, while the others are still being sent it.
+ */
+import type { GetReply } from '../../../actors/get.ts';
+import type { Minted } from '../../../actors/put.ts';
+import { hexOf } from '../../core/base/ids.ts';
+import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
+import { applyOperations } from '../../core/datatypes/operation.ts';
+import { EMPTY_RECORD } from '../../core/record/record.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import type { Nursery } from '../coordinator/nursery.ts';
+import { defaultsOf } from '../coordinator/prefix-defaults.ts';
+import type { ResolvedPut } from '../coordinator/prefix-defaults.ts';
+import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
+import type { Router } from '../coordinator/router.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { Replica } from '../replica/replica.ts';
+import { limitsOf, quorumsOf } from './operation-terms.ts';
+import type { TermsDependencies } from './operation-terms.ts';
+
+export type KeyRoundsDependencies = TermsDependencies & {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly trace: Trace;
+  readonly nursery: Nursery;
+  readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
+  readonly replica: Pick<Replica, 'mintState'>;
+  readonly completeness: Pick<Completeness, 'isComplete'>;
+};
+
+/** `dueMs` is the deadline, on the monotonic clock. */
+export type Waiting = {
+  readonly request: RequestId;
+  readonly operation: OperationCommand;
+  readonly dueMs: number;
+};
+
+export type RoundCounts = { readonly rounds: number; readonly operations: number };
+
+/** At least one operation, all with the same key and quorums. */
+type Round = readonly Waiting[];
+
+/** How long a round waits for its read before it goes on with what this node holds, ms. */
+const READ_MS_MAX = 1000;
+/** One key may take this share of the node's coordinators. */
+const QUEUE_SHARE = 0.5;
+
+export class KeyRounds {
+  readonly #dependencies: KeyRoundsDependencies;
+  readonly #isAwaited: (request: RequestId) => boolean;
+  /** The keys whose round is reading, each with the operations that came since. */
+  readonly #queues = new Map<Key, Waiting[]>();
+  readonly #counts = { rounds: 0, operations: 0 };
+
+  constructor(dependencies: KeyRoundsDependencies, isAwaited: (request: RequestId) => boolean) {
+    this.#dependencies = dependencies;
+    this.#isAwaited = isAwaited;
+  }
+
+  get counts(): RoundCounts {
+    return this.#counts;
+  }
+
+  add(waiting: Waiting): void {
+    const { key } = waiting.operation;
+    const queue = this.#queues.get(key);
+    if (queue === undefined) {
+      this.#queues.set(key, [waiting]);
+      this.#next(key);
+    } else if (queue.length < this.#dependencies.config.coordinatorsMax * QUEUE_SHARE) {
+      queue.push(waiting);
+    } else {
+      const message = `${queue.length} operations are waiting for this key`;
+      this.#answer(waiting, failed('OVERLOADED', message, { retryAfterMs: 100 }));
+    }
+  }
+
+  #next(key: Key): void {
+    const { nursery, router } = this.#dependencies;
+    const queue = this.#queues.get(key)!.filter(({ request }) => this.#isAwaited(request));
+    if (queue.length === 0 || nursery.isStopped || nursery.isFull) {
+      this.#queues.delete(key);
+      if (queue.length > 0) this.#failAll(queue, overloaded(nursery.alive));
+      return;
+    }
+    const { operation } = queue[0]!;
+    const other = queue.findIndex((each) => !haveSameTerms(each.operation, operation));
+    const round = queue.splice(0, other < 0 ? queue.length : other);
+    this.#queues.set(key, queue);
+    const { r, scope } = operation;
+    const timeoutMs = Math.min(Math.ceil(this.#leftMs(round) / 2), READ_MS_MAX);
+    const get = { key, r, scope, strict: false, degraded: 'no-owner', timeoutMs } as const;
+    router.shared.read(get, membersOf(round), (read) => {
+      this.#attempt(round, () => this.#apply(round, read));
+      this.#next(key);
+    });
+  }
+
+  #apply(all: Round, read: GetReply): void {
+    const { self, config, nursery, prefixDefaults, random, replica } = this.#dependencies;
+    // An operation that has been answered, by its timeout, must not be applied any later.
+    const round = all.filter(({ request }) => this.#isAwaited(request));
+    if (round.length === 0) return;
+    const { key, r, scope } = round[0]!.operation;
+    const defaults = defaultsOf(prefixDefaults, key);
+    const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
+    if (read.type === 'failed' && mustRead) return this.#failAll(round, refused(read));
+    if (nursery.isFull) return this.#failAll(round, overloaded(nursery.alive));
+
+    const putId = hexOf(random.bytes(8)) as PutId;
+    const known = read.type === 'failed' ? EMPTY_RECORD : read.record;
+    const operations = round.map(({ operation }) => operation);
+    const terms = { limits: limitsOf(config), defaultTtlMs: defaults.ttlMs };
+    const { outcome, minted } = replica.mintState({ key, putId }, known, (state, write) =>
+      applyOperations(state, operations, { ...terms, ...write }, { key }),
+    );
+    this.#counts.rounds += 1;
+    this.#counts.operations += round.length;
+    const degraded = read.type === 'failed' || read.degraded === true;
+    const answer = (): void =>
+      round.forEach((waiting, at) => {
+        const results = outcome.results[at]!;
+        this.#answer(waiting, { type: 'operated', results, node: self, degraded });
+      });
+    if (minted?.type === 'refused') this.#failAll(round, failedReply(minted.error));
+    else if (minted !== undefined) this.#replicate(round, putId, minted, answer);
+    // A13: that there is nothing to delete must not be said without an owner.
+    else if (degraded && !this.#isCompleteOwner(key)) this.#failAll(round, NO_OWNER);
+    else answer();
+  }
+
+  #replicate(round: Round, putId: PutId, minted: Minted, answer: () => void): void {
+    const { clock, router, sites } = this.#dependencies;
+    const { operation } = round[0]!;
+    const { w, dw } = quorumsOf(operation, this.#dependencies);
+    const put: ResolvedPut = {
+      key: operation.key,
+      value: NO_VALUE,
+      contexts: [],
+      putId,
+      writtenAt: clock.wallMs(),
+      attempt: 1,
+      mode: 'causal',
+      onlyIf: undefined,
+      expiresAt: undefined,
+      w,
+      dw,
+      strict: false,
+      scope: operation.scope,
+      timeoutMs: this.#leftMs(round),
+    };
+    // Other sites fill in quorums of their own.
+    const asked = put.scope === 'all' ? { ...put, w: operation.w, dw: operation.dw } : put;
+    const hear = sites.afterPut(asked, (reply) => {
+      if (reply.type === 'applied') answer();
+      else this.#failAll(round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
+    });
+    router.shared.replicate(put, minted, membersOf(round), hear);
+  }
+
+  #isCompleteOwner(key: Key): boolean {
+    const { ring, completeness } = this.#dependencies;
+    const { partition } = ring.placeOf(key);
+    return ring.isOwner(partition) && completeness.isComplete(partition);
+  }
+
+  /** The queue of the key must go on even if `step` throws. */
+  #attempt(round: Round, step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      const { request } = round[0]!;
+      this.#dependencies.trace.log('error', 'coordinator.crashed', {
+        request,
+        error: String(error),
+      });
+      this.#failAll(round, crashed('unknown'));
+    }
+  }
+
+  /** Until the last deadline: each operation keeps its own. Whole, since equal delays share a timer. */
+  #leftMs(round: Round): number {
+    const dueMs = round.reduce((latest, each) => Math.max(latest, each.dueMs), 0);
+    return Math.max(1, Math.floor(dueMs - this.#dependencies.clock.monotonicMs()));
+  }
+
+  #failAll(round: Round, reply: FailedReply): void {
+    for (const waiting of round) this.#answer(waiting, reply);
+  }
+
+  #answer({ request }: Waiting, reply: OperationReply): void {
+    const { self, nursery } = this.#dependencies;
+    nursery.deliver(request, { type: 'operation.answered', node: self, reply });
+  }
+}
+
+/** The coordinator replicates the record, and does not look at the put's value. */
+const NO_VALUE = new Uint8Array(0);
+
+const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
+  outcome: 'refused',
+});
+
+const refused = (reply: FailedReply): FailedReply => ({
+  ...reply,
+  details: { ...reply.details, outcome: 'refused' },
+});
+
+const membersOf = (round: Round): readonly RequestId[] => round.map(({ request }) => request);
+
+const haveSameTerms = (a: OperationCommand, b: OperationCommand): boolean =>
+  a.r === b.r && a.w === b.w && a.dw === b.dw && a.scope === b.scope;

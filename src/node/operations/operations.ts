@@ -1,0 +1,158 @@
+/**
+ * Routes the operations on typed keys (RULES T1).
+ *
+ *   reads only ─▶ quorum get, here ─▶ applied to the merged record
+ *   otherwise ──▶ operation machine ─▶ first owner in reach ─▶ queue of the key (`key-rounds.ts`)
+ */
+import { operationMachine } from '../../../actors/operation.ts';
+import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { LastSeen } from '../../core/collections/last-seen.ts';
+import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
+import { stateOf } from '../../core/datatypes/record-state.ts';
+import { DATATYPES } from '../../core/ring/features.ts';
+import type {
+  OperationCommand,
+  OperationMessage,
+  OperationReply,
+} from '../../wire/operation-messages.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import type { AdmissionDesk } from '../background/admission-desk.ts';
+import { crashed, failed, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
+import { Replies } from '../coordinator/replies.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { NodeState } from '../telemetry/status.ts';
+import { KeyRounds } from './key-rounds.ts';
+import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
+import { limitsOf, quorumsOf, sizeRefusal, writeRefusal } from './operation-terms.ts';
+
+export type OperationsDependencies = KeyRoundsDependencies & {
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly admission: Pick<AdmissionDesk, 'timed'>;
+  readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
+  readonly state: () => NodeState;
+  readonly send: (to: NodeId, message: OperationMessage) => void;
+};
+
+type Hear = (reply: OperationReply) => void;
+
+/** Enough, since a duplicate of a message arrives soon after its original. */
+const TAKEN_MAX = 4096;
+
+export class Operations {
+  readonly #dependencies: OperationsDependencies;
+  readonly #replies: Replies<OperationReply>;
+  readonly #rounds: KeyRounds;
+  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
+
+  constructor(dependencies: OperationsDependencies) {
+    this.#dependencies = dependencies;
+    this.#replies = new Replies(dependencies.nursery);
+    this.#rounds = new KeyRounds(dependencies, (request) => this.#replies.isExpected(request));
+  }
+
+  get counts(): RoundCounts {
+    return this.#rounds.counts;
+  }
+
+  /** An operation of a client of this node. */
+  operate(operation: OperationCommand, hear: Hear): void {
+    const { features, config } = this.#dependencies;
+    const tooLarge = sizeRefusal(operation, config);
+    if (tooLarge !== undefined) return hear(tooLarge);
+    if (isReadOnly(operation) && this.#mayReadHere(operation)) return this.#read(operation, hear);
+    if (features.enabled.includes(DATATYPES)) return this.#route(operation, hear);
+    features.whenEnabled(DATATYPES, operation.timeoutMs, (error) => {
+      const refusal = error === undefined ? this.#stateRefusal() : failedReply(error);
+      if (refusal === undefined) this.#route(operation, hear);
+      else hear(refusal);
+    });
+  }
+
+  /** An operation that another node wants applied here. A duplicate of its message is ignored. */
+  forwarded(from: NodeId, request: RequestId, operation: OperationCommand, hear: Hear): void {
+    if (this.#taken.seen(from, request)) return;
+    const refusal = this.#stateRefusal();
+    if (refusal === undefined) this.#start(operation, [this.#dependencies.self], hear);
+    else hear(refusal);
+  }
+
+  answered(node: NodeId, request: RequestId, reply: OperationReply): void {
+    this.#dependencies.nursery.deliver(request, { type: 'operation.answered', node, reply });
+  }
+
+  #stateRefusal(): FailedReply | undefined {
+    return stateRefusal(this.#dependencies.state()) ?? siteRefusal(this.#dependencies.ring);
+  }
+
+  /** Unless the quorums overlap, only the node that applies the writes is sure to know them. */
+  #mayReadHere(operation: OperationCommand): boolean {
+    const { r, w, n } = quorumsOf(operation, this.#dependencies);
+    return operation.r !== undefined || r + w > n;
+  }
+
+  #read(operation: OperationCommand, hear: Hear): void {
+    const { self, clocks, config, router } = this.#dependencies;
+    const { key, r, scope, timeoutMs } = operation;
+    router.get({ key, r, strict: false, degraded: 'one-owner', scope, timeoutMs }, (reply) => {
+      if (reply.type === 'failed') return hear(reply);
+      const nowMs = clocks.nowMs();
+      const write = { nowMs, id: '', writer: '', mark: '', limits: limitsOf(config) };
+      const state = stateOf(reply.record, nowMs);
+      const results = applyOperations(state, [operation], write, { key }).results[0]!;
+      hear({ type: 'operated', results, node: self, degraded: reply.degraded === true });
+    });
+  }
+
+  #route(operation: OperationCommand, hear: Hear): void {
+    this.#start(operation, this.#appliersOf(operation.key), hear);
+  }
+
+  /** Owners by rank, slow ones too, so that all nodes choose the same. Then the fallbacks. */
+  #appliersOf(key: Key): readonly NodeId[] {
+    const { ring } = this.#dependencies;
+    const { partition } = ring.placeOf(key);
+    const owners = ring.ownersIn(partition);
+    const inReach = ring.readersIn(partition, 'anyone');
+    return [
+      ...owners.filter((node) => inReach.includes(node)),
+      ...inReach.filter((node) => !owners.includes(node)),
+    ];
+  }
+
+  #start(operation: OperationCommand, nodes: readonly NodeId[], hear: Hear): void {
+    const { admission, clock, nursery, router } = this.#dependencies;
+    const { key } = operation;
+    const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
+    if (refusal !== undefined) {
+      nursery.refused('put', key, refusal);
+      return hear(refusal);
+    }
+    const request = this.#replies.expect(admission.timed('write', hear));
+    const dueMs = clock.monotonicMs() + operation.timeoutMs;
+    const input: OperationInput = { request, key, operation, nodes, dueMs, ports: this.#ports };
+    const onCrash = (): void => this.#replies.answer(request, crashed('unknown'));
+    nursery.bear(request, { logic: operationMachine, input, onCrash });
+  }
+
+  readonly #ports: OperationPorts = {
+    submit: (request, operation, to, dueMs) => {
+      const { self, clock, send } = this.#dependencies;
+      if (to === self) return this.#rounds.add({ request, operation, dueMs });
+      // Clocks differ, so the other node is told how much of the client's time is left.
+      const timeoutMs = Math.ceil(dueMs - clock.monotonicMs());
+      if (timeoutMs <= 0) {
+        const late = failed('TIMEOUT', 'no node took the operation in time', {
+          outcome: 'refused',
+        });
+        return this.answered(to, request, late);
+      }
+      const { key, commands, stopsAtError, r, w, dw, scope } = operation;
+      const type = 'operate';
+      send(to, { type, request, key, commands, stopsAtError, timeoutMs, r, w, dw, scope });
+    },
+    reply: (request, reply) => this.#replies.answer(request, reply),
+  };
+}

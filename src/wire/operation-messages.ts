@@ -1,0 +1,112 @@
+/** Operations on typed keys (RULES T1), and the messages that take them to an owner. */
+import type { Key, NodeId } from '../core/base/ids.ts';
+import type { Command, Operation } from '../core/datatypes/operation.ts';
+import type { Result } from '../core/datatypes/results.ts';
+import {
+  bytes,
+  finite,
+  flag,
+  key,
+  list,
+  node,
+  object,
+  oneOf,
+  optional,
+  text,
+  uint,
+  uint64,
+  variants,
+} from './binary.ts';
+import type { Form, Shape, Shapes } from './binary.ts';
+import type { FailedReply, RequestId, Scope } from './peer-messages.ts';
+
+/** Quorums that are absent take the defaults of the key's prefix. */
+export type OperationCommand = Operation & {
+  readonly key: Key;
+  readonly r?: number | undefined;
+  readonly w?: number | undefined;
+  readonly dw?: number | undefined;
+  readonly scope?: Scope | undefined;
+  readonly timeoutMs: number;
+};
+
+export type OperatedReply = {
+  readonly type: 'operated';
+  /** One for each command that ran. An error among them has changed nothing. */
+  readonly results: readonly Result[];
+  /** The node that applied the operation. */
+  readonly node: NodeId;
+  /** Fewer than R owners told what they hold. */
+  readonly degraded: boolean;
+};
+
+export type OperationReply = OperatedReply | FailedReply;
+
+export type OperationMessage =
+  | (OperationCommand & {
+      readonly type: 'operate';
+      readonly request: RequestId;
+      /** The recorded request that it belongs to. */
+      readonly cause?: string;
+    })
+  | { readonly type: 'operated'; readonly request: RequestId; readonly reply: OperationReply };
+
+/** The deepest nesting of lists in a result. */
+export const RESULT_DEPTH_MAX = 64;
+
+const KINDS = ['nothing', 'integer', 'bytes', 'status', 'error', 'array', 'set', 'map'] as const;
+const kind = oneOf(...KINDS);
+
+const resultAt = (depth: number): Form<Result> => {
+  const items = depth < RESULT_DEPTH_MAX ? list(resultAt(depth + 1)) : undefined;
+  const lists = (): Form<readonly Result[]> => {
+    if (items === undefined) throw new RangeError('a result is nested too deeply');
+    return items;
+  };
+  return {
+    write: (writer, result) => {
+      if (result === null) return kind.write(writer, 'nothing');
+      if (typeof result === 'bigint') {
+        kind.write(writer, 'integer');
+        return uint64.write(writer, BigInt.asUintN(64, result));
+      }
+      if (result instanceof Uint8Array) {
+        kind.write(writer, 'bytes');
+        return bytes.write(writer, result);
+      }
+      kind.write(writer, result.type);
+      if ('text' in result) text.write(writer, result.text);
+      else lists().write(writer, result.items);
+    },
+    read: (reader) => {
+      const type = kind.read(reader);
+      if (type === 'nothing') return null;
+      if (type === 'integer') return BigInt.asIntN(64, uint64.read(reader));
+      if (type === 'bytes') return bytes.read(reader);
+      if (type === 'status' || type === 'error') return { type, text: text.read(reader) };
+      return { type, items: lists().read(reader) };
+    },
+  };
+};
+
+export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMessage> => ({
+  operate: {
+    request: uint,
+    key,
+    commands: list(object<Command>({ name: text, args: list(bytes) })),
+    stopsAtError: flag,
+    timeoutMs: finite,
+    r: optional(uint),
+    w: optional(uint),
+    dw: optional(uint),
+    scope: optional(oneOf('site', 'all')),
+    cause: optional(text),
+  },
+  operated: {
+    request: uint,
+    reply: variants<OperationReply>({
+      operated: { results: list(resultAt(0)), node, degraded: flag },
+      failed,
+    }),
+  },
+});
