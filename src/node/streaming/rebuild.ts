@@ -347,7 +347,8 @@ export class Rebuild {
   /** The health of a leaver that owns nothing is not judged, so it is simply asked. */
   #isDown(node: NodeId): boolean {
     const { ring } = this.#dependencies;
-    return ring.healthOf(node) === 'down' && ring.nodes().includes(node);
+    const isJudged = !ring.leavers().includes(node) || ring.nodes().includes(node);
+    return isJudged && ring.healthOf(node) === 'down';
   }
 
   #sourcesAt({ table }: SiteRing, partition: PartitionId): readonly NodeId[] {
