@@ -9,13 +9,16 @@ import type {
   OpenWatch,
 } from '../wire/client-messages.ts';
 import { Client } from './api/client.ts';
-import type { ClientParts } from './api/client.ts';
+import type { ClientOptions, ClientParts } from './api/client.ts';
 import { nodeHeed } from './transport/node-socket.ts';
 import type { Ending, Transport } from './transport/transport.ts';
 
 /** A client of a node in this process: no socket, no codec. */
-export const clientOver = (handler: ClientHandler, parts: ClientParts): Client =>
-  new Client(directTransport(handler), { heed: nodeHeed, ...parts });
+export const clientOver = (
+  handler: ClientHandler,
+  parts: ClientParts,
+  options?: ClientOptions,
+): Client => new Client(directTransport(handler), { heed: nodeHeed, ...parts }, options);
 
 const directTransport = (handler: ClientHandler): Transport => {
   const underWay = new Set<(ending: Ending) => void>();
@@ -54,8 +57,10 @@ const withOwnBytes = (request: HandledRequest): HandledRequest =>
 
 const withOwnBytesOf = <R extends FinalReply>(reply: R): R => {
   if (reply.type === 'value') {
+    if (reply.content !== undefined) return copyOfFields(reply) as R;
     return { ...reply, values: reply.values.map(copyOf), context: copyOf(reply.context) };
   }
+  if (reply.type === 'operated') return { ...reply, results: reply.results.map(copyOfData) };
   if (reply.type === 'rows') return { ...reply, rows: reply.rows.map(copyOfData) };
   if (reply.type === 'changes') {
     const watch = reply.watch && copying(reply.watch);

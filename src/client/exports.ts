@@ -8,9 +8,11 @@ export type {
   ClientOptions,
   DeleteRangeOptions,
   GetOptions,
+  HandleOptions,
   KeyInput,
   KeyPart,
   Merge,
+  OperateOptions,
   OperationOptions,
   PutOptions,
   RangeBounds,
@@ -27,6 +29,8 @@ export type { Codec } from './datatypes/codecs.ts';
 export { addWinsMap, counter, observedRemoveSet } from './datatypes/causal-types.ts';
 export type { CounterFace, MapFace, MapState, SetFace } from './datatypes/causal-types.ts';
 export type { ClientEvent } from './transport/events.ts';
+export type { CounterHandle, MapHandle, SetHandle } from './api/handles.ts';
+export type { CommandInput, Operated, Result } from './api/operate.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';
@@ -38,4 +42,4 @@ export type { Values } from './api/values.ts';
 export type { GroupChange, WatchedValues } from './api/watches.ts';
 export type { ConnectOptions } from './api/connect.ts';
 export type { KeyState } from '../core/record/record.ts';
-export type { RingReply } from '../wire/client-messages.ts';
+export type { RingReply, TypedContent } from '../wire/client-messages.ts';

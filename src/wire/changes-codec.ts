@@ -6,6 +6,7 @@ import { OPS } from './client-messages.ts';
 import type { ChangedRow, ChangesReply } from './client-messages.ts';
 import { badArgument, bytesAt, bytesListAt, flagOf, nodeAt, optionsAt, stateAt } from './fields.ts';
 import type { Fields } from './fields.ts';
+import { contentIn, itemOfContent } from './operation-codec.ts';
 
 export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply): void => {
   const { rows, node, caughtUp, degraded } = reply;
@@ -13,13 +14,14 @@ export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply
   writer.uint(OPS.changes);
   writer.uint(id);
   writer.array(rows.length);
-  for (const { sort, values, context, state } of rows) {
-    writer.array(4);
+  for (const { sort, values, content, context, state } of rows) {
+    writer.array(content === undefined ? 4 : 5);
     writer.byteString(sort);
     writer.array(values.length);
     for (const value of values) writer.bytes(value);
     writer.bytes(context);
     writer.ascii(state);
+    if (content !== undefined) writer.item(encodeCbor(itemOfContent(content)));
   }
   writer.item(encodeCbor({ node, ...(caughtUp && { caughtUp }), ...(degraded && { degraded }) }));
 };
@@ -35,6 +37,7 @@ export const changesOf = (fields: Fields): ChangesReply => {
       values: bytesListAt(row, 1, 'the values'),
       context: bytesAt(row, 2, 'the context'),
       state: stateAt(row, 3),
+      ...contentIn(row[4]),
     };
   });
   const options = optionsAt(fields, 3);

@@ -11,6 +11,7 @@
 import type { CoterieError } from '../core/base/errors.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
+import type { Content } from '../core/datatypes/content.ts';
 import type { Degradation } from '../core/quorum/read-tally.ts';
 import type { KeyState } from '../core/record/record.ts';
 import type { OperatedReply, OperationCommand } from './operation-messages.ts';
@@ -31,6 +32,9 @@ export const SCAN_LIMIT_MAX = 1000;
 export const RANGE_LIMIT_MAX = 1000;
 /** A page of a range ends with the row that brings its values to this size. */
 export const RANGE_PAGE_BYTES = 1024 * 1024;
+/** The most commands in one operation, and the most arguments of all of them together. */
+export const COMMANDS_MAX = 1000;
+export const ARGUMENTS_MAX = 60_000;
 /** A client that coordinated its own read passes one context per replica (A3). */
 export const CONTEXTS_MAX = 16;
 
@@ -69,7 +73,9 @@ export const OPS = {
   watch: 32,
   'watch-group': 33,
   more: 34,
+  operate: 35,
   changes: 48,
+  operated: 49,
 } as const;
 
 /** The first message on a connection; the range of versions is inclusive. */
@@ -93,6 +99,8 @@ export type GetRequest = {
   readonly timeoutMs: number;
   /** Absent: the default of the key's prefix. */
   readonly mode?: PutCommand['mode'] | undefined;
+  /** A set or a map is answered with its content, and not refused. */
+  readonly typed?: boolean | undefined;
   /** W3C Trace Context, for the inspector; ignored if invalid. */
   readonly traceparent?: string | undefined;
 };
@@ -206,11 +214,14 @@ export type WelcomeReply = {
   /** The time, ms since the epoch; absent unless most nodes agree on it. */
   readonly nowMs?: number | undefined;
 };
+/** What a counter, a set or a map holds. */
+export type TypedContent = Exclude<Content, { readonly type: 'none' | 'string' }>;
 export type ValueReply = {
   readonly type: 'value';
   readonly state: KeyState;
-  /** The siblings; empty unless found. */
+  /** The siblings; empty unless found. A counter has its decimal text, a set or a map nothing. */
   readonly values: readonly Uint8Array[];
+  readonly content?: TypedContent;
   readonly context: Uint8Array;
   /** The node that coordinated the read. */
   readonly node?: NodeId;
@@ -247,13 +258,13 @@ export type KeysReply = {
 };
 export type RowsReply = Pick<ValueReply, 'node' | 'degraded'> & {
   readonly type: 'rows';
-  /** Only rows that have a value; `sort` is a byte string. */
-  readonly rows: readonly (Pick<ValueReply, 'values' | 'context'> & { readonly sort: string })[];
+  /** Only rows that are found. */
+  readonly rows: readonly Omit<ChangedRow, 'state'>[];
   /** The `from` of the next page, or in reverse its `to`; absent after the last page. */
   readonly next?: string | undefined;
 };
 /** The state of a watched key or row; `sort` is a byte string, and empty for a plain key. */
-export type ChangedRow = Pick<ValueReply, 'state' | 'values' | 'context'> & {
+export type ChangedRow = Pick<ValueReply, 'state' | 'values' | 'content' | 'context'> & {
   readonly sort: string;
 };
 /** One batch of a watch. */

@@ -9,6 +9,7 @@ import { OPS } from './client-messages.ts';
 import type { RowsReply } from './client-messages.ts';
 import { badArgument, bytesAt, bytesListAt, flagOf, optionsAt } from './fields.ts';
 import type { Fields } from './fields.ts';
+import { contentIn, itemOfContent } from './operation-codec.ts';
 
 /** Reads `from`, `to`, `prefix` and `reverse`. Throws BAD_RANGE, KEY_TOO_LONG or BAD_ARGUMENT. */
 export const rangeIn = (options: Readonly<Record<string, unknown>>): SortRange => {
@@ -32,12 +33,13 @@ export const writeRows = (writer: CborWriter, id: number, reply: RowsReply): voi
   writer.uint(OPS.rows);
   writer.uint(id);
   writer.array(rows.length);
-  for (const { sort, values, context } of rows) {
-    writer.array(3);
+  for (const { sort, values, content, context } of rows) {
+    writer.array(content === undefined ? 3 : 4);
     writer.byteString(sort);
     writer.array(values.length);
     for (const value of values) writer.bytes(value);
     writer.bytes(context);
+    if (content !== undefined) writer.item(encodeCbor(itemOfContent(content)));
   }
   if (next === undefined) writer.item(encodeCbor(null));
   else writer.byteString(next);
@@ -54,6 +56,7 @@ export const rowsOf = (fields: Fields): RowsReply => {
       sort: byteString(bytesAt(row, 0, 'the sort key')),
       values: bytesListAt(row, 1, 'the values'),
       context: bytesAt(row, 2, 'the context'),
+      ...contentIn(row[3]),
     };
   });
   const { node, degraded } = optionsAt(fields, 4);

@@ -36,6 +36,7 @@ import {
 } from './fields.ts';
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
+import { contentIn, itemOfContent, itemOfResult, resultOf } from './operation-codec.ts';
 import type { FailedReply } from './peer-messages.ts';
 import { rowsOf, writeRows } from './range-codec.ts';
 
@@ -57,7 +58,11 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       writer.array(reply.values.length);
       for (const value of reply.values) writer.bytes(value);
       writer.bytes(reply.context);
-      writer.map(Number(reply.node !== undefined) + Number(reply.degraded === true));
+      writer.map(
+        Number(reply.node !== undefined) +
+          Number(reply.degraded === true) +
+          Number(reply.content !== undefined),
+      );
       if (reply.node !== undefined) {
         writer.ascii('node');
         writer.ascii(reply.node);
@@ -65,6 +70,10 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       if (reply.degraded === true) {
         writer.ascii('degraded');
         writer.item(encodeCbor(true));
+      }
+      if (reply.content !== undefined) {
+        writer.ascii('content');
+        writer.item(encodeCbor(itemOfContent(reply.content)));
       }
       return;
     case 'applied':
@@ -135,6 +144,10 @@ const fieldsOf = (
       const { role, record = null, context } = reply;
       return [OPS['replica-is'], id, role, record, context, {}];
     }
+    case 'operated': {
+      const { results, node, degraded } = reply;
+      return [OPS.operated, id, results.map(itemOfResult), { node, ...(degraded && { degraded }) }];
+    }
     case 'ring-changed':
       return [OPS['ring-changed'], id, reply.ringVersion, { addresses: reply.addresses }];
     case 'coming':
@@ -142,8 +155,6 @@ const fieldsOf = (
     case 'pong':
     case 'going-away':
       return [OPS[reply.type], id, {}];
-    case 'operated':
-      throw new RangeError('the client protocol has no form for results yet');
     default:
       return unreachable(reply);
   }
@@ -270,7 +281,7 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
       };
     }
     case OPS.value: {
-      const { node, degraded } = optionsAt(fields, 5);
+      const { node, degraded, content } = optionsAt(fields, 5);
       return {
         type: 'value',
         state: stateAt(fields, 2),
@@ -278,6 +289,7 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
         context: bytesAt(fields, 4, 'the context'),
         ...(isNodeId(node) ? { node } : {}),
         ...(degraded === true ? { degraded } : {}),
+        ...contentIn(content),
       };
     }
     case OPS.applied: {
@@ -306,6 +318,12 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
       return rowsOf(fields);
     case OPS.changes:
       return changesOf(fields);
+    case OPS.operated: {
+      if (!Array.isArray(fields[2])) throw badArgument('the results', 'an array', fields[2]);
+      const { node, degraded } = optionsAt(fields, 3);
+      const results = fields[2].map(resultOf);
+      return { type: 'operated', results, node: nodeAt([node], 0), degraded: degraded === true };
+    }
     case OPS['ring-is']:
       return ringOf(fields);
     case OPS['replica-is']:

@@ -22,6 +22,7 @@ import type {
   DecodedRequest,
   GetRequest,
   HelloRequest,
+  OperateRequest,
   PutRequest,
   RangeRequest,
   RequestLimits,
@@ -46,6 +47,7 @@ import {
 } from './fields.ts';
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
+import { commandsOf } from './operation-codec.ts';
 import type { PutCommand } from './peer-messages.ts';
 import { rangeIn } from './range-codec.ts';
 
@@ -129,6 +131,8 @@ const requestOf = (fields: Fields, limits: RequestLimits): ClientRequest => {
       return watchGroupOf(fields, limits);
     case OPS.more:
       return { type: 'more' };
+    case OPS.operate:
+      return operateOf(fields, limits);
     case OPS.ring:
       return { type: 'ring' };
     case OPS['replica-get']: {
@@ -178,6 +182,7 @@ const getOf = (key: Key, options: Options, limits: RequestLimits): GetRequest =>
   readShared(options, get);
   const r = quorumIn(options, 'r');
   if (r !== undefined) get.r = r;
+  if (flagOf(options, 'typed')) get.typed = true;
   const { degraded } = options;
   if (degraded === 'one-owner' || degraded === 'no-owner') get.degraded = degraded;
   else if (degraded !== undefined) {
@@ -191,13 +196,33 @@ const readShared = (options: Options, into: Draft<GetRequest> | Draft<PutRequest
   if (options['lww'] !== undefined) {
     into.mode = flagOf(options, 'lww') ? 'last-write-wins' : 'causal';
   }
-  const { scope, traceparent } = options;
-  if (scope === 'site' || scope === 'all') into.scope = scope;
-  else if (scope !== undefined) throw badArgument('the option scope', 'site or all', scope);
+  const scope = scopeIn(options);
+  if (scope !== undefined) into.scope = scope;
+  const { traceparent } = options;
   // Never a reason to refuse a request.
   if (typeof traceparent === 'string' && traceparent.length <= TRACEPARENT_MAX) {
     into.traceparent = traceparent;
   }
+};
+
+const scopeIn = ({ scope }: Options): GetRequest['scope'] => {
+  if (scope === undefined || scope === 'site' || scope === 'all') return scope;
+  throw badArgument('the option scope', 'site or all', scope);
+};
+
+const operateOf = (fields: Fields, limits: RequestLimits): OperateRequest => {
+  const options = optionsAt(fields, 4);
+  return {
+    type: 'operate',
+    key: keyAt(fields, 2),
+    commands: commandsOf(fields[3]),
+    stopsAtError: flagOf(options, 'stopsAtError'),
+    r: quorumIn(options, 'r'),
+    w: quorumIn(options, 'w'),
+    dw: quorumIn(options, 'dw'),
+    scope: scopeIn(options),
+    timeoutMs: timeoutOf(options, limits),
+  };
 };
 
 /** The third field, a list of 1 to 128 items; an error names the invalid item. */

@@ -71,6 +71,12 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       setOptions(options, { ...request, degraded: request.degraded ? 'one-owner' : undefined });
       return encodeCbor([OPS[request.type], id, bytesOfKey(request.group), options]);
     }
+    case 'operate': {
+      setOptions(options, request);
+      if (request.stopsAtError) options['stopsAtError'] = true;
+      const commands = request.commands.map(({ name, args }) => [name, ...args]);
+      return encodeCbor([OPS.operate, id, itemOfKey(request.key), commands, options]);
+    }
     case 'replica-get':
       if (request.want === 'header') options['header'] = true;
       return encodeCbor([OPS['replica-get'], id, itemOfKey(request.key), options]);
@@ -83,8 +89,6 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'cancel':
     case 'more':
       return encodeCbor([OPS[request.type], id, options]);
-    case 'operate':
-      throw new RangeError('the client protocol has no form for operations yet');
     default:
       return unreachable(request);
   }
@@ -94,7 +98,7 @@ const setOptions = (
   options: Record<string, unknown>,
   request: Partial<Pick<PutCommand, 'w' | 'dw'> & Omit<GetRequest, 'type'>>,
 ): void => {
-  const { r, w, dw, timeoutMs, strict, degraded, scope, mode, traceparent } = request;
+  const { r, w, dw, timeoutMs, strict, degraded, scope, mode, typed, traceparent } = request;
   if (r !== undefined) options['r'] = r;
   if (w !== undefined) options['w'] = w;
   if (dw !== undefined) options['dw'] = dw;
@@ -103,6 +107,7 @@ const setOptions = (
   if (degraded !== undefined) options['degraded'] = degraded;
   if (scope !== undefined) options['scope'] = scope;
   if (mode !== undefined) options['lww'] = mode === 'last-write-wins';
+  if (typed) options['typed'] = typed;
   if (traceparent !== undefined) options['traceparent'] = traceparent;
 };
 

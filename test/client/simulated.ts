@@ -2,14 +2,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { clientOver } from '../../src/client/direct-transport.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
+import { HASTY_LOG, World } from '../../src/sim/world/world.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
-import { cluster } from '../sim/cluster.ts';
+import { clusterOf as worldOf } from '../sim/cluster.ts';
 
-const clusterOf = (nodes: number) => {
-  const { world } = cluster(nodes);
+const clusterOf = (nodes: number, prefixDefaults) => {
+  const { world } = worldOf({ seed: 1, nodes, writeLog: HASTY_LOG, prefixDefaults });
   let clients = 0;
   /** A client of the node `at` whose clock is `skewMs` ahead, and the puts that it sends. */
-  const connect = (at: number, skewMs = 0) => {
+  const connect = (at: number, skewMs = 0, options = {}) => {
     const host = world.hosts[at]!;
     const clock = new LifeClock(world.clock, skewMs);
     const puts: PutRequest[] = [];
@@ -20,7 +21,11 @@ const clusterOf = (nodes: number) => {
         world.ask(host, request, reply);
       },
     };
-    const client = clientOver(handler, { clock, random: world.random(`client ${++clients}`) });
+    const client = clientOver(
+      handler,
+      { clock, random: world.random(`client ${++clients}`) },
+      options,
+    );
     return { client, clock, puts };
   };
   const after = (ms: number) => new Promise<void>((done) => world.clock.schedule(done, ms));
@@ -41,8 +46,9 @@ export type Simulated = ReturnType<typeof clusterOf>;
 export const simulated = async (
   story: (cluster: Simulated) => Promise<void>,
   nodes = 3,
+  prefixDefaults = [],
 ): Promise<void> => {
-  const made = clusterOf(nodes);
+  const made = clusterOf(nodes, prefixDefaults);
   const state = { isOver: false };
   const told = story(made).finally(() => (state.isOver = true));
   told.catch(() => undefined);

@@ -147,6 +147,24 @@ const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
     },
   ],
   ['MORE', 15, { type: 'more' }],
+  [
+    'OPERATE',
+    16,
+    {
+      type: 'operate',
+      key: keyOfText('hits'),
+      commands: [
+        { name: 'incrby', args: [bytes('5')] },
+        { name: 'pexpire', args: [bytes('60000'), bytes('nx')] },
+      ],
+      stopsAtError: true,
+      r: undefined,
+      w: undefined,
+      dw: undefined,
+      scope: undefined,
+      timeoutMs: 5000,
+    },
+  ],
 ];
 
 const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
@@ -248,6 +266,22 @@ const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
       rows: [{ sort: 'alice', values: [new TextEncoder().encode('hi')], context, state: 'found' }],
       node: nodeId('n1'),
       caughtUp: true,
+      degraded: false,
+    },
+  ],
+  [
+    'OPERATED',
+    16,
+    {
+      type: 'operated',
+      results: [
+        2n ** 63n - 1n,
+        null,
+        { type: 'status', text: 'OK' },
+        { type: 'map', items: [bytes('a'), bytes('1')] },
+        { type: 'error', text: 'ERR no' },
+      ],
+      node: nodeId('n1'),
       degraded: false,
     },
   ],

@@ -19,6 +19,8 @@ import type { Codec } from '../datatypes/codecs.ts';
 import type { ClientEvent } from '../transport/events.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
+import { CounterHandle, MapHandle, SetHandle } from './handles.ts';
+import type { Total } from './handles.ts';
 import { bytesToSend, keyOf } from './inputs.ts';
 import type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
 import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
@@ -31,7 +33,9 @@ import type {
   ClientOptions,
   DeleteRangeOptions,
   GetOptions,
+  HandleOptions,
   Merge,
+  OperateOptions,
   OperationOptions,
   PutOptions,
   RangeOptions,
@@ -41,7 +45,14 @@ import type {
   WatchGroupOptions,
   WriteOptions,
 } from './options.ts';
-import { checkEntry, checkOneSite, checkOperationOptions } from './option-checks.ts';
+import { operate } from './operate.ts';
+import type { CommandInput, Operated } from './operate.ts';
+import {
+  checkEntry,
+  checkOneSite,
+  checkOperateOptions,
+  checkOperationOptions,
+} from './option-checks.ts';
 import { ORDERED_WRITES, OrderedWrites } from './ordered-writes.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
@@ -138,7 +149,7 @@ export class Client {
     return this.put(key, JSON.stringify(value), options);
   }
 
-  /** Deletes what `context` has seen; without one it reads first. */
+  /** Deletes what `context` has seen; without one it reads first. The key may be of any type. */
   async delete(key: KeyInput, options: WriteOptions = {}): Promise<Applied> {
     const name = keyOf(key);
     return this.#executor.whole(options, (timed) =>
@@ -181,6 +192,58 @@ export class Client {
     return this.#executor.whole(options, (timed) =>
       this.#updater.run({ key: name, change, merge, options: timed }),
     );
+  }
+
+  /**
+   * Adds `by` to the counter at `key`, and resolves to the new total: a bigint if `by` is one. Like
+   * every change of a typed key it is not retried once its outcome is unknown, so it never counts twice.
+   */
+  async increment<By extends number | bigint = number>(
+    key: KeyInput,
+    by: By = 1 as By,
+    options: HandleOptions = {},
+  ): Promise<Total<By>> {
+    const all = { ...options, bigint: typeof by === 'bigint' };
+    return new CounterHandle<Total<By>>(this.#executor, key, all).increment(by);
+  }
+
+  /** The counter at `key`. With `bigint` its totals are bigints. */
+  counterOf<Big extends boolean = false>(
+    key: KeyInput,
+    options: HandleOptions & { readonly bigint?: Big } = {},
+  ): CounterHandle<Big extends true ? bigint : number> {
+    return new CounterHandle(this.#executor, key, options);
+  }
+
+  /** The set at `key`. Its members are text, or what `codec` encodes. */
+  setOf<T = string>(
+    key: KeyInput,
+    options: HandleOptions & { readonly codec?: Codec<T> } = {},
+  ): SetHandle<T> {
+    return new SetHandle(this.#executor, key, options);
+  }
+
+  /** The map at `key`. Its values are text, or what `codec` encodes. */
+  mapOf<T = string>(
+    key: KeyInput,
+    options: HandleOptions & { readonly codec?: Codec<T> } = {},
+  ): MapHandle<T> {
+    return new MapHandle(this.#executor, key, options);
+  }
+
+  /**
+   * Applies commands of Redis to one key, in order and with nothing in between. A command that
+   * fails is no exception, but a result of the type `error`; those before it stay applied.
+   *
+   *   await db.operate('lease', [['set', 'me', 'nx', 'px', 5000], ['pttl']]);
+   */
+  async operate(
+    key: KeyInput,
+    commands: readonly CommandInput[],
+    options: OperateOptions = {},
+  ): Promise<Operated> {
+    checkOperateOptions(options);
+    return operate(this.#executor, keyOf(key), commands, options);
   }
 
   /**
@@ -262,7 +325,7 @@ export class Client {
   }
 
   /**
-   * Yields what `get` would: the present state, and then newer ones, until `signal` aborts or the
+   * Yields what `get` would with `typed`: the present state, and then newer ones, until `signal` aborts or the
    * client is closed. It may skip states, and never goes back except to one marked `reset`. Once it
    * has begun it outlasts lost nodes and connections. The options of a get apply to its first read.
    */
@@ -272,7 +335,7 @@ export class Client {
 
   /**
    * Yields the rows of `group` as `range` does, then `{ caughtUp: true }`, and then each row that
-   * changes; one that is deleted or has expired has no values. After `{ reset: true }` it starts
+   * changes; one that is deleted or has expired has the state `deleted`. After `{ reset: true }` it starts
    * over. Otherwise it is like `watch`.
    */
   watchGroup(

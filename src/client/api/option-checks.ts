@@ -4,8 +4,10 @@
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
+import type { Codec } from '../datatypes/codecs.ts';
 import type { ConnectOptions } from './connect.ts';
 import type {
+  GetOptions,
   PutOptions,
   RangeOptions,
   ScanOptions,
@@ -62,7 +64,9 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
 /** Of all operations: one that an operation does not use does no harm. */
 const OF_OPERATIONS: Readonly<
   Record<
-    keyof (UpdateOptions & WriteOptions & ScanOptions & RangeOptions) | 'merge' | 'everyMs',
+    | keyof (GetOptions & UpdateOptions & WriteOptions & ScanOptions & RangeOptions)
+    | 'merge'
+    | 'everyMs',
     Expected
   >
 > = {
@@ -74,6 +78,7 @@ const OF_OPERATIONS: Readonly<
   lastWriteWins: FLAG,
   r: CHECKED_WHERE_USED,
   degraded: FLAG,
+  typed: FLAG,
   w: CHECKED_WHERE_USED,
   dw: CHECKED_WHERE_USED,
   writtenAtMs: CHECKED_WHERE_USED,
@@ -92,6 +97,16 @@ const OF_OPERATIONS: Readonly<
   partition: CHECKED_WHERE_USED,
   pageSize: CHECKED_WHERE_USED,
   everyMs: number(1, DELAY_MS_MAX),
+};
+
+/** Of operations on typed keys. Who gives one of a put's, such as `strict`, would rely on it in vain. */
+const OF_TYPED_KEYS = {
+  timeoutMs: CHECKED_WHERE_USED,
+  signal: SIGNAL,
+  scope: SCOPE,
+  r: CHECKED_WHERE_USED,
+  w: CHECKED_WHERE_USED,
+  dw: CHECKED_WHERE_USED,
 };
 
 /** Throws CoterieError BAD_ARGUMENT for unknown options and invalid values. */
@@ -114,6 +129,17 @@ const checkBy =
 
 export const checkConnectOptions = checkBy(OF_CONNECT);
 export const checkOperationOptions = checkBy(OF_OPERATIONS);
+export const checkOperateOptions = checkBy({ ...OF_TYPED_KEYS, stopsAtError: FLAG });
+export const checkHandleOptions = checkBy({
+  ...OF_TYPED_KEYS,
+  ttlMs: CHECKED_WHERE_USED,
+  renew: FLAG,
+  bigint: FLAG,
+  codec: [
+    'a codec, such as json()',
+    (value) => typeof (value as Codec<never>)?.encode === 'function',
+  ],
+});
 
 /** Throws CoterieError BAD_ARGUMENT: who asks for all sites must not get the answer of one. */
 export const checkOneSite = (options: object): void => {

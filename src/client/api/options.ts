@@ -17,7 +17,11 @@ export type ScopeOptions = {
    */
   readonly scope?: 'site' | 'all' | undefined;
 };
-export type GetOptions = SiteReadOptions & ScopeOptions;
+export type GetOptions = SiteReadOptions &
+  ScopeOptions & {
+    /** Return a set or a map in `content`, rather than fail with WRONG_TYPE. */
+    readonly typed?: boolean | undefined;
+  };
 /** Of reads that stay in the client's site: ranges and watches. */
 export type SiteReadOptions = OperationOptions & {
   /** Return only the newest sibling by the writers' clocks; default: as the key's prefix says. */
@@ -84,7 +88,23 @@ export type RangeOptions = SiteReadOptions &
   };
 export type WatchGroupOptions = SiteReadOptions & RangeBounds;
 export type DeleteRangeOptions = RangeOptions & Pick<PutOptions, 'w' | 'dw'>;
-export type UpdateOptions = PutOptions & GetOptions;
+export type UpdateOptions = PutOptions & SiteReadOptions;
+export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' | 'w' | 'dw'> & {
+  /** Replicas that must answer first. If it is given, the operation never degrades. */
+  readonly r?: number | undefined;
+  /** `false`: the commands after one that failed run all the same. */
+  readonly stopsAtError?: boolean | undefined;
+};
+/** Of each operation on a counter, a set or a map. */
+export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
+  /**
+   * A change gives the key this lifetime, ms, unless it has one. `Infinity`: a change takes the
+   * expiry away, whatever the key's prefix says.
+   */
+  readonly ttlMs?: number | undefined;
+  /** Each change starts `ttlMs` anew. */
+  readonly renew?: boolean | undefined;
+};
 /** Merges two or more siblings, in no particular order, into one value. */
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;
 /** Makes the next value. */

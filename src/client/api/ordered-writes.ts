@@ -87,7 +87,8 @@ export class OrderedWrites {
     while (queue.length > 0) {
       const batch = queue.splice(0);
       try {
-        const read = await this.#reader.readFirst(key, { ...batch.at(-1)!.timed, ...READ_NEWEST });
+        const options = { ...batch.at(-1)!.timed, ...READ_NEWEST, typed: true };
+        const read = await this.#reader.readFirst(key, options);
         await this.#writeAfter(read, key, batch);
       } catch (error) {
         for (const { reject } of batch) reject(error);
@@ -99,7 +100,7 @@ export class OrderedWrites {
   async #writeAfter(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {
     const nowMs = this.#writer.nowMs();
     const firstMs = lastWriteMs(read, nowMs) + 1;
-    let isFound = read.values.length > 0;
+    let isFound = read.state === 'found';
     const results = batch.map(async ({ write, timed }, index) => {
       const wasFound = isFound;
       isFound = write.type === 'put';

@@ -134,7 +134,7 @@ export class Ranges {
           row = rowOf(sent.sort, page, await this.#readAgain(key, options));
         }
         goOnAt(sent === page.rows.at(-1) ? page.next : boundAfter(range, sent.sort));
-        if (row.values.length > 0) yield row;
+        if (row.values.length > 0 || row.content) yield row;
       }
       goOnAt(page.next);
     }
@@ -143,7 +143,10 @@ export class Ranges {
   /** In a session, a row that is behind what the client has seen is read as a get would. */
   #readAgain(key: Key, options: RangeOptions): Promise<Values> {
     return this.#executor.whole(options, (timed) =>
-      this.#reader.read(this.#reader.newGet(key, { ...timed, scope: undefined }, undefined), timed),
+      this.#reader.read(
+        this.#reader.newGet(key, { ...timed, scope: undefined, typed: true }, undefined),
+        timed,
+      ),
     );
   }
 
@@ -182,8 +185,16 @@ const isUnknown = ({ outcome }: CoterieError): boolean => outcome === 'unknown';
 const rowOf = (
   sort: string,
   { node, degraded }: RowsReply,
-  { values, context }: Pick<Values, 'values' | 'context'>,
+  { values, content, context }: Pick<Values, 'values' | 'content' | 'context'>,
 ): Row => {
-  const reply = { type: 'value', state: 'found', values, context, node, degraded } as ValueReply;
+  const reply = {
+    type: 'value',
+    state: 'found',
+    values,
+    content,
+    context,
+    node,
+    degraded,
+  } as ValueReply;
   return new Row(bytesOfString(sort), reply);
 };

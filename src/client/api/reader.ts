@@ -55,10 +55,11 @@ export class Reader {
   }
 
   /** Whether a read may be returned; if so, the session remembers it. */
-  notice(key: Key, { context, values }: Values): 'fresh' | 'stale' {
+  notice(key: Key, { context, values, content }: Values): 'fresh' | 'stale' {
     const nowMs = this.#executor.clock.monotonicMs();
-    if (this.#session?.isStale(key, context, values.length, nowMs) === true) return 'stale';
-    this.#session?.saw(key, context, values.length, nowMs);
+    const shown = content === undefined ? values.length : 1;
+    if (this.#session?.isStale(key, context, shown, nowMs) === true) return 'stale';
+    this.#session?.saw(key, context, shown, nowMs);
     return 'fresh';
   }
 

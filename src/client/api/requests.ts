@@ -12,7 +12,7 @@ export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
 /** `downTo`: how far the get may degrade, unless its options forbid it (RULES A13). */
 export const newGet = (
   key: Key,
-  { r, strict = false, degraded, scope, lastWriteWins, traceparent }: GetOptions,
+  { r, strict = false, degraded, scope, lastWriteWins, typed, traceparent }: GetOptions,
   downTo: GetRequest['degraded'],
 ) => ({
   type: 'get' as const,
@@ -22,6 +22,7 @@ export const newGet = (
   degraded: degraded === false || strict || r !== undefined ? undefined : downTo,
   scope,
   mode: modeOf(lastWriteWins),
+  typed,
   traceparent,
 });
 

@@ -63,7 +63,7 @@ export class Updater {
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
     return this.#inTurn(turn, async () => {
-      const { context } = await this.#reader.readFirst(key, options);
+      const { context } = await this.#reader.readFirst(key, { ...options, typed: true });
       return this.#writer.write(key, 'tombstone', { ...options, context });
     });
   }

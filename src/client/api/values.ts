@@ -1,17 +1,25 @@
 /** What a get returns: the siblings of a key, and the context that lets a put replace them. */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { KeyState } from '../../core/record/record.ts';
-import type { ValueReply } from '../../wire/client-messages.ts';
+import type { TypedContent, ValueReply } from '../../wire/client-messages.ts';
 import { json, text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { seenIn } from '../datatypes/mergeable.ts';
 import type { Mergeable } from '../datatypes/mergeable.ts';
+
+export const wrongType = (found: string, wanted: string): CoterieError =>
+  new CoterieError('WRONG_TYPE', `this key holds a ${found}, not ${wanted}`, { found });
 
 /** What R replicas know of a key: no value, one, or several concurrent siblings. */
 export class Values {
   readonly state: KeyState;
   /** The siblings, in no particular order; empty unless the state is `found`. */
   readonly values: readonly Uint8Array[];
+  /**
+   * Only of a counter, a set or a map. `values` then holds the counter's decimal text, or else
+   * nothing, and the methods throw CoterieError WRONG_TYPE for a set or a map.
+   */
+  declare readonly content?: TypedContent;
   /** Opaque; pass it to the put that replaces what was read here. */
   readonly context: Uint8Array;
   /** The node that answered, if it said so. */
@@ -19,9 +27,10 @@ export class Values {
   /** Fewer than R owners answered, so this may lack writes that were applied earlier. */
   readonly degraded: boolean;
 
-  constructor({ state, values, context, node, degraded }: ValueReply) {
+  constructor({ state, values, content, context, node, degraded }: ValueReply) {
     this.state = state;
     this.values = values;
+    if (content !== undefined) this.content = content;
     this.context = context;
     this.node = node;
     this.degraded = degraded === true;
@@ -33,7 +42,7 @@ export class Values {
       const message = `this key has ${this.values.length} siblings: merge them, as update() does`;
       throw new CoterieError('BAD_ARGUMENT', message, { siblings: this.values.length });
     }
-    return this.values[0];
+    return plainOf(this)[0];
   }
 
   /** Like `bytes`, decoded. Throws CoterieError BAD_ARGUMENT if it is not UTF-8 as well. */
@@ -49,12 +58,12 @@ export class Values {
 
   /** All siblings merged, as a reader of `type` sees them; an empty face if there are none. */
   as<State, Face>(type: Mergeable<State, Face, never>): Face {
-    return seenIn(type, this.values);
+    return seenIn(type, plainOf(this));
   }
 
   /** Each sibling decoded. Throws CoterieError BAD_ARGUMENT. */
   decoded<T>(codec: Codec<T>): readonly T[] {
-    return this.values.map((value) => codec.decode(value));
+    return plainOf(this).map((value) => codec.decode(value));
   }
 
   /** Each sibling parsed. Throws CoterieError BAD_ARGUMENT if one is not JSON. */
@@ -62,3 +71,8 @@ export class Values {
     return this.decoded(json<T>());
   }
 }
+
+const plainOf = ({ values, content }: Values): readonly Uint8Array[] => {
+  if (content !== undefined && values.length === 0) throw wrongType(content.type, 'a plain value');
+  return values;
+};

@@ -7,7 +7,7 @@ import { getMachine } from '../../../actors/get.ts';
 import type { GetEvent, GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
-import { decodeRecord } from '../../core/record/record-bytes.ts';
+import { decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { UNLIMITED, keyStateOf, sameRecord, shownValues } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { chartOf } from '../../host/chart.ts';
@@ -67,6 +67,8 @@ export const readFromReplicas = (
       const call = parts.ask(node, { type: 'replica-get', key, want }, (answer) => {
         const reply = answer.type === 'replied' ? answer.reply : undefined;
         if (reply?.type !== 'replica-is') return refused(node);
+        // Only a node can read a typed key.
+        if (reply.record && isTypedForm(reply.record)) finish(undefined);
         const record = recordOf(reply);
         if (record === 'malformed') return refused(node);
         answers.set(node, { context: reply.context, record });

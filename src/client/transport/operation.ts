@@ -10,7 +10,7 @@
  *
  * A retry repeats the put id and the time of writing, so it never makes a sibling (A7). After one
  * try of unknown outcome the operation ends applied or unknown, never refused. While a try is still
- * open, the failure of another ends nothing.
+ * open, the failure of another ends nothing. What has no put id is retried only after a refusal.
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorDetails } from '../../core/base/errors.ts';
@@ -42,10 +42,12 @@ export type OperationPlan = {
   readonly quorumRetriesMax: number;
   /** Never retry after a try that was sent has ended, even by a broken connection. */
   readonly tries?: 'one';
+  /** No node would recognise a repeat: never retry after a try of unknown outcome. */
+  readonly isUnrepeatable?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** How a try before this operation failed. */
   readonly earlier?: CoterieError | undefined;
-  /** Set for a get or put of one key, so that an owner of it can be asked. */
+  /** Set for a request about one key, so that an owner of it can be asked. */
   readonly key?: Key;
   /** Gets each answer to a request for many keys. */
   readonly part?: (part: PartReply) => void;
@@ -249,6 +251,7 @@ class Operation {
       return;
     }
     this.#endTries('unwanted');
+    if (this.#plan.isUnrepeatable && this.#unknown) return this.#fail(this.#unknown);
     if (ending.type === 'full') return this.#crowded(ending.waiting);
     if (ending.type === 'replied') return this.#failed(error!);
     if (error !== undefined && this.#plan.tries === 'one') return this.#fail(error);

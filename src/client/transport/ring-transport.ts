@@ -2,8 +2,8 @@
  * A transport that knows the owners of a key (paper § 6.4). It keeps the ring and connections to
  * the nodes, and sends puts to the owner that answered the last read of the key, or to any other.
  * Gets go to an owner, which coordinates them; or this transport coordinates them itself and reads
- * from R owners, with a budgeted hedge. Everything else goes through one node, over the socket
- * transport.
+ * from R owners, with a budgeted hedge. An operation on a typed key goes to the first owner in reach,
+ * which applies it. Everything else goes through one node, over the socket transport.
  *
  * In a large cluster it connects to an owner when a key needs one, and closes what it does not use.
  *
@@ -21,8 +21,10 @@ import type {
   FinalReply,
   GetRequest,
   HandledRequest,
+  OperateRequest,
   PartReply,
   PutRequest,
+  RingNode,
   RingReply,
 } from '../../wire/client-messages.ts';
 import { readFromReplicas } from './client-read.ts';
@@ -120,8 +122,13 @@ export class RingTransport implements Transport {
     const owners = all.filter((node) => this.#canAsk(node) && !silent?.includes(node));
     if (owners.length < all.length) this.#connectFor(all, owners.length);
     // The request may have to wait there, so it is not built yet: it counts as sent once it is.
-    if (owners.length === 0) return this.#servers.request(build, ended, part, key, silent);
-    const request = build() as GetRequest | PutRequest;
+    const buildHere = (): HandledRequest => {
+      const request = build();
+      if (request.type === 'operate') this.#connectToFirstOwner(request.key);
+      return request;
+    };
+    if (owners.length === 0) return this.#servers.request(buildHere, ended, part, key, silent);
+    const request = buildHere() as GetRequest | PutRequest | OperateRequest;
     // Only nodes ask other sites.
     const isHere = this.#options.gets === 'client' && request.scope !== 'all';
     return request.type === 'get' && isHere && silent === undefined
@@ -182,15 +189,15 @@ export class RingTransport implements Transport {
   }
 
   #toOwner(
-    request: GetRequest | PutRequest,
+    request: GetRequest | PutRequest | OperateRequest,
     owners: readonly NodeId[],
     ended: (ending: Ending) => void,
   ): Call {
     const { key, type } = request;
     // Puts go where the key was last read; reads of a key spread over its owners.
-    const fastest = type === 'put' ? this.#fastest.get(key) : undefined;
-    const chosen =
-      fastest !== undefined && owners.includes(fastest) ? fastest : this.#rotated(owners)[0]!;
+    const best =
+      type === 'put' ? this.#fastest.get(key) : type === 'operate' ? owners[0] : undefined;
+    const chosen = best !== undefined && owners.includes(best) ? best : this.#rotated(owners)[0]!;
     const { address } = this.#peers.get(chosen)!;
     const open = this.#opened(ended);
     const call = this.#ask(chosen, request, (answer) => {
@@ -266,10 +273,15 @@ export class RingTransport implements Transport {
 
   /** Empty while no ring is known, or if the node that this client talks to is always an owner. */
   #ownersOf(key: Key): readonly NodeId[] {
-    if (this.#ring === undefined || (this.#peers.size === 0 && !this.#isLarge())) return [];
+    if (this.#peers.size === 0 && !this.#isLarge()) return [];
+    return this.#ringNodesOf(key).map(({ id }) => id);
+  }
+
+  #ringNodesOf(key: Key): readonly RingNode[] {
+    if (this.#ring === undefined) return [];
     const { partitions, owners, nodes } = this.#ring;
     const partition = partitionOf(this.#options.md5(bytesOfKey(groupOf(key))), partitions);
-    return (owners[partition] ?? []).map((place) => nodes[place]!.id);
+    return (owners[partition] ?? []).map((place) => nodes[place]!);
   }
 
   /** Some prefixes have defaults that only the nodes know. */
@@ -342,6 +354,14 @@ export class RingTransport implements Transport {
       const { address, health } = this.#ring!.nodes.find(({ id }) => id === node)!;
       if (address !== '' && health !== 'down') return this.#connect(node, address);
     }
+  }
+
+  /** Any other node would pass the operation on, even where every node is an owner. */
+  #connectToFirstOwner(key: Key): void {
+    const first = this.#ringNodesOf(key).find(
+      ({ address, health }) => address && health !== 'down',
+    );
+    if (first && !this.#peers.has(first.id)) this.#connect(first.id, first.address);
   }
 
   /** Closes the connections that were not used for as long as a ring is kept. */

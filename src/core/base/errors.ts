@@ -33,6 +33,8 @@ export const ERROR_KINDS = {
   FORBIDDEN: refused,
   CONDITION_NOT_MET: refused,
   WRONG_TYPE: refused,
+  NOT_AN_INTEGER: refused,
+  OVERFLOW: refused,
   INSUFFICIENT_STORAGE: refusedForNow,
   OVERLOADED: refusedForNow,
   NOT_READY: refusedForNow,

@@ -178,24 +178,25 @@ const many = (parts: ClientHandlerParts, { requests }: ManyRequest, answer: Answ
 
 const valueReply = (
   { self, replica, router, clocks }: ClientHandlerParts,
-  { key, mode = router.readingModeOf(key) }: GetRequest,
+  { key, mode = router.readingModeOf(key), typed }: GetRequest,
   reply: GetReply,
 ): ValueReply | FailedReply => {
   if (reply.type === 'failed') return reply;
   const { fastest } = reply;
   const { record } = reply;
   const { values, content } = shownOf(record, mode, clocks.nowMs());
-  if (content !== undefined && content.type !== 'counter') {
+  if (content !== undefined && content.type !== 'counter' && typed !== true) {
     const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
     return failed('WRONG_TYPE', message, { found: content.type });
   }
-  const value: ValueReply = {
+  const plain: ValueReply = {
     type: 'value',
     state: keyStateOf(record, values),
     values,
     context: replica.readerContext(key, record, fastest),
     node: self,
   };
+  const value: ValueReply = content === undefined ? plain : { ...plain, state: 'found', content };
   return reply.degraded === true ? { ...value, degraded: true } : value;
 };
 
@@ -208,10 +209,12 @@ const rowsReply = (
   const nowMs = clocks.nowMs();
   const rows: RowsReply['rows'][number][] = [];
   for (const { sort, record } of page.rows) {
-    const { values } = shownOf(record, mode, nowMs);
-    if (values.length === 0) continue;
+    const { values, content } = shownOf(record, mode, nowMs);
+    if (values.length === 0 && content === undefined) continue;
     const context = replica.readerContext(rowKey(group, sort), record, page.fastest);
-    rows.push({ sort, values, context });
+    rows.push(
+      content === undefined ? { sort, values, context } : { sort, values, content, context },
+    );
   }
   const reply = { type: 'rows', rows, next: page.next, node: self } as const;
   return page.degraded ? { ...reply, degraded: true } : reply;
@@ -227,7 +230,9 @@ const replicaGet = (
     if (reply.type !== 'answer') return answer(failed('NOT_READY', 'this replica cannot answer'));
     const { role, record: held } = reply;
     if (held !== undefined && isTypedForm(held)) {
-      return answer(failed('NOT_READY', 'only a node can read a typed key'));
+      // Only its format, which no client can misread. After NOT_READY they would leave this node.
+      const context = replica.readerContext(key, EMPTY_RECORD, self);
+      return answer({ type: 'replica-is', role, record: held.slice(0, 1), context });
     }
     // The client may show it at once, so expired values are left out.
     const bytes = held && asAnswer(held, want, clocks.nowMs());

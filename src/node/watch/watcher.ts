@@ -5,9 +5,9 @@
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
-import { shownOf } from '../../core/datatypes/record-state.ts';
-import { keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
-import type { Mint, RecordOfKey } from '../../core/record/record.ts';
+import { shownOf, showsValue } from '../../core/datatypes/record-state.ts';
+import { hasTyped, keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
+import type { Mint, RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { WatchRead } from '../../wire/watch-messages.ts';
@@ -199,11 +199,18 @@ export class Watcher implements Listener, WatcherPorts {
     const record = withoutExpired(row.record, nowMs);
     this.#changed.delete(key);
     this.#noteExpiries(key, record, nowMs);
-    const shown = shownSiblings(record, this.#mode);
+    const shown = this.#siblingsShown(record, nowMs);
     if (!this.#watched.isNews(record, shown, isListing)) return undefined;
-    const { values } = shownOf(record, this.#mode, nowMs);
+    const { values, content } = shownOf(record, this.#mode, nowMs);
     const sort = isRowKey(key) ? sortOf(key) : '';
+    if (content !== undefined) return { sort, state: 'found', values, content, context };
     return { sort, state: keyStateOf(record, values), values, context };
+  }
+
+  /** A typed key shows the merge of all its siblings, which stay when it is deleted or expires. */
+  #siblingsShown(record: RecordOfKey, nowMs: number): readonly Sibling[] {
+    if (!hasTyped(record)) return shownSiblings(record, this.#mode);
+    return showsValue(record, this.#mode, nowMs) ? shownSiblings(record, 'causal') : [];
   }
 
   #noteExpiries(key: Key, { siblings }: RecordOfKey, nowMs: number): void {

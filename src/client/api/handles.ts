@@ -1,0 +1,262 @@
+/**
+ * Handles of the counters, sets and maps that the nodes keep. A handle holds only a key and options;
+ * each of its methods is one operation.
+ *
+ *   const online = db.setOf('online', { ttlMs: 60_000, renew: true });
+ *   await online.add('alice', 'bob');
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { TypedContent } from '../../wire/client-messages.ts';
+import { contentOfResult } from '../../wire/operation-codec.ts';
+import { text } from '../datatypes/codecs.ts';
+import type { Codec } from '../datatypes/codecs.ts';
+import type { Executor } from './executor.ts';
+import { bytesOfPart, keyOf } from './inputs.ts';
+import type { KeyInput, KeyPart } from './inputs.ts';
+import { checkedInteger, operate, succeeded } from './operate.ts';
+import type { CommandInput, Result } from './operate.ts';
+import { checkHandleOptions } from './option-checks.ts';
+import type { HandleOptions, OperateOptions, SiteReadOptions } from './options.ts';
+import { timesOf } from './requests.ts';
+import { wrongType } from './values.ts';
+import type { Values } from './values.ts';
+import { mapped } from './watch-loop.ts';
+import { watchKey } from './watches.ts';
+
+/** The type of the result of an increment by `By`. */
+export type Total<By> = By extends bigint ? bigint : number;
+
+type AllOptions<Item> = HandleOptions & {
+  readonly codec?: Codec<Item> | undefined;
+  readonly bigint?: boolean | undefined;
+};
+
+/** The codec `text` would make text of anything, such as an array that was meant to be spread. */
+const ONLY_TEXT: Codec<string> = {
+  encode: (item) => bytesOfPart(item, 'a member or a value without a codec'),
+  decode: text.decode,
+};
+
+/** What all three have. `Whole` is the content of the key, and `Item` a member or a field's value. */
+abstract class Handle<Whole, Item> {
+  readonly #executor: Executor;
+  readonly #key: Key;
+  readonly #options: OperateOptions;
+  /** What follows each change. */
+  readonly #expiry: readonly CommandInput[];
+  protected readonly codec: Codec<Item>;
+  protected readonly isBig: boolean;
+
+  /** Throws CoterieError for a wrong key or option. */
+  constructor(executor: Executor, key: KeyInput, given: AllOptions<Item>) {
+    checkHandleOptions(given);
+    const { ttlMs, renew = false, codec, bigint = false, ...options } = given;
+    if (renew && ttlMs === undefined) throw new CoterieError('BAD_ARGUMENT', 'renew needs ttlMs');
+    this.#executor = executor;
+    this.#key = keyOf(key);
+    this.#options = options;
+    this.#expiry = ttlMs === undefined ? [] : expiring(ttlMs, renew);
+    this.codec = codec ?? (ONLY_TEXT as Codec<unknown> as Codec<Item>);
+    this.isBig = bigint;
+  }
+
+  /** Yields what `read` would: the present content, and then newer ones, as `Client.watch` does. */
+  watch(options: SiteReadOptions = {}): AsyncGenerator<Whole, void, void> {
+    const { r, timeoutMs, signal } = this.#options;
+    const all = { r, timeoutMs, signal, ...options, lastWriteWins: true };
+    return mapped(watchKey(this.#executor, this.#key, all), (state) => this.wholeOf(state));
+  }
+
+  /** Deletes the key, whatever its type. Resolves to whether there was one. */
+  async clear(): Promise<boolean> {
+    return (await this.#run([['del']])) === 1n;
+  }
+
+  /** Lets the key expire in `ttlMs`; with `Infinity`, never. Resolves to whether there is a key. */
+  async expire(ttlMs: number): Promise<boolean> {
+    return (await this.#run(expiring(ttlMs, true))) === 1n;
+  }
+
+  /** The time until the key expires: `Infinity` if it never does, undefined if there is no key. */
+  async ttlMs(): Promise<number | undefined> {
+    const ms = Number(await this.ask(['pttl']));
+    return ms >= 0 ? ms : ms === -1 ? Infinity : undefined;
+  }
+
+  /** Throws CoterieError WRONG_TYPE. */
+  protected abstract wholeOf(state: Shown): Whole;
+
+  protected ask(command: CommandInput): Promise<Result> {
+    return this.#run([command], true);
+  }
+
+  protected change(command: CommandInput): Promise<Result> {
+    return this.#run([command, ...this.#expiry]);
+  }
+
+  /** Changes with `name`, and counts what was added or removed. Without arguments it sends nothing. */
+  protected async count(name: string, args: readonly Uint8Array[]): Promise<number> {
+    return args.length === 0 ? 0 : Number(await this.change([name, ...args]));
+  }
+
+  protected async readWith(name: string): Promise<Whole> {
+    return this.wholeOf({ values: [], content: contentOfResult(await this.ask([name])) });
+  }
+
+  /** The result of the first command. The others only set the expiry, which cannot fail. */
+  async #run(commands: readonly CommandInput[], isRead = false): Promise<Result> {
+    const { results } = await operate(this.#executor, this.#key, commands, this.#options, isRead);
+    return succeeded(results[0]!);
+  }
+}
+
+type Shown = Pick<Values, 'values' | 'content'>;
+
+/** Any time will do that PERSIST can then take away. */
+const A_DAY_MS = 86_400_000;
+
+/** Throws CoterieError BAD_ARGUMENT. A prefix's time-to-live spares only a key that lost its expiry. */
+const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
+  timesOf({ ttlMs }, 0);
+  if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
+  return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];
+};
+
+/** The content if it is of `type`, or undefined if there is no key. Throws WRONG_TYPE. */
+const contentAs = <Type extends TypedContent['type']>(
+  type: Type,
+  { values, content }: Shown,
+): Extract<TypedContent, { readonly type: Type }> | undefined => {
+  const found = content?.type ?? (values.length > 0 ? 'plain value' : type);
+  if (found !== type) throw wrongType(found, `a ${type}`);
+  return content as Extract<TypedContent, { readonly type: Type }> | undefined;
+};
+
+/** Never rounds. `outcome` is that of the error if it would have to. */
+const totalOf = (total: bigint, isBig: boolean, outcome: 'refused' | 'unknown'): unknown => {
+  if (isBig) return total;
+  if (Number.isSafeInteger(Number(total))) return Number(total);
+  const message = `the counter is now ${total}, which a number cannot hold: use bigints`;
+  throw new CoterieError('OVERFLOW', message, { outcome, total: String(total) });
+};
+
+/** A signed integer of 64 bits, to which concurrent increments add up; made by `db.counterOf`. */
+export class CounterHandle<N extends number | bigint = number> extends Handle<N, string> {
+  /** 0 if there is no key. */
+  async read(): Promise<N> {
+    const value = (await this.ask(['get'])) as Uint8Array | null;
+    return this.wholeOf({ values: value === null ? [] : [value] });
+  }
+
+  /** Resolves to the new total. */
+  async increment(by: number | bigint = 1): Promise<N> {
+    const total = await this.change(['incrby', checkedInteger(by)]);
+    return totalOf(total as bigint, this.isBig, 'unknown') as N;
+  }
+
+  /** Replaces a key of any type, and keeps its expiry. Concurrent increments are added. */
+  async set(total: number | bigint): Promise<void> {
+    await this.change(['set', checkedInteger(total), 'keepttl']);
+  }
+
+  protected wholeOf(state: Shown): N {
+    const [value] = state.values;
+    if (value === undefined) contentAs('counter', state);
+    const digits = value === undefined ? '0' : String.fromCharCode(...value.subarray(0, 32));
+    if (!/^(0|-?[1-9]\d{0,29})$/.test(digits)) {
+      throw new CoterieError('NOT_AN_INTEGER', 'value is not an integer');
+    }
+    return totalOf(BigInt(digits), this.isBig, 'refused') as N;
+  }
+}
+
+/** A set in which an add beats a concurrent delete; made by `db.setOf`. */
+export class SetHandle<T = string> extends Handle<T[], T> {
+  /** The members, in no order. */
+  read(): Promise<T[]> {
+    return this.readWith('smembers');
+  }
+
+  async size(): Promise<number> {
+    return Number(await this.ask(['scard']));
+  }
+
+  async has(member: T): Promise<boolean> {
+    return (await this.ask(['sismember', this.codec.encode(member)])) === 1n;
+  }
+
+  /** Resolves to how many were new. */
+  async add(...members: T[]): Promise<number> {
+    return this.count('sadd', this.#encoded(members));
+  }
+
+  /** Resolves to how many there were. */
+  async delete(...members: T[]): Promise<number> {
+    return this.count('srem', this.#encoded(members));
+  }
+
+  #encoded(members: readonly T[]): readonly Uint8Array[] {
+    return members.map((member) => this.codec.encode(member));
+  }
+
+  protected wholeOf(state: Shown): T[] {
+    return contentAs('set', state)?.members.map((member) => this.codec.decode(member)) ?? [];
+  }
+}
+
+const fieldOf = (field: KeyPart): Uint8Array => bytesOfPart(field, 'a field');
+
+/** A map in which the later value of a field wins, and beats a concurrent delete; made by `db.mapOf`. */
+export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
+  /** All fields, in no order. */
+  read(): Promise<Map<string, T>> {
+    return this.readWith('hgetall');
+  }
+
+  async size(): Promise<number> {
+    return Number(await this.ask(['hlen']));
+  }
+
+  async has(field: KeyPart): Promise<boolean> {
+    return (await this.ask(['hexists', fieldOf(field)])) === 1n;
+  }
+
+  async get(field: KeyPart): Promise<T | undefined> {
+    const value = (await this.ask(['hget', fieldOf(field)])) as Uint8Array | null;
+    return value === null ? undefined : this.codec.decode(value);
+  }
+
+  /** Resolves to whether the field was new. */
+  async set(field: KeyPart, value: T): Promise<boolean> {
+    return (await this.setAll([[field, value]])) === 1;
+  }
+
+  /** Sets these fields at once, and leaves the others. Resolves to how many were new. */
+  async setAll(
+    fields: Iterable<readonly [KeyPart, T]> | Readonly<Record<string, T>>,
+  ): Promise<number> {
+    const pairs = Symbol.iterator in fields ? [...fields] : Object.entries(fields);
+    const args = pairs.flatMap(([field, value]) => [fieldOf(field), this.codec.encode(value)]);
+    return this.count('hset', args);
+  }
+
+  /** Resolves to how many there were. */
+  async delete(...fields: KeyPart[]): Promise<number> {
+    return this.count('hdel', fields.map(fieldOf));
+  }
+
+  /** Treats the field as a counter, in decimal text. Resolves to the new total. */
+  async increment<By extends number | bigint = number>(
+    field: KeyPart,
+    by: By = 1 as By,
+  ): Promise<Total<By>> {
+    const total = await this.change(['hincrby', fieldOf(field), checkedInteger(by)]);
+    return totalOf(total as bigint, typeof by === 'bigint', 'unknown') as Total<By>;
+  }
+
+  protected wholeOf(state: Shown): Map<string, T> {
+    const fields = contentAs('map', state)?.fields ?? [];
+    return new Map(fields.map(([name, value]) => [text.decode(name), this.codec.decode(value)]));
+  }
+}
