@@ -27,6 +27,8 @@ const STEPS: Readonly<Record<string, readonly string[]>> = {
     'esbuild dist/src/client/browser.js --bundle --minify --format=esm --target=es2022' +
       ' --alias:xstate=./dist/src/client/small-xstate.js --log-level=warning' +
       ' --outfile=dist/client/coterie.js',
+    // It takes another twentieth off the gzipped size.
+    'terser dist/client/coterie.js --module --compress passes=2 --mangle -o dist/client/coterie.js',
   ],
   /** Tests and benchmarks, compiled without checking their types. */
   tests: ['tsc -p test'],
