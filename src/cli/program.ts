@@ -18,6 +18,10 @@ const HOMES: readonly Home[] = [
     names: ['get', 'put', 'delete', 'scan'],
     load: async () => (await import('./data/data.ts')).addDataCommands,
   },
+  {
+    names: ['increment', 'set', 'map'],
+    load: async () => (await import('./data/typed-keys.ts')).addTypedKeyCommands,
+  },
   { names: ['range'], load: async () => (await import('./data/range.ts')).addRangeCommand },
   { names: ['watch'], load: async () => (await import('./data/watch.ts')).addWatchCommand },
   { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },

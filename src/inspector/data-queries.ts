@@ -6,8 +6,10 @@ import { sortKeyParts } from '../client/datatypes/sort-keys.ts';
 import { byteString, bytesOfString, showBytes } from '../core/base/ids.ts';
 import { unescapeKey } from '../core/base/key-text.ts';
 import { boundAfter } from '../core/base/sort-range.ts';
+import { summaryOfContent } from '../core/datatypes/summary.ts';
+import type { TypedContent } from '../wire/client-messages.ts';
 import { badArgument } from '../wire/fields.ts';
-import { FOUND_MAX, PAGE_ROWS, VALUE_BYTES_MAX } from './data/data-messages.ts';
+import { ENTRIES_MAX, FOUND_MAX, PAGE_ROWS, VALUE_BYTES_MAX } from './data/data-messages.ts';
 import type {
   DataQuery,
   KeyName,
@@ -29,6 +31,7 @@ export type QueryRun<Result> = {
 type Query<Type> = Extract<DataQuery, { readonly type: Type }>;
 
 const PREVIEW_BYTES = 80;
+const PREVIEW_ENTRIES = 5;
 /** The siblings of a key share it. */
 const KEY_RESULT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 
@@ -95,7 +98,7 @@ export const followRows = async (
         rows = new Map();
         isComplete = false;
       } else if (change.caughtUp) isComplete = true;
-      else if (change.values.length === 0) rows.delete(byteString(change.sort));
+      else if (change.state !== 'found') rows.delete(byteString(change.sort));
       else rows.set(byteString(change.sort), summaryOf(change, values));
       if (rows.size > 2 * PAGE_ROWS) break;
       if (!isComplete) continue;
@@ -111,12 +114,43 @@ const inOrder = (rows: ReadonlyMap<string, RowSummary>, reverse: boolean): RowSu
   return reverse ? sorted.toReversed() : sorted;
 };
 
-const summaryOf = ({ sort, values: siblings }: Row, values: 'shown' | 'hidden'): RowSummary => ({
-  sort: showBytes(sort),
-  label: labelOf(sort),
-  sizes: siblings.map(({ length }) => length),
-  text: values === 'shown' ? previewOf(siblings[0]!) : undefined,
-});
+const summaryOf = (row: Row, values: 'shown' | 'hidden'): RowSummary => {
+  const { sort, values: siblings, content } = row;
+  const name = { sort: showBytes(sort), label: labelOf(sort) };
+  if (content === undefined) {
+    const text = values === 'shown' ? previewOf(siblings[0]!) : undefined;
+    return { ...name, sizes: siblings.map(({ length }) => length), text };
+  }
+  const { typed, sizes, entries, more } = typedResultOf(content, values, PREVIEW_ENTRIES);
+  const texts = entries?.map((entry) => entry.join('=')).concat(more > 0 ? '…' : []);
+  return { ...name, typed, sizes, text: texts?.join(', ') };
+};
+
+const typedResultOf = (content: TypedContent, values: 'shown' | 'hidden', most: number) => {
+  const all = entriesOf(content);
+  const bytes = all.flat().reduce((sum, { length }) => sum + length, 0);
+  return {
+    typed: summaryOfContent(content),
+    sizes: [bytes],
+    entries: values === 'shown' ? firstOf(all, most) : undefined,
+    more: Math.max(0, all.length - most),
+  };
+};
+
+type Entries = readonly (readonly Uint8Array[])[];
+
+const entriesOf = (content: TypedContent): Entries => {
+  if (content.type === 'counter') return [[bytesOfString(String(content.value))]];
+  return content.type === 'set' ? content.members.map((member) => [member]) : content.fields;
+};
+
+/** Sorted, so that they keep their places while the key changes. */
+const firstOf = (entries: Entries, most: number): readonly (readonly string[])[] =>
+  entries
+    .map((entry) => ({ name: byteString(entry[0]!.subarray(0, PREVIEW_BYTES)), entry }))
+    .toSorted((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)))
+    .slice(0, most)
+    .map(({ entry }) => entry.map(previewOf));
 
 /** Quotes stay as they are, since JSON is full of them. */
 const previewOf = (value: Uint8Array): string =>
@@ -140,12 +174,16 @@ const labelOf = (sort: Uint8Array): string | undefined => {
 };
 
 export const keyResultOf = (key: KeyInput, seen: Values, values: 'shown' | 'hidden'): KeyResult => {
-  const share = Math.min(VALUE_BYTES_MAX, Math.floor(KEY_RESULT_BYTES_MAX / seen.values.length));
-  return {
+  const about = {
     label: Array.isArray(key) ? labelOf(key[1]) : undefined,
     state: seen.state,
     context: base64Of(seen.context),
     degraded: seen.degraded,
+  };
+  if (seen.content) return { ...about, ...typedResultOf(seen.content, values, ENTRIES_MAX) };
+  const share = Math.min(VALUE_BYTES_MAX, Math.floor(KEY_RESULT_BYTES_MAX / seen.values.length));
+  return {
+    ...about,
     sizes: seen.values.map(({ length }) => length),
     values:
       values === 'shown' ? seen.values.map((each) => base64Of(each.subarray(0, share))) : undefined,

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { clientOver } from '../../src/client/direct-transport.ts';
 import { LifeClock } from '../../src/sim/runtime/clock.ts';
-import { HASTY_LOG, World } from '../../src/sim/world/world.ts';
+import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
 import { clusterOf as worldOf } from '../sim/cluster.ts';
 

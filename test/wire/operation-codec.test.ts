@@ -1,7 +1,7 @@
 /** Operations, their results and the content of typed keys in the client protocol. */
 import * as assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeCbor, encodeCbor } from '../../src/wire/cbor.ts';
 import { decodeServerReply, encodeServerReply } from '../../src/wire/reply-codec.ts';
 import { decodeClientRequest } from '../../src/wire/request-decoder.ts';

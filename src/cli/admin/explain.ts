@@ -212,10 +212,10 @@ const requestsText = (found: readonly Explained[]): string => {
 
 const siblingsText = (siblings: NonNullable<Explained['record']>['siblings']): string =>
   siblings
-    .map(
-      ({ actor, n, kind, bytes }) =>
-        `${kind === 'value' ? `${bytes} B` : kind} by ${dotText({ actor, n })}`,
-    )
+    .map(({ actor, n, kind, bytes, typed }) => {
+      const what = typed === undefined ? `${bytes} B` : `${typed} in ${bytes} B`;
+      return `${kind === 'value' ? what : kind} by ${dotText({ actor, n })}`;
+    })
     .join(', ');
 
 const dotText = ({ actor, n }: { readonly actor: string; readonly n: number }): string =>

@@ -17,6 +17,9 @@ const PHRASES: Readonly<Record<string, string>> = {
   'did sync': 'asking for a flush to disk',
   'sent sync': 'asked for a flush to disk on',
   'sent forward': 'forwarded to',
+  'did operate': 'queued here with the other operations on this key',
+  'sent operate': 'handed to the node that applies it:',
+  'event operation.answered': 'the operation has an outcome',
   'sent ask site': 'asked for the quorum of its site:',
   'event site.answered': 'a site reached its quorum',
   'did reply': 'replying to the client',
@@ -32,8 +35,14 @@ const PHRASES: Readonly<Record<string, string>> = {
   'ended done': 'finished',
 };
 
-const phraseOf = ({ type, what, peer }: InspectionRecord): string => {
-  const phrase = PHRASES[`${type} ${what}`];
+/** Where a machine means something else by the same name. */
+const OWN_PHRASES: Readonly<Record<string, string>> = {
+  'operation state awaiting': 'waiting for it to be applied and replicated',
+};
+
+const phraseOf = ({ actor, type, what, peer }: InspectionRecord): string => {
+  const step = `${type} ${what}`;
+  const phrase = OWN_PHRASES[`${actor.split(' ')[0]} ${step}`] ?? PHRASES[step];
   if (phrase !== undefined) return peer === undefined ? phrase : `${phrase} ${peer}`;
   if (type === 'born') return `started ${what}`;
   if (type === 'heard') return `received ${what} from ${peer}`;

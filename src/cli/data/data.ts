@@ -20,6 +20,7 @@ import {
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
+import { collectionAsJson, collectionAsLines, collectionOf } from './content-text.ts';
 
 type DataFlags = KeyFlags & {
   readonly url?: string;
@@ -52,7 +53,7 @@ const DEFAULT_URL = 'ws://127.0.0.1:7400';
 export const addDataCommands = (program: Command): void => {
   withConnection(program.command('get').argument('<key>'), 'get cart:alice --json')
     .description(
-      'print the value of a key, or all its concurrent values (siblings); exit 1 if there is none',
+      'print the value of a key, its concurrent values (siblings), or a set or map; exit 1 if there is none',
     )
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
@@ -187,7 +188,7 @@ const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
   }
 };
 
-const scopeOption = (): Option =>
+export const scopeOption = (): Option =>
   new Option(
     '--scope <scope>',
     'site: the quorum is needed in the site of the asked node (default); all: in every site',
@@ -247,17 +248,18 @@ const readKey = async (client: Client, text: string, flags: DataFlags): Promise<
     strict: flags.strict,
     scope: flags.scope,
     degraded: flags.degraded,
+    typed: true,
   };
   const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
   if (printed === undefined) return client.get(keyOrRowFrom(text, flags), options);
   if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
   const read = await client.get(typed, options);
   const other = await client.get(printed, options).catch((error: unknown) => {
-    if (read.values.length > 0 || (error as CoterieError).code === 'FORBIDDEN') return undefined;
+    if (read.state === 'found' || (error as CoterieError).code === 'FORBIDDEN') return undefined;
     throw error;
   });
-  if (other === undefined || other.values.length === 0) return read;
-  if (read.values.length > 0) {
+  if (other === undefined || other.state !== 'found') return read;
+  if (read.state === 'found') {
     note(takenAsTyped(text));
     return read;
   }
@@ -271,13 +273,29 @@ export const valuesAsJson = (read: Values): object => {
   const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
   const values = encoding === undefined ? texts : read.values.map(base64);
   const degraded = read.degraded ? true : undefined;
-  return { values, encoding, state: read.state, context: base64(read.context), degraded };
+  const { state, content } = read;
+  const collection = collectionOf(read);
+  const typed = { type: content?.type, ...(collection && collectionAsJson(collection)) };
+  return { values, encoding, ...typed, state, context: base64(read.context), degraded };
 };
 
 const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
-  const key = flags.sort === undefined ? text : `${text} --sort ${flags.sort}`;
   if (flags.raw === true && flags.json === true) throw usage('give --raw or --json, not both');
-  const read = await readKey(client, text, flags);
+  printRead(text, await readKey(client, text, flags), flags);
+};
+
+/** Prints what a get of the key `text` returned. Throws a CommandFailure if that is nothing. */
+export const printRead = (
+  text: string,
+  read: Values,
+  flags: Pick<DataFlags, 'sort' | 'raw' | 'json'>,
+): void => {
+  const key = flags.sort === undefined ? text : `${text} --sort ${flags.sort}`;
+  const collection = collectionOf(read);
+  if (flags.raw === true && collection !== undefined) {
+    const message = `${key} is a ${collection.type}, and --raw prints one value: use --json`;
+    throw new CommandFailure(message, EXIT.refused);
+  }
   if (read.degraded)
     note('degraded: too few owners of this key answered, so newer writes may be missing');
   if (flags.raw === true && read.values.length > 1) {
@@ -288,6 +306,7 @@ const get = async (client: Client, text: string, flags: DataFlags): Promise<void
     );
   }
   if (flags.json === true) print(valuesAsJson(read));
+  else if (collection !== undefined) process.stdout.write(collectionAsLines(collection));
   else {
     for (const value of read.values) {
       writeValue(value);
@@ -297,7 +316,7 @@ const get = async (client: Client, text: string, flags: DataFlags): Promise<void
       process.stderr.write(`${read.values.length} siblings: merge them and put with --context\n`);
     }
   }
-  if (read.values.length === 0) throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
+  if (read.state !== 'found') throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
 };
 
 /** One line per key: its printable form, or a JSON object. */

@@ -7,6 +7,7 @@ import { integer, usage } from '../shared/exit.ts';
 import { escapedOption, keyFrom } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { note, utf8Of } from '../shared/terminal.ts';
+import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
 import { base64, print, valuesAsJson, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 
@@ -76,13 +77,12 @@ const printRange = async (client: Client, group: string, flags: RangeFlags): Pro
   else note(`more rows may follow: --cursor ${rows.cursor}`);
 };
 
-/** A line for each sibling: the sort key, a tab and the value, both escaped. */
-export const rowAsText = ({ sort, values }: Row): string =>
-  values.map((value) => `${showBytes(sort)}\t${valueAsLine(value)}\n`).join('');
-
-/** Quotes stay as they are, so that JSON can be read. */
-export const valueAsLine = (value: Uint8Array): string =>
-  showBytes(value).replace(/\\./g, (escape) => (escape === '\\"' ? '"' : escape));
+/** A line for each sibling: the sort key, a tab and the value, both escaped. A set or a map is one line. */
+export const rowAsText = (row: Row): string => {
+  const collection = collectionOf(row);
+  const texts = collection ? [collectionAsLine(collection)] : row.values.map(valueAsLine);
+  return texts.map((text) => `${showBytes(row.sort)}\t${text}\n`).join('');
+};
 
 export const rowAsJson = (row: Row): object => {
   const text = utf8Of(row.sort);

@@ -11,6 +11,7 @@ import * as library from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { Values } from '../../client/api/values.ts';
 import { Row } from '../../client/api/ranges.ts';
+import { utf8Of } from '../shared/terminal.ts';
 import { withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
 import { showBytes } from '../../core/base/ids.ts';
@@ -110,15 +111,19 @@ const inTurn = (server: REPLServer): (() => Promise<void>) => {
 const keepHistory = (server: REPLServer, file: string): Promise<void> =>
   new Promise((resolve) => server.setupHistory(file, () => resolve()));
 
-/** Siblings as text if they are UTF-8, else as bytes. */
+/** Siblings, members and fields as text if they are UTF-8, else as bytes. */
 const shown = (value: unknown): string => {
   const colors = process.stdout.isTTY === true;
   if (!(value instanceof Values)) return inspect(value, { colors });
-  const { state, values } = value;
-  const siblings = values.map((each) => {
-    const text = Buffer.from(each).toString();
-    return Buffer.from(text).equals(each) ? text : each;
-  });
   const sort = value instanceof Row ? `${showBytes(value.sort)}: ` : '';
-  return `${sort}${state} ${inspect(siblings, { colors })}`;
+  return `${sort}${value.content?.type ?? value.state} ${inspect(heldIn(value), { colors })}`;
 };
+
+const heldIn = ({ values, content }: Values): unknown => {
+  if (content === undefined) return values.map(legible);
+  if (content.type === 'counter') return content.value;
+  if (content.type === 'set') return content.members.map(legible);
+  return new Map(content.fields.map(([name, value]) => [legible(name), legible(value)]));
+};
+
+const legible = (bytes: Uint8Array): string | Uint8Array => utf8Of(bytes) ?? bytes;

@@ -6,9 +6,10 @@ import { showBytes } from '../../core/base/ids.ts';
 import { integer, usage } from '../shared/exit.ts';
 import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
+import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
 import { print, valuesAsJson, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
-import { boundsFrom, rowAsJson, valueAsLine, withBounds } from './range.ts';
+import { boundsFrom, rowAsJson, withBounds } from './range.ts';
 import type { BoundFlags } from './range.ts';
 
 type WatchFlags = ConnectionFlags &
@@ -106,5 +107,8 @@ async function* linesOfGroup(
 }
 
 /** The siblings, escaped and separated by tabs. */
-const textOf = ({ values, state }: Values): string =>
-  values.length === 0 ? `(${state})` : values.map(valueAsLine).join('\t');
+const textOf = (read: Values): string => {
+  const collection = collectionOf(read);
+  if (collection !== undefined) return collectionAsLine(collection);
+  return read.state === 'found' ? read.values.map(valueAsLine).join('\t') : `(${read.state})`;
+};

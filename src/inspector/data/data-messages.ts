@@ -48,7 +48,9 @@ export type RowSummary = {
   readonly label?: string | undefined;
   /** The bytes of each sibling. */
   readonly sizes: readonly number[];
-  /** The beginning of the first sibling, escaped. Only with `--show-values`. */
+  /** Of a typed key, such as "set of 3 members". It then has one size, that of its content. */
+  readonly typed?: string | undefined;
+  /** The beginning of the first sibling or of the content, escaped. Only with `--show-values`. */
   readonly text?: string | undefined;
 };
 
@@ -67,9 +69,18 @@ export type KeyResult = {
   readonly sizes: readonly number[];
   /** Each sibling, or its beginning. Only with `--show-values`. */
   readonly values?: readonly string[] | undefined;
+  readonly typed?: RowSummary['typed'];
+  /**
+   * In place of `values`: the total of a counter, the first members of a set, or the first fields of
+   * a map as a name and a value. Each is escaped and may be cut short. Only with `--show-values`.
+   */
+  readonly entries?: readonly (readonly string[])[] | undefined;
+  /** How many members or fields are not among `entries`. */
+  readonly more?: number | undefined;
 };
 
 export const FOUND_MAX = 500;
 export const PAGE_ROWS = 50;
+export const ENTRIES_MAX = 200;
 /** The most that is shown or edited of one value. With a key and a context it fits into a frame. */
 export const VALUE_BYTES_MAX: number = 32 * 1024;

@@ -7,6 +7,7 @@ import { forwardMachine } from '../../../actors/forward.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { LONG_LIVED } from '../../../actors/long-lived.ts';
 import { nodeMachine } from '../../../actors/node.ts';
+import { operationMachine } from '../../../actors/operation.ts';
 import { putMachine } from '../../../actors/put.ts';
 import { scanMachine } from '../../../actors/scan.ts';
 import { rangeMachine } from '../../../actors/range.ts';
@@ -17,6 +18,7 @@ export const MACHINES = {
   get: getMachine,
   forward: forwardMachine,
   'all-sites': allSitesMachine,
+  operation: operationMachine,
   scan: scanMachine,
   range: rangeMachine,
   watcher: watcherMachine,

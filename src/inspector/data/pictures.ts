@@ -2,6 +2,7 @@
 import { FNV_START, fnv1a } from '../../core/base/fnv.ts';
 import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { contentOfSibling, summaryOfContent } from '../../core/datatypes/summary.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import type { Node } from '../../node/node.ts';
 import { isMovingIn, nodesIn } from '../../node/ring/rings.ts';
@@ -90,12 +91,14 @@ export const picturedKey = (node: Node, key: Key, values: 'shown' | 'hidden'): K
 };
 
 const picturedSibling = (
-  { dot, value, writtenAt }: Sibling,
+  sibling: Sibling,
   values: 'shown' | 'hidden',
 ): KeyPicture['siblings'][number] => {
+  const { dot, value, writtenAt } = sibling;
+  const content = contentOfSibling(sibling);
   const bytes = value instanceof Uint8Array ? value.length : 0;
   const text =
-    value instanceof Uint8Array && values === 'shown'
+    value instanceof Uint8Array && values === 'shown' && content === undefined
       ? `${new TextDecoder().decode(value.subarray(0, TEXT_MAX))}${bytes > TEXT_MAX ? '…' : ''}`
       : undefined;
   return {
@@ -104,5 +107,6 @@ const picturedSibling = (
     bytes,
     writtenAt,
     ...(text === undefined ? {} : { text }),
+    ...(content === undefined ? {} : { typed: summaryOfContent(content) }),
   };
 };

@@ -162,8 +162,10 @@ export type KeyPicture = {
     readonly kind: 'value' | 'tombstone' | 'expired' | 'withheld';
     readonly bytes: number;
     readonly writtenAt: number;
-    /** Only with `--show-values`. */
+    /** Only with `--show-values`, and not of a typed sibling. */
     readonly text?: string;
+    /** What a typed sibling holds, such as "set of 3 members". */
+    readonly typed?: string;
   }[];
   readonly vector: readonly { readonly actor: string; readonly n: number }[];
   readonly hintsFor: readonly string[];

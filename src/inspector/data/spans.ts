@@ -34,7 +34,7 @@ export type OtlpTraces = {
   }[];
 };
 
-const GOOD = ['applied', 'value', 'reached', 'done'];
+const GOOD = ['operated', 'applied', 'value', 'reached', 'done'];
 /** The machine that asks a replica, by the message it sends. */
 const ASKED_BY: Readonly<Record<string, string>> = {
   write: 'put',
@@ -71,7 +71,9 @@ const spansOfRequest = (
   const client = parseTraceparent(cause.slice(cause.indexOf('/') + 1));
   const traceId = client?.traceId ?? hexHash(cause, 4);
   const idOf = (node: string, role: string): string => hexHash(`${cause} ${node} ${role}`, 2);
-  const forward = records.find(({ type, what }) => type === 'born' && what === 'forward');
+  const forward = records.find(
+    ({ type, what }) => type === 'born' && (what === 'forward' || what === 'operation'),
+  );
   const relays = new Set(records.filter(({ what }) => what === 'pass on').map(({ node }) => node));
   const spans: [string, Span][] = [];
   for (const [actor, own] of grouped(records, ({ node, actor }) => `${node} ${actor}`)) {
@@ -80,8 +82,8 @@ const spansOfRequest = (
     if (own[0]!.type === 'born') {
       const asker = records.find((each) => each.node === node && isSiteQuestion(each))?.peer;
       const entry =
-        forward !== undefined && machine !== 'forward'
-          ? idOf(forward.node, 'forward')
+        forward !== undefined && forward !== own[0]
+          ? idOf(forward.node, forward.what)
           : client?.spanId;
       const parent = asker === undefined ? entry : idOf(asker, 'all-sites');
       spans.push([node, coordinatorSpan(own, { traceId, spanId: idOf(node, machine) }, parent)]);

@@ -32,6 +32,7 @@ const ANSWERS: Readonly<Record<string, readonly string[]>> = {
   answer: ['replica.answered'],
   refused: ['replica.refused'],
   forwarded: ['put.answered'],
+  operated: ['operation.answered'],
   'site.answer': ['site.answered', 'replica.refused'],
 };
 

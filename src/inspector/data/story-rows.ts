@@ -41,8 +41,11 @@ export const isSiteQuestion = ({ type, what }: InspectionRecord): boolean =>
 export const takeStory = (rows: Map<string, StoryRow>, summary: StorySummary): void => {
   const row = rowOf(rows, summary.cause, summary.bornAtMs);
   if (row.records.some((each) => each.node === summary.node && isSiteQuestion(each))) return;
-  const { machine: name } = summary;
-  row.parts[name === 'forward' ? 'forward' : name === 'all-sites' ? 'allSites' : 'own'] = summary;
+  const { machine: name, cause } = summary;
+  // An operation that is passed on has one machine at the client's node, and one where it is applied.
+  const isEntry =
+    name === 'forward' || (name === 'operation' && cause.startsWith(`${summary.node}.`));
+  row.parts[isEntry ? 'forward' : name === 'all-sites' ? 'allSites' : 'own'] = summary;
   // One machine tells where the request was coordinated, a later one what its client was told and when.
   const { forward, allSites, own = allSites ?? summary } = row.parts;
   const { node, machine, request } = own;

@@ -88,7 +88,8 @@ const ownDiskBars = (steps: readonly Step[]): readonly Bar[] =>
 const replicaBars = (steps: readonly Step[]): readonly Bar[] =>
   steps.flatMap((asked, step): Bar[] => {
     const { kind, what, from, to, atMs, endMs } = asked;
-    if (kind !== 'arrow' || to === undefined || from === CLIENT || what === 'forward') return [];
+    if (kind !== 'arrow' || to === undefined || from === CLIENT) return [];
+    if (what === 'forward' || what === 'operate') return [];
     const needsDisk = what === 'sync' || isDurable(asked);
     const answer = steps
       .slice(step)

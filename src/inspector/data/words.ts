@@ -15,6 +15,8 @@ const PLAIN_NAMES: ReadonlyMap<string, string> = new Map([
   ['allAnswered', 'all answered'],
   ['nobodyLeft', 'no owner left to ask'],
   ['isAwaited', 'was asked'],
+  ['isAsked', 'was asked'],
+  ['nextMayApply', 'refused, and another node is left'],
   ['quorumLost', 'quorum impossible'],
   ['someoneHurries', 'sync wanted'],
   ['somethingWaits', 'writes buffered'],

@@ -42,7 +42,7 @@ export const OpenKey = (props: {
   const isWriting = useRef(false);
   const body = useRef<HTMLDivElement>(null);
   const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
-  const { sizes = [], values, context = '' } = result ?? {};
+  const { sizes = [], values, typed, context = '' } = result ?? {};
   const begin = (next: Draft | undefined): void => {
     setDraft(next);
     setRefusal(undefined);
@@ -76,10 +76,12 @@ export const OpenKey = (props: {
       }
       aside={
         <>
-          {valuesShown ? (
+          {valuesShown && typed === undefined ? (
             <Formats label="show as" chosen={format.value} choose={(to) => (format.value = to)} />
           ) : null}
-          {isIdle ? <button onClick={() => edit(new Uint8Array())}>new value</button> : null}
+          {isIdle && typed === undefined ? (
+            <button onClick={() => edit(new Uint8Array())}>new value</button>
+          ) : null}
           {isIdle && sizes.length > 0 ? (
             <button class="danger" onClick={() => begin({ type: 'delete', context })}>
               delete
@@ -91,7 +93,7 @@ export const OpenKey = (props: {
     >
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
-        {draft === undefined || draft.context === context ? null : (
+        {draft === undefined || draft.context === context || typed !== undefined ? null : (
           <p class="note">It has changed since you began. What was written meanwhile will stay.</p>
         )}
         {draft?.type === 'edit' ? (
@@ -105,7 +107,7 @@ export const OpenKey = (props: {
         ) : null}
         {draft?.type === 'delete' ? (
           <p class="data-bar">
-            Delete {sizes.length > 1 ? `all ${sizes.length} siblings` : 'this value'}?
+            Delete {sizes.length > 1 ? `all ${sizes.length} siblings` : `this ${typed ?? 'value'}`}?
             <button
               class="danger"
               onClick={() => void write({ type: 'delete', ...name, context: draft.context })}
@@ -122,6 +124,8 @@ export const OpenKey = (props: {
           <Empty title={result.state === 'deleted' ? 'Deleted or expired' : 'No value'}>
             One appears here as soon as it is written.
           </Empty>
+        ) : typed !== undefined ? (
+          <TypedKey result={result} />
         ) : (
           <div class="values">
             {sizes.map((size, index) => (
@@ -147,6 +151,39 @@ export const OpenKey = (props: {
         )}
       </div>
     </Panel>
+  );
+};
+
+const TypedKey = ({ result }: { readonly result: KeyResult }) => {
+  const { typed, sizes, entries, more = 0 } = result;
+  return (
+    <div class="values">
+      <article aria-label={typed}>
+        <h3>
+          {typed} <span class="muted">{bytesText(sizes[0]!)}</span>
+        </h3>
+        {entries === undefined ? null : (
+          <div class="entries" tabIndex={0}>
+            <table>
+              <tbody>
+                {entries.map((entry) => (
+                  <tr>
+                    {entry.map((text) => (
+                      <td>{text === '' ? <i class="muted">empty</i> : text}</td>
+                    ))}
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+          </div>
+        )}
+        {entries === undefined || more === 0 ? null : (
+          <p class="muted">
+            And {more} more; <code>coterie get</code> has all of them.
+          </p>
+        )}
+      </article>
+    </div>
   );
 };
 

@@ -240,11 +240,12 @@ const Rows = (props: {
         </tr>
       </thead>
       <tbody>
-        {props.rows.map(({ sort, label, sizes, text }) => (
+        {props.rows.map(({ sort, label, sizes, typed, text }) => (
           <Choice key={sort} isOpen={sort === place.value.sort} open={() => props.open(sort)}>
             <td title={sort}>{label ?? (sort === '' ? <i class="muted">empty</i> : sort)}</td>
             <td>
               {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
+              {typed === undefined ? null : <span class="tag">{typed}</span>}{' '}
               {text ?? <i class="muted">hidden</i>}
             </td>
             <td class="number">{bytesText(sizes.reduce((sum, each) => sum + each))}</td>

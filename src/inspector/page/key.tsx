@@ -184,12 +184,12 @@ const ReplicaCard = ({
       {trouble === undefined ? null : <p class="muted">{trouble}</p>}
       {picture?.held === 'nothing' ? <p class="muted">holds nothing</p> : null}
       {picture?.held === 'damaged' ? <p class="tag failed">damaged, awaiting repair</p> : null}
-      {(picture?.siblings ?? []).map(({ dot, kind, bytes, text, writtenAt }) => (
+      {(picture?.siblings ?? []).map(({ dot, kind, bytes, text, typed, writtenAt }) => (
         <div class="sibling" data-dot={dot}>
           <code class="dot" title={dot}>
             {shortDot(dot)}
           </code>{' '}
-          {kind !== 'value' ? kind : text === undefined ? null : <q>{text}</q>}
+          {kind !== 'value' ? kind : text === undefined ? typed : <q>{text}</q>}
           <span class="muted">
             {kind === 'value' ? ` ${bytes} bytes,` : ''} {clockTime(writtenAt)}
           </span>

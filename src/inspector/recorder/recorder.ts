@@ -67,7 +67,7 @@ const NEAR_MS = 1000;
 const HOT_KEYS_TURNS = 12;
 
 /** Messages for which the receiver starts a coordinator. */
-const ROUTED: ReadonlySet<string> = new Set(['forward', 'site.read', 'site.write']);
+const ROUTED: ReadonlySet<string> = new Set(['forward', 'operate', 'site.read', 'site.write']);
 
 export type RecorderParts = {
   readonly self: NodeId;
@@ -228,9 +228,9 @@ export class Recorder implements Watch {
     // A shared coordinator has a story of its own, which those of its requests name.
     const cause = batch === undefined ? this.#cause : undefined;
     const ear = new Ear(this, machine, request, input as object, cause, sampled);
-    // A forwarded put is counted where it is coordinated, and a batch by its requests.
+    // What is forwarded is counted where it is coordinated, and a batch by its requests.
     const isCounted = machine !== 'forward' && machine !== 'all-sites' && batch === undefined;
-    if (this.isWatched && isCounted) {
+    if (this.isWatched && isCounted && !goesElsewhere(input as object, this.#self)) {
       const key = keyOf(input as object);
       if (key !== undefined) this.#hotKeys.touch(key);
     }
@@ -429,6 +429,10 @@ export class Recorder implements Watch {
 
 /** A recorded request for all sites has two coordinators on one node, and one cause. */
 const secondHalfOf = (cause: string): string => `${cause} all-sites`;
+
+/** Whether the input is that of an operation which another node is to apply. */
+const goesElsewhere = (input: object, self: NodeId): boolean =>
+  ((input as { readonly nodes?: readonly NodeId[] }).nodes?.[0] ?? self) !== self;
 
 /** A scan has none. */
 const keyOf = (input: object): Key | undefined => {

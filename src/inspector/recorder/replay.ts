@@ -18,6 +18,7 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   'all-sites': ['ask', 'reply'],
   'batched-put': ['reply'],
   'batched-get': ['reply'],
+  operation: ['submit', 'reply'],
   scan: ['list', 'reply'],
   range: ['readRows', 'checkHealth', 'repair', 'reply'],
 };

@@ -164,6 +164,8 @@ const callParts = (
     case 'sync':
     case 'forward':
       return [name, String(given[2]), undefined];
+    case 'submit':
+      return ['operate', String(given[2]), undefined];
     case 'read':
       return ['read', String(given[2]), { want: String(given[3]) }];
     case 'list':
@@ -187,7 +189,7 @@ const callParts = (
 
 /** The key of a coordinator's input (of a scan: its partition), and what it was asked for. */
 export const inputFacts = (input: unknown): { readonly key: string; readonly facts: Facts } => {
-  const { key, partition, put, batchOf, tally, coordinators, routes } = input as {
+  const { key, partition, put, operation, nodes, batchOf, tally, coordinators, routes } = input as {
     readonly key?: Key;
     /** Of a scan, which has no key. */
     readonly partition?: number;
@@ -196,6 +198,9 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       readonly value: Uint8Array | string;
       readonly mode: string;
     };
+    readonly operation?: { readonly commands: readonly { readonly name: string }[] };
+    /** Of an operation: those that may apply it. */
+    readonly nodes?: readonly string[];
     readonly batchOf?: number;
     readonly tally?: Record<string, unknown>;
     readonly coordinators?: readonly string[];
@@ -210,6 +215,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     facts: {
       key: shown,
       ...(put === undefined ? {} : { value: valueText(put.value) }),
+      ...(operation === undefined ? {} : { commands: namesOf(operation.commands), nodes: nodes! }),
       ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),
@@ -219,6 +225,12 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     },
   };
 };
+
+const NAMES_MAX = 8;
+
+/** Their arguments are values, and are not told. */
+const namesOf = (commands: readonly { readonly name: string }[]): readonly string[] =>
+  commands.slice(0, NAMES_MAX + 1).map(({ name }, at) => (at < NAMES_MAX ? name : '…'));
 
 const valueText = (value: Uint8Array | string): string =>
   value instanceof Uint8Array ? `${value.length} bytes` : value;

@@ -6,6 +6,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
+import { contentOfSibling, summaryOfContent } from '../../core/datatypes/summary.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Watch } from '../../ports/watch.ts';
@@ -150,7 +151,14 @@ const explanationOf = (parts: OperatorParts, key: Key) => {
 
 const pictured = ({ vector, siblings, seen }: RecordOfKey) => ({
   vector: vector.map(({ actor, n, time }) => ({ actor, n, time })),
-  siblings: siblings.map(({ dot, value, putId, writtenAt, expiresAt }: Sibling) => ({
+  siblings: siblings.map(picturedSibling),
+  seen: seen.count,
+});
+
+const picturedSibling = (sibling: Sibling) => {
+  const { dot, value, putId, writtenAt, expiresAt } = sibling;
+  const content = contentOfSibling(sibling);
+  return {
     actor: dot.actor,
     n: dot.n,
     kind: typeof value === 'string' ? value : 'value',
@@ -158,9 +166,9 @@ const pictured = ({ vector, siblings, seen }: RecordOfKey) => ({
     putId,
     writtenAt,
     ...(expiresAt === undefined ? {} : { expiresAt }),
-  })),
-  seen: seen.count,
-});
+    ...(content === undefined ? {} : { typed: summaryOfContent(content) }),
+  };
+};
 
 /** The key of an argument: bytes or text, or two of them for a row. Throws CoterieError. */
 const keyArgument = ({ key }: AdminArguments): Key =>

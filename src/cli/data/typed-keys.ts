@@ -1,0 +1,189 @@
+/** `coterie increment`, `set` and `map`: the counters, sets and maps that the nodes keep. */
+import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import { wrongType } from '../../client/api/values.ts';
+import { bytes } from '../../client/index.ts';
+import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
+import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { utf8Of, writeValue } from '../shared/terminal.ts';
+import { base64, print, printRead, scopeOption, withClient, withConnection } from './data.ts';
+import type { ConnectionFlags } from './data.ts';
+
+type TypedFlags = ConnectionFlags &
+  KeyFlags &
+  Pick<HandleOptions, 'r' | 'w' | 'dw' | 'scope' | 'renew'> & { readonly ttl?: number };
+
+/** What a command works with. Members and values are bytes. */
+type Target = {
+  readonly client: Client;
+  readonly key: KeyInput;
+  readonly options: HandleOptions & { readonly codec: Codec<Uint8Array> };
+};
+
+export const addTypedKeyCommands = (program: Command): void => {
+  const examples = ['increment visits', 'increment stock:7 -3', 'increment limit:alice --ttl 1m'];
+  changing(program.command('increment').argument('<key>').argument('[by]', BY, amount), ...examples)
+    .description('add to a counter, and print its new total')
+    .action((key: string, by: bigint | undefined, flags: TypedFlags) =>
+      on(key, flags, async ({ client, key: name, options }) => {
+        printTotal(await client.increment(name, by ?? 1n, options), flags);
+      }),
+    );
+  addSetCommands(program.command('set').description('change and read a set; put writes a value'));
+  addMapCommands(program.command('map').description('change and read a map of fields'));
+};
+
+const addSetCommands = (set: Command): void => {
+  const members = (name: string): Command =>
+    set.command(name).argument('<key>').argument('<members...>');
+  changing(members('add'), 'set add online alice bob --ttl 5m --renew')
+    .description('add members, and print how many were new')
+    .action((key: string, texts: string[], flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        printCount('added', await setOf(target).add(...allFrom(texts, flags)), flags);
+      }),
+    );
+  changing(members('remove'), 'set remove online bob')
+    .description('remove members, and print how many there were')
+    .action((key: string, texts: string[], flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        printCount('removed', await setOf(target).delete(...allFrom(texts, flags)), flags);
+      }),
+    );
+  reading(set.command('has').argument('<key>').argument('<member>'), 'set has online alice')
+    .description('print whether it is a member; exit 1 if it is not')
+    .action((key: string, member: string, flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        const has = await setOf(target).has(keyFrom(member, flags));
+        if (flags.json === true) print({ has });
+        else process.stdout.write(has ? 'yes\n' : 'no\n');
+        if (!has) throw new CommandFailure(`${key} has no member ${member}`, EXIT.notFound);
+      }),
+    );
+  addListCommand(set, 'set list online', 'the members');
+};
+
+const addMapCommands = (map: Command): void => {
+  const keyed = (name: string): Command => map.command(name).argument('<key>');
+  changing(keyed('put').argument('<pairs...>'), 'map put user:7 name Alice theme dark')
+    .description('set fields, each given as a name and a value, and print how many were new')
+    .action((key: string, texts: string[], flags: TypedFlags) => {
+      if (texts.length % 2 !== 0) throw usage(`the field ${texts.at(-1)} needs a value`);
+      const all = allFrom(texts, flags);
+      const pairs = all.flatMap((name, at) =>
+        at % 2 === 0 ? [[name, all[at + 1]!] as const] : [],
+      );
+      return on(key, flags, async (target) => {
+        printCount('added', await mapOf(target).setAll(pairs), flags);
+      });
+    });
+  changing(keyed('remove').argument('<fields...>'), 'map remove user:7 theme')
+    .description('remove fields, and print how many there were')
+    .action((key: string, texts: string[], flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        printCount('removed', await mapOf(target).delete(...allFrom(texts, flags)), flags);
+      }),
+    );
+  const increment = keyed('increment').argument('<field>').argument('[by]', BY, amount);
+  changing(increment, 'map increment user:7 logins')
+    .description('add to a field that is a counter, and print its new total')
+    .action((key: string, field: string, by: bigint | undefined, flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        printTotal(await mapOf(target).increment(keyFrom(field, flags), by ?? 1n), flags);
+      }),
+    );
+  reading(keyed('get').argument('<field>'), 'map get user:7 name')
+    .description('print the value of a field; exit 1 if there is none')
+    .action((key: string, field: string, flags: TypedFlags) =>
+      on(key, flags, async (target) => {
+        const value = await mapOf(target).get(keyFrom(field, flags));
+        printField(value, flags);
+        if (value !== undefined) return;
+        throw new CommandFailure(`${key} has no field ${field}`, EXIT.notFound);
+      }),
+    );
+  addListCommand(map, 'map list user:7 --json', 'the fields with their values');
+};
+
+/** As `coterie get`, but only for keys of the type that `parent` is named after. */
+const addListCommand = (parent: Command, example: string, what: string): void => {
+  reading(parent.command('list').argument('<key>'), example)
+    .description(`print ${what}, one a line; exit 1 if there are none`)
+    .action((text: string, flags: TypedFlags) =>
+      on(text, flags, async ({ client, key }) => {
+        const read = await client.get(key, { r: flags.r, scope: flags.scope, typed: true });
+        const found = read.content?.type ?? 'plain value';
+        if (read.state === 'found' && found !== parent.name()) {
+          throw wrongType(found, `a ${parent.name()}`);
+        }
+        printRead(text, read, flags);
+      }),
+    );
+};
+
+const BY = 'an integer of 64 bits, negative to subtract (default: 1)';
+
+const amount = (text: string): bigint => {
+  if (/^[-+]?\d+$/.test(text)) return BigInt(text);
+  throw new InvalidArgumentError('expected an integer');
+};
+
+const reading = (command: Command, ...examples: readonly string[]): Command =>
+  withConnection(command, ...examples)
+    .addOption(sortOption())
+    .addOption(escapedOption())
+    .option('--r <r>', 'replicas that must answer, even while owners are down', integer)
+    .addOption(scopeOption());
+
+const changing = (command: Command, ...examples: readonly string[]): Command =>
+  reading(command, ...examples)
+    .option('--w <w>', 'replicas that must acknowledge the change', integer)
+    .option('--dw <dw>', 'replicas that must have the change on disk', integer)
+    .option(
+      '--ttl <duration>',
+      'expire the key after this time, unless it has an expiry: 30m, 2h, or ms',
+      durationIn('ms'),
+    )
+    .option('--renew', 'start the time of --ttl anew');
+
+const on = (
+  text: string,
+  flags: TypedFlags,
+  task: (target: Target) => Promise<void>,
+): Promise<void> => {
+  const { r, w, dw, scope, ttl: ttlMs, renew } = flags;
+  if (renew === true && ttlMs === undefined) throw usage('--renew needs --ttl');
+  const key = keyOrRowFrom(text, flags);
+  const options = { r, w, dw, scope, ttlMs, renew, codec: bytes };
+  return withClient(flags, (client) => task({ client, key, options }));
+};
+
+const setOf = ({ client, key, options }: Target) => client.setOf(key, options);
+const mapOf = ({ client, key, options }: Target) => client.mapOf(key, options);
+
+const allFrom = (texts: readonly string[], flags: KeyFlags): readonly Uint8Array[] =>
+  texts.map((text) => keyFrom(text, flags));
+
+/** In JSON it is text, since most parsers round large numbers. */
+const printTotal = (total: bigint, { json }: TypedFlags): void => {
+  if (json === true) print({ outcome: 'applied', total: String(total) });
+  else process.stdout.write(`${total}\n`);
+};
+
+const printCount = (what: 'added' | 'removed', count: number, { json }: TypedFlags): void => {
+  if (json === true) print({ outcome: 'applied', [what]: count });
+  else process.stdout.write(`${count} ${what}\n`);
+};
+
+const printField = (value: Uint8Array | undefined, { json }: TypedFlags): void => {
+  if (json === true) {
+    const text = value === undefined ? null : utf8Of(value);
+    print(text === undefined ? { value: base64(value!), encoding: 'base64' } : { value: text });
+  } else if (value !== undefined) {
+    writeValue(value);
+    process.stdout.write('\n');
+  }
+};
