@@ -9,6 +9,7 @@ import { MANIFEST } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { partitionId } from '../../core/base/ids.ts';
+import { typedStateOf } from '../../core/datatypes/record-state.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
@@ -194,7 +195,7 @@ const verifyFile = async (dir: string, file: BackupFile, partitions: number): Pr
     if (compareBytes(before, name) >= 0) throw wrong('keys out of order');
     before = name;
     try {
-      decodeRecord(record);
+      typedStateOf(decodeRecord(record));
     } catch (error) {
       throw wrong(`a record that cannot be read: ${(error as Error).message}`);
     }

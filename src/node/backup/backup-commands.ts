@@ -7,8 +7,9 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
-import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
-import { GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
+import { typedStateOf } from '../../core/datatypes/record-state.ts';
+import { decodeRecord, encodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
+import { DATATYPES, GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { badArgument, itemOfKey, keyOfItem } from '../../wire/fields.ts';
 import type { KeyedRecord } from '../../wire/peer-messages.ts';
@@ -104,11 +105,19 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
   };
 };
 
-/** What a reader of these rows has to support. Plain keys need nothing of `groups`. */
-const featuresOf = ({ features }: BackupParts, rows: readonly PageRow[]): readonly string[] =>
-  neededForRecords(features.enabled).filter(
-    (feature) => feature !== GROUPS || rows.some(([key]) => Array.isArray(key)),
+/** The features that a row needs, which is often less than the cluster has enabled. */
+const featuresUsedBy = (isRow: boolean, record: Uint8Array): readonly string[] => [
+  ...(isTypedForm(record) ? [DATATYPES] : []),
+  ...(isRow ? [GROUPS] : []),
+];
+
+/** What a reader of these rows has to support. A feature of unknown use counts as used. */
+const featuresOf = ({ features }: BackupParts, rows: readonly PageRow[]): readonly string[] => {
+  const used = rows.flatMap(([key, record]) => featuresUsedBy(Array.isArray(key), record));
+  return neededForRecords(features.enabled).filter(
+    (feature) => used.includes(feature) || ![DATATYPES, GROUPS].includes(feature),
   );
+};
 
 /** An older command names no features, and would write such rows under wrong keys. */
 const checkReader = ({ features }: AdminArguments, needed: readonly string[]): void => {
@@ -157,8 +166,10 @@ const mergeAll = (parts: BackupParts, rows: readonly KeyedRecord[]): CoterieErro
   // One that has left answers operators, but nobody would take the rows from it.
   const absence = stateRefusal(state());
   if (absence !== undefined) return new CoterieError(absence.code, absence.message);
-  if (!parts.features.enabled.includes(GROUPS) && rows.some(({ key }) => isRowKey(key))) {
-    return new CoterieError('NOT_READY', `${self} has not enabled the cluster feature ${GROUPS}`);
+  const used = rows.flatMap(({ key, record }) => featuresUsedBy(isRowKey(key), record));
+  const [lacking] = unsupported(used, parts.features.enabled);
+  if (lacking !== undefined) {
+    return new CoterieError('NOT_READY', `${self} has not enabled the cluster feature ${lacking}`);
   }
   for (const { key, record } of rows) {
     const refusal = store.refusalOf('put');
@@ -200,7 +211,7 @@ const rowsOf = ({ rows }: AdminArguments): readonly KeyedRecord[] => {
 
 const checkedRow = ({ key, record }: KeyedRecord): KeyedRecord => {
   try {
-    decodeRecord(record);
+    typedStateOf(decodeRecord(record));
   } catch (error) {
     throw new CoterieError('BAD_ARGUMENT', `a record: ${(error as Error).message}`);
   }
