@@ -45,6 +45,8 @@ import type { Clock } from './ports/clock.ts';
 import type { SecurityFiles } from './ports/credentials.ts';
 import type { Links } from './ports/links.ts';
 import type { Storage } from './ports/storage.ts';
+import { openRedis, redisAddressOf } from './server/redis.ts';
+import type { RedisListener } from './server/redis.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 
@@ -60,6 +62,8 @@ export type RunningNode = {
   readonly url: string;
   /** The inspector's address for browsers; undefined without an admin listener. */
   readonly inspectorUrl: string | undefined;
+  /** `redis://host:port`, or `rediss://…` with TLS; undefined without the option `redis`. */
+  readonly redisUrl: string | undefined;
   /** What the node knows of the cluster and itself. */
   status(): Status;
   /** The client API on this node, without a socket. */
@@ -85,6 +89,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
   if (doors.length > 0 && options.insecure !== true) {
     throw new RangeError(`listen: beyond loopback on ${host} ${doors.join('; ')}; or say insecure`);
   }
+  const redisAddress = redisAddressOf(options);
   const { n = 3, partitions = 256, clusterName = 'coterie', seeds = [] } = options;
   if (!Number.isInteger(n) || n < 1 || n > 16) throw new RangeError(`n must be 1-16, found ${n}`);
   if (!isPartitionCount(partitions)) {
@@ -96,6 +101,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
   const unlock = lockDataDirectory(options.dataDir);
   let storage: Storage | undefined;
   let links: WsLinks | undefined;
+  let redis: RedisListener | undefined;
   try {
     storage = openStorage(options.dataDir);
     const { id, founders } = claimDataDirectory(storage, claim);
@@ -187,25 +193,23 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       if (why !== undefined) trace.log('warn', 'certificate.invalid', { why });
     };
     checkCertificate();
+    redis = redisAddress && (await openRedis(redisAddress, node, parts, tls));
     // The last step that can fail: a node already started would go on without its caller.
     const admin = await openAdmin(options, node, storage, inspector, credentials, trace);
     node.start();
     const clock = clockOfClients(node);
     const handler = handlerOf(node);
-    const stop = once(
-      () =>
-        new Promise<void>((resolve) => {
-          node.stop(() => {
-            admin?.close();
-            unlock();
-            resolve();
-          });
-        }),
-    );
+    const stop = once(async () => {
+      await new Promise<void>((resolve) => node.stop(resolve));
+      admin?.close();
+      unlock();
+      await redis?.close();
+    });
     return {
       id,
       url,
       inspectorUrl: admin?.inspectorUrl,
+      redisUrl: redis?.url,
       status: () => node.status(),
       client: () => clientOver(handler, { clock, random: systemRandom }),
       reload: () => {
@@ -218,6 +222,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
           throw error;
         }
         node.clientPort.checkTokens();
+        redis?.reload(credentials.tls());
         trace.log('info', 'security.reloaded');
         warnOf(credentials.doubts());
         checkCertificate();
@@ -226,6 +231,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       [Symbol.asyncDispose]: stop,
     };
   } catch (error) {
+    void redis?.close();
     links?.close(() => undefined);
     storage?.close(() => undefined);
     unlock();

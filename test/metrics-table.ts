@@ -16,7 +16,13 @@ const scrape = async () => {
     writeFileSync(security.tlsCert, N1_CERT);
     writeFileSync(security.tlsKey, N1_KEY, { mode: 0o600 });
     const dataDir = join(folder, 'data');
-    const node = await startNode({ dataDir, security, admin: '127.0.0.1:0', logLevel: 'silent' });
+    const node = await startNode({
+      dataDir,
+      security,
+      admin: '127.0.0.1:0',
+      redis: '127.0.0.1:0',
+      logLevel: 'silent',
+    });
     try {
       const answer = await fetch(new URL('/metrics', node.inspectorUrl));
       return await answer.text();

@@ -1,6 +1,6 @@
-/** What both listeners of a node share: how they start, and how they refuse requests. */
-import type { IncomingMessage, Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+/** What the listeners of a node share: how they start, and how they refuse requests. */
+import type { IncomingMessage } from 'node:http';
+import type { AddressInfo, Server } from 'node:net';
 import type { Duplex } from 'node:stream';
 
 /** The limit for the headers of a request. */

@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { IncomingMessage, RequestListener, Server, ServerOptions } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Server as TlsServer } from 'node:https';
-import type { Socket } from 'node:net';
+import type { Server as TcpServer, Socket } from 'node:net';
 import { TLSSocket, createSecureContext } from 'node:tls';
 import type { SecureContextOptions } from 'node:tls';
 import type { TlsMaterial } from '../ports/credentials.ts';
@@ -75,7 +75,7 @@ export const openServer = (
 };
 
 /** Changes the certificate for new connections. */
-export const renewServer = (server: Server | TlsServer, tls: TlsMaterial): void => {
+export const renewServer = (server: TcpServer | TlsServer, tls: TlsMaterial): void => {
   if ('setSecureContext' in server) server.setSecureContext(contextOf(tls));
 };
 
@@ -102,7 +102,7 @@ export const certificateOf = (
   return { names: [...(typeof common === 'string' ? [common] : common), ...alternatives] };
 };
 
-const contextOf = ({ cert, key, ca }: TlsMaterial): SecureContextOptions => ({
+export const contextOf = ({ cert, key, ca }: TlsMaterial): SecureContextOptions => ({
   cert,
   key,
   minVersion: 'TLSv1.2',

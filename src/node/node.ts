@@ -145,6 +145,11 @@ export class Node {
     });
   }
 
+  /** Adds a capability that lives outside `src/node`, before `start`. It can have no actors. */
+  extend(capability: Omit<Capability, 'actors'>): void {
+    this.#capabilities.add(capability);
+  }
+
   /** Issues an operator's change here; returns the reason if the change would have no effect. */
   changeMembership(change: MembershipChange): string | undefined {
     const event = this.#components.map.eventOf(change);

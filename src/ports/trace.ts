@@ -15,6 +15,7 @@ export const EVENT_SUBJECTS = [
     'peer',
     'range',
     'record',
+    'redis',
     'request',
     'scan',
     'scrub',

@@ -18,6 +18,8 @@ export type NodeOptions = {
   readonly listen?: string | undefined;
   /** `host:port` of the admin listener, which serves the inspector; none if absent or `off`. */
   readonly admin?: string | undefined;
+  /** `host:port` for Redis clients (src/docs/redis.md); none if absent or `off`. */
+  readonly redis?: string | undefined;
   /** Lets the inspector show value bytes. */
   readonly showValues?: boolean | undefined;
   /**
@@ -100,6 +102,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   id: 'text',
   listen: 'text',
   admin: 'text',
+  redis: 'text',
   showValues: 'any',
   faults: 'any',
   advertise: 'text',

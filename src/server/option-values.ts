@@ -11,6 +11,7 @@ import { SETTINGS, parsed } from '../node/config/settings.ts';
 const SETTING_OF = {
   listen: 'listen',
   admin: 'admin',
+  redis: 'redis',
   advertise: 'advertise',
   bootstrap: 'bootstrap',
   seeds: 'seed',

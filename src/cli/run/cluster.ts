@@ -167,11 +167,12 @@ const serves = ({ state, health }: Status['nodes'][number]): boolean =>
   state === 'serving' && health === 'healthy';
 
 const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
-  const nodes = seats.map(({ id, site, url, inspector, process: child }) => ({
+  const nodes = seats.map(({ id, site, url, redis, inspector, process: child }) => ({
     id,
     site,
     pid: child?.pid,
     url,
+    redis,
     inspector,
   }));
   if (json === true) {
@@ -187,13 +188,15 @@ const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
       '',
       'The cluster is ready. Nodes:',
       ...nodes.map(
-        (node) => `  ${node.id}  ${node.url}  (${placeOf(node.site)}process ${node.pid})`,
+        (node) =>
+          `  ${node.id}  ${node.url}  ${node.redis}  (${placeOf(node.site)}process ${node.pid})`,
       ),
       `Inspector: ${nodes[0]!.inspector}`,
       'Try, in another terminal:',
       `  ${me} put cart:alice milk --url ${url}`,
       `  ${me} get cart:alice --url ${nodes.at(-1)!.url}`,
       `  ${me} status --url ${url}`,
+      `  redis-cli -u ${nodes[0]!.redis} incr visits`,
       'Ctrl-C stops it; the data stays.',
       '',
     ].join('\n'),

@@ -41,7 +41,7 @@ const reserveBlock = async (): Promise<void> => {
   throw new Error(`no free port from ${FIRST} to ${LAST}`);
 };
 
-const isFree = async (port: number): Promise<boolean> => {
+export const isFree = async (port: number): Promise<boolean> => {
   const server = await listenOn(port);
   if (server === undefined) return false;
   server.close();

@@ -11,7 +11,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { holderOfDataDirectory, lockDataDirectory } from '../../adapters/data-lock.ts';
 import type { ProcessFault, ProcessState, SiteFault } from '../../inspector/data/records.ts';
-import { freePorts } from './free-ports.ts';
+import { freePorts, isFree } from './free-ports.ts';
 import { NODE_FLAGS } from './node-flags.ts';
 
 export type LocalClusterOptions = {
@@ -22,7 +22,7 @@ export type LocalClusterOptions = {
   /** One way, between nodes of different sites. */
   readonly siteDelayMs: number;
   readonly data: string;
-  /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher. */
+  /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher, Redis ports 200. */
   readonly port: number;
   readonly logLevel: string;
   readonly faults: 'allowed' | 'refused';
@@ -34,6 +34,8 @@ export type Seat = {
   readonly id: string;
   readonly url: string;
   readonly admin: number;
+  /** `redis://host:port`. */
+  readonly redis: string;
   process: ChildProcess | undefined;
   state: ProcessState['state'];
   /** The address of its inspector, once it listens. */
@@ -126,17 +128,20 @@ export class LocalCluster {
     const own = port === 0 ? (await freePorts(1))[0]! : port + index;
     // Fixed, so that a restarted node is found where it was.
     const admin = port === 0 || own + 100 > 65535 ? (await freePorts(1))[0]! : own + 100;
+    const hasRedisPort = port !== 0 && own + 200 <= 65535 && (await isFree(own + 200));
+    const redis = `redis://${HOST}:${hasRedisPort ? own + 200 : (await freePorts(1))[0]!}`;
     const rest = { process: undefined, inspector: undefined, next: undefined, said: '' };
-    const seat: Seat = { id, url: `ws://${HOST}:${own}`, admin, state: 'dead', ...rest };
+    const seat: Seat = { id, url: `ws://${HOST}:${own}`, admin, redis, state: 'dead', ...rest };
     this.#seats.push(seat);
     return seat;
   }
 
   #spawn(seat: Seat): void {
     const { data, logLevel, founders, sites, siteDelayMs, faults, values, log } = this.#options;
-    const { id, url, admin } = seat;
+    const { id, url, admin, redis } = seat;
     const args = ['start', '--id', id, '--data', join(data, id), '--listen', url.slice(5)];
     args.push('--log-level', logLevel, '--admin', `${HOST}:${admin}`);
+    args.push('--redis', new URL(redis).host);
     const ids = this.#seats.slice(0, founders).map((each) => each.id);
     const listed = ids.map((each, i) => (sites.length === 0 ? each : `${sites[i]}/${each}`));
     if (ids.includes(id)) args.push('--bootstrap', listed.join(','));

@@ -35,6 +35,7 @@ const start = async (options: NodeOptions): Promise<RunningNode> => {
       url: node.url,
       pid: process.pid,
       inspector: node.inspectorUrl,
+      redis: node.redisUrl,
     });
     return node;
   } catch (error) {
@@ -75,6 +76,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
       tokensFile: texts['tokensFile'],
     },
     ...{ id, listen, admin, advertise, bootstrap, site, zone, weight },
+    redis: texts['redis'],
     clusterName: texts['cluster'],
     n: numbers['n'],
     siteN: parseSiteN(texts['siteN']),

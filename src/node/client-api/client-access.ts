@@ -23,6 +23,10 @@ export type ClientAccess = {
   readonly refusalOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
   /** The same for a request that is under way, which does not count towards the rate again. */
   readonly denialOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
+  /** Why the token does not grant all of `needs`, if so. */
+  readonly denialOfNeeds: (needs: readonly Need[]) => CoterieError | 'unauthorized' | undefined;
+  /** Counts requests against the token's rate and returns 0, or returns the ms to wait for them. */
+  readonly takeRate: (count: number) => number;
 };
 
 export type Admit = (token: string | undefined) => ClientAccess | 'unauthorized';
@@ -61,13 +65,21 @@ export const accessBy = (
     const hash = tokenHash(digest, token ?? '');
     const admitted = entryOf(hash);
     if (token === undefined || admitted === undefined) return 'unauthorized';
+    const denialOfNeeds: ClientAccess['denialOfNeeds'] = (needs) => {
+      const entry = entryOf(hash);
+      return entry === undefined ? 'unauthorized' : denialBy(entry, needs);
+    };
+    const takeRate = (count: number): number => {
+      const perSecond = entryOf(hash)?.requestsPerSecondMax;
+      if (perSecond === undefined) return 0;
+      return rateOf(hash, perSecond).take(perSecond, clock.monotonicMs(), count);
+    };
     return {
       name: admitted.name,
       isValid: () => entryOf(hash) !== undefined,
-      denialOf: (request) => {
-        const entry = entryOf(hash);
-        return entry === undefined ? 'unauthorized' : denialBy(entry, needsOf(request));
-      },
+      denialOfNeeds,
+      takeRate,
+      denialOf: (request) => denialOfNeeds(needsOf(request)),
       refusalOf: (request) => {
         const entry = entryOf(hash);
         if (entry === undefined) return 'unauthorized';
@@ -77,8 +89,7 @@ export const accessBy = (
         const { requestsPerSecondMax: perSecond } = entry;
         if (perSecond === undefined) return undefined;
         // A request for many keys counts as many.
-        const rate = rateOf(hash, perSecond);
-        const retryAfterMs = rate.take(perSecond, clock.monotonicMs(), needs.length);
+        const retryAfterMs = takeRate(needs.length);
         return retryAfterMs === 0
           ? undefined
           : tooFast(`the token ${entry.name}`, perSecond, retryAfterMs);

@@ -29,17 +29,20 @@ const NODE_ADDRESS: Form = {
   read: parseNodeAddress,
 };
 
+const PLACE_OR_OFF: Form = {
+  expected: 'off, or host:port with a port up to 65535',
+  read: (raw) => {
+    // A bare 0 or 1 could be a switch or a port.
+    if (/^\s*[01]\s*$/.test(String(raw))) return undefined;
+    return parseBoolean(raw) === false ? 'off' : place(raw);
+  },
+};
+
 /** By the name of the setting. */
 export const FORMS: Readonly<Record<string, Form>> = {
   listen: { expected: 'host:port with a port up to 65535', read: place },
-  admin: {
-    expected: 'off, or host:port with a port up to 65535',
-    read: (raw) => {
-      // A bare 0 or 1 could be a switch or a port.
-      if (/^\s*[01]\s*$/.test(String(raw))) return undefined;
-      return parseBoolean(raw) === false ? 'off' : place(raw);
-    },
-  },
+  admin: PLACE_OR_OFF,
+  redis: PLACE_OR_OFF,
   advertise: {
     ...NODE_ADDRESS,
     // A port alone means loopback, where no other machine finds this node.

@@ -45,6 +45,10 @@ export const OPTIONS = {
     'host:port for the inspector, metrics and health checks, or `off`. Port 0 picks a free one.',
     '127.0.0.1:0',
   ),
+  redis: text(
+    'host:port for Redis clients, such as `127.0.0.1:6379`, or `off`. Port 0 picks a free one.',
+    'off',
+  ),
   allowFaults: flag(
     'Allow `coterie fault`, and let the inspector inject faults and write keys. For test clusters.',
   ),

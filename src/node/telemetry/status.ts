@@ -53,6 +53,8 @@ export type Status = {
   readonly coordinators: number;
   /** Connections of clients. */
   readonly clients: number;
+  /** Its Redis port, if it has one. */
+  readonly redis?: { readonly url: string; readonly connections: number };
   readonly watches: WatchReport;
   /** Records in memory that are not on its disk yet. */
   readonly buffered: number;

@@ -1,0 +1,158 @@
+/** Commands about the connection itself. */
+import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import {
+  SYNTAX_ERROR,
+  integerOf,
+  optionOf,
+  wrongArity,
+} from '../../core/datatypes/commands/spec.ts';
+import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { integerIn } from '../../core/datatypes/integers.ts';
+import { CommandError, OK } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { arrayOf, local, mapOf, shown, unknownSubcommand, unsupported } from './plan.ts';
+import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import { REDIS_VERSION } from './server-commands.ts';
+
+const LABEL_BYTES_MAX = 1024;
+const utf8 = new TextDecoder();
+
+const authenticate = (connection: RedisConnection, token: Uint8Array): void => {
+  if (connection.authenticate(utf8.decode(token))) return;
+  throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
+};
+
+/** The password is a token. That has a name of its own, so the user name is ignored. */
+const auth = (args: Args, connection: RedisConnection): Result => {
+  if (args.length > 2) throw new CommandError(SYNTAX_ERROR);
+  authenticate(connection, args.at(-1)!);
+  return OK;
+};
+
+const labelOf = (what: string, bytes: Uint8Array): string => {
+  if (bytes.length > LABEL_BYTES_MAX) {
+    throw new CommandError(`ERR ${what} cannot have more than ${LABEL_BYTES_MAX} bytes.`);
+  }
+  if (bytes.every((byte) => byte > 0x20 && byte < 0x7f)) return byteString(bytes);
+  throw new CommandError(`ERR ${what} cannot contain spaces, newlines or special characters.`);
+};
+
+const hello = ([version, ...args]: Args, connection: RedisConnection): Result => {
+  const protocol = version === undefined ? BigInt(connection.protocol) : integerIn(version);
+  if (protocol === undefined) {
+    throw new CommandError('ERR Protocol version is not an integer or out of range');
+  }
+  if (protocol !== 2n && protocol !== 3n) {
+    throw new CommandError('NOPROTO unsupported protocol version');
+  }
+  let token: Uint8Array | undefined;
+  let name: string | undefined;
+  for (let at = 0; at < args.length; at++) {
+    const option = optionOf(args[at]!);
+    const left = args.length - 1 - at;
+    if (option === 'auth' && left >= 2) token = args[(at += 2)];
+    else if (option === 'setname' && left >= 1) name = labelOf('Client names', args[++at]!);
+    else throw new CommandError(`ERR Syntax error in HELLO option '${shown(args[at]!)}'`);
+  }
+  if (token !== undefined) authenticate(connection, token);
+  if (!connection.isAuthenticated) {
+    throw new CommandError('NOAUTH Authentication required: add AUTH default <token> to HELLO.');
+  }
+  if (name !== undefined) connection.labels.set('name', name);
+  connection.protocol = protocol === 3n ? 3 : 2;
+  return mapOf([
+    ['server', 'coterie'],
+    ['version', REDIS_VERSION],
+    ['proto', protocol],
+    ['id', BigInt(connection.id)],
+    ['mode', 'standalone'],
+    ['role', 'master'],
+    ['modules', arrayOf([])],
+  ]);
+};
+
+const setInfo = ([attribute, value]: Args, { labels }: RedisConnection): Result => {
+  const name = optionOf(attribute!);
+  if (name !== 'lib-name' && name !== 'lib-ver') {
+    throw new CommandError(`ERR Unrecognized option '${shown(attribute!)}'`);
+  }
+  labels.set(name, labelOf(name, value!));
+  return OK;
+};
+
+const setName = ([name]: Args, { labels }: RedisConnection): Result => {
+  labels.set('name', labelOf('Client names', name!));
+  return OK;
+};
+
+const describe = (_: Args, { id, remote, protocol, labels }: RedisConnection): Result => {
+  const said = ['name', 'lib-name', 'lib-ver'].map((name) => `${name}=${labels.get(name) ?? ''}`);
+  return bytesOfString(`id=${id} addr=${remote} db=0 resp=${protocol} ${said.join(' ')}\n`);
+};
+
+type Run = (args: Args, connection: RedisConnection) => Result;
+
+/** The number of arguments of each, and what it does. */
+const CLIENT_SUBCOMMANDS = new Map<string, readonly [number, Run]>([
+  ['id', [0, (_, { id }) => BigInt(id)]],
+  ['info', [0, describe]],
+  [
+    'getname',
+    [0, (_, { labels }) => (labels.get('name') ? bytesOfString(labels.get('name')!) : null)],
+  ],
+  ['setname', [1, setName]],
+  ['setinfo', [2, setInfo]],
+]);
+
+const client = ([subcommand, ...args]: Args, connection: RedisConnection): Plan => {
+  const name = optionOf(subcommand!);
+  const [count, run] = CLIENT_SUBCOMMANDS.get(name) ?? [];
+  if (run === undefined) throw unknownSubcommand('client', subcommand!);
+  if (args.length !== count) throw new CommandError(wrongArity(`client|${name}`));
+  return local(() => run(args, connection));
+};
+
+const select = ([index]: Args): Result => {
+  if (integerOf(index!) === 0n) return OK;
+  throw new CommandError(unsupported("DB index is out of range: 'select' takes only 0"));
+};
+
+const ping = ([message, ...rest]: Args): Result => {
+  if (rest.length > 0) throw new CommandError(wrongArity('ping'));
+  return message ?? { type: 'status', text: 'PONG' };
+};
+
+const quit = (_: Args, connection: RedisConnection): Result => {
+  connection.quit();
+  return OK;
+};
+
+const reset = (_: Args, connection: RedisConnection): Result => {
+  connection.reset();
+  return { type: 'status', text: 'RESET' };
+};
+
+const answered = (argsMin: number, argsMax: number, run: Run): PortCommand => ({
+  argsMin,
+  argsMax,
+  plan: (args, connection) => local(() => run(args, connection)),
+});
+
+/** These change the connection, and are all that a client may send before it has a token. */
+const changing = (argsMin: number, argsMax: number, run: Run): PortCommand => ({
+  argsMin,
+  argsMax,
+  flags: ['no_auth'],
+  plan: (args, connection) => ({ type: 'barrier', run: () => run(args, connection) }),
+});
+
+export const CONNECTION_COMMANDS: PortCommands = {
+  hello: changing(0, Infinity, hello),
+  auth: changing(1, Infinity, auth),
+  quit: changing(0, Infinity, quit),
+  reset: changing(0, 0, reset),
+  ping: answered(0, Infinity, ping),
+  echo: answered(1, 1, ([message]) => message!),
+  select: answered(1, 1, select),
+  client: { argsMin: 1, argsMax: Infinity, plan: client },
+};

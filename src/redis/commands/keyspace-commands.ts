@@ -1,0 +1,211 @@
+/** Commands about all keys. They scan the partitions, and see plain keys, not the rows of groups. */
+import type { Need } from '../../core/access/access.ts';
+import { bytesOfKey, bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { globMatches } from '../../core/datatypes/commands/glob.ts';
+import { patternOf } from '../../core/datatypes/commands/scans.ts';
+import { SYNTAX_ERROR, integerOf, optionOf } from '../../core/datatypes/commands/spec.ts';
+import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { CommandError, OK, TOO_LARGE } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
+import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
+import { errorOf, failureOf, partlyApplied } from '../requests/failures.ts';
+import { ADMIN, arrayOf } from './plan.ts';
+import type { PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import { CURSOR_END, cursorOf, placeOf, startOfPartition } from './scan-cursor.ts';
+
+const READ_ALL: readonly Need[] = [{ type: 'role', role: 'read' }];
+/** One SCAN looks at so many keys, and so many pages, at most. */
+const SCAN_COUNT_MAX = 10_000;
+const SCAN_PAGES_MAX = 256;
+const PARTITIONS_AT_ONCE = 4;
+const KEYS_AT_ONCE = 32;
+/** What a listed key costs to keep, besides its bytes. */
+const LISTED_KEY_BYTES = 16;
+
+type ScanOptions = { pattern: string; count: number; type: string | undefined };
+
+const scanOptionsOf = (args: Args): ScanOptions => {
+  const options: ScanOptions = { pattern: '*', count: 10, type: undefined };
+  for (let at = 0; at < args.length; at += 2) {
+    const [name, value] = [optionOf(args[at]!), args[at + 1]];
+    if (value === undefined) throw new CommandError(SYNTAX_ERROR);
+    if (name === 'match') options.pattern = patternOf(value);
+    else if (name === 'type') options.type = optionOf(value);
+    else if (name !== 'count' || integerOf(value) < 1n) throw new CommandError(SYNTAX_ERROR);
+    else options.count = Math.min(SCAN_COUNT_MAX, Number(integerOf(value)));
+  }
+  return options;
+};
+
+const cursorIn = (arg: Uint8Array): number => {
+  const digits = optionOf(arg);
+  if (/^\d{1,20}$/.test(digits) && BigInt(digits) < 2n ** 64n) return Number(digits);
+  throw new CommandError('ERR invalid cursor');
+};
+
+/** What every key that matches begins with. */
+const prefixOf = (pattern: string): Key | undefined =>
+  /^[^*?[\\]+/.exec(pattern)?.[0] as Key | undefined;
+
+const pageOf = async (
+  connection: RedisConnection,
+  request: Omit<ScanRequest, 'type' | 'timeoutMs'>,
+): Promise<KeysReply> => {
+  if (connection.isClosed) throw new CommandError('ERR the connection is closed');
+  const reply = await connection.server.requests.scan(request);
+  if (reply.type === 'failed') throw new CommandError(failureOf(reply, 'read').text);
+  return reply;
+};
+
+/** Does `task` for the numbers below `count`, some at once. It begins no more after one fails. */
+const inParallel = async (
+  count: number,
+  atOnce: number,
+  task: (index: number) => Promise<void>,
+): Promise<void> => {
+  let next = 0;
+  const errors: unknown[] = [];
+  const work = async (): Promise<void> => {
+    while (next < count && errors.length === 0) await task(next++).catch((e) => errors.push(e));
+  };
+  await Promise.all(Array.from({ length: atOnce }, work));
+  if (errors.length > 0) throw errors[0];
+};
+
+/** Runs the command `name`, without arguments, on each key. */
+const onEach = async (
+  { server }: RedisConnection,
+  keys: readonly Key[],
+  name: 'type' | 'del',
+): Promise<Result[]> => {
+  const results = keys.map((): Result => null);
+  const commands = [{ name, args: [] }];
+  const run = (index: number): Promise<void> =>
+    new Promise((resolve, reject) =>
+      server.requests.operate({ key: keys[index]!, commands }, (reply) => {
+        if (reply.type === 'failed') {
+          return reject(new CommandError(failureOf(reply, name === 'del' ? 'write' : 'read').text));
+        }
+        results[index] = reply.results[0]!;
+        resolve();
+      }),
+    );
+  await inParallel(keys.length, KEYS_AT_ONCE, run);
+  return results;
+};
+
+/** Hands every key that matches `pattern` to `take`, page by page. */
+const walk = (
+  connection: RedisConnection,
+  pattern: string,
+  take: (keys: readonly Key[]) => void | Promise<void>,
+): Promise<void> =>
+  inParallel(connection.server.node.partitions(), PARTITIONS_AT_ONCE, async (partition) => {
+    const request = { partition, prefix: prefixOf(pattern), limit: SCAN_LIMIT_MAX };
+    let after: Uint8Array | undefined;
+    do {
+      const page = await pageOf(connection, { ...request, after });
+      await take(page.keys.filter((key) => globMatches(pattern, key)));
+      after = page.next;
+    } while (after !== undefined);
+  });
+
+/** The keys from the cursor `from` up to, but not including, the cursor `to`, which it chooses. */
+const keysFrom = async (
+  connection: RedisConnection,
+  from: number,
+  { pattern, count }: ScanOptions,
+): Promise<{ readonly keys: readonly Key[]; readonly to: number }> => {
+  const { node } = connection.server;
+  const partitions = node.partitions();
+  const keys: Key[] = [];
+  let { partition, after } = placeOf(from, partitions);
+  let [to, left] = [from, count];
+  // A page may end among keys of one cursor. If that is `from`, the scan has not advanced yet.
+  for (let pages = 0; to < CURSOR_END; pages++) {
+    if (to > from && (left <= 0 || pages >= SCAN_PAGES_MAX)) break;
+    // The last key of a page is left to the next call.
+    const limit = Math.min(SCAN_LIMIT_MAX, Math.max(1, left) + 1);
+    const page = await pageOf(connection, { partition, after, prefix: prefixOf(pattern), limit });
+    keys.push(...page.keys);
+    after = page.next;
+    left -= after === undefined ? page.keys.length : limit;
+    to = after === undefined ? startOfPartition(++partition, partitions) : cursorOf(after);
+  }
+  while (keys.length > 0 && cursorOf(node.positionOf(keys.at(-1)!)) >= to) keys.pop();
+  return { keys: keys.filter((key) => globMatches(pattern, key)), to };
+};
+
+const scan = async ([cursor, ...args]: Args, connection: RedisConnection): Promise<Result> => {
+  const from = cursorIn(cursor!);
+  const options = scanOptionsOf(args);
+  const { keys, to } = await keysFrom(connection, from, options);
+  const types = options.type === undefined ? undefined : await onEach(connection, keys, 'type');
+  const isWanted = (index: number): boolean =>
+    types === undefined || (types[index] as { readonly text: string }).text === options.type;
+  const found = keys.filter((_, index) => isWanted(index)).map(bytesOfKey);
+  return arrayOf([bytesOfString(String(to < CURSOR_END ? to : 0)), arrayOf(found)]);
+};
+
+const listKeys = async ([pattern]: Args, connection: RedisConnection): Promise<Result> => {
+  const { clientBufferBytesMax } = connection.server.config;
+  const found: Key[] = [];
+  let bytes = 0;
+  await walk(connection, patternOf(pattern!), (keys) => {
+    found.push(...keys);
+    for (const key of keys) bytes += LISTED_KEY_BYTES + key.length;
+    if (bytes <= clientBufferBytesMax) return;
+    throw new CommandError(
+      `${TOO_LARGE} the keys take over ${clientBufferBytesMax} bytes: use SCAN`,
+    );
+  });
+  return arrayOf(found.map(bytesOfKey));
+};
+
+const countKeys = async (_: Args, connection: RedisConnection): Promise<Result> => {
+  let count = 0;
+  await walk(connection, '*', (keys) => void (count += keys.length));
+  return BigInt(count);
+};
+
+export const checkFlushOptions = (args: Args): void => {
+  const [mode = 'sync', ...rest] = args.map(optionOf);
+  if (rest.length > 0 || (mode !== 'sync' && mode !== 'async'))
+    throw new CommandError(SYNTAX_ERROR);
+};
+
+const flush = async (args: Args, connection: RedisConnection): Promise<Result> => {
+  checkFlushOptions(args);
+  let hasBegun = false;
+  try {
+    await walk(connection, '*', async (keys) => {
+      hasBegun ||= keys.length > 0;
+      await onEach(connection, keys, 'del');
+    });
+    return OK;
+  } catch (error) {
+    if (!hasBegun || !(error instanceof CommandError)) throw error;
+    return partlyApplied(errorOf(error.message));
+  }
+};
+
+const keyspaceCommand = (
+  [argsMin, argsMax]: readonly [number, number],
+  needs: readonly Need[],
+  run: (args: Args, connection: RedisConnection) => Promise<Result>,
+): PortCommand => ({
+  argsMin,
+  argsMax,
+  flags: [needs === ADMIN ? 'write' : 'readonly', 'no_multi'],
+  plan: (args, connection) => ({ type: 'barrier', needs, run: () => run(args, connection) }),
+});
+
+export const KEYSPACE_COMMANDS: PortCommands = {
+  scan: keyspaceCommand([1, Infinity], READ_ALL, scan),
+  keys: keyspaceCommand([1, 1], READ_ALL, listKeys),
+  dbsize: keyspaceCommand([0, 0], READ_ALL, countKeys),
+  flushdb: keyspaceCommand([0, Infinity], ADMIN, flush),
+  flushall: keyspaceCommand([0, Infinity], ADMIN, flush),
+};

@@ -1,0 +1,126 @@
+/** What the port does for a command, and what it may use for that. */
+import type { Need } from '../../core/access/access.ts';
+import { bytesOfString, showBytes } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { CommandError } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import type { Config } from '../../node/config/config.ts';
+import type { NodeState } from '../../node/telemetry/status.ts';
+import { errorOf } from '../requests/failures.ts';
+import type { KeyCommands } from '../requests/key-queues.ts';
+import type { NodeRequests } from '../requests/node-requests.ts';
+import type { Protocol } from '../resp/reply-writer.ts';
+import type { ScriptCache } from './script-cache.ts';
+import type { Transaction } from './transaction.ts';
+
+/** Without `needs`, any client that was admitted may run it. */
+export type Plan =
+  | {
+      /** Operations on keys. Their commands tell which grants they need. */
+      readonly type: 'keys';
+      readonly parts: readonly KeyCommands[];
+      /** Makes the reply from the results of each part. */
+      readonly reply: (results: readonly (readonly Result[])[]) => Result;
+      /** What it needs besides. */
+      readonly needs?: readonly Need[];
+    }
+  | {
+      /** Answered by the port alone. */
+      readonly type: 'local';
+      readonly run: () => Result;
+      readonly needs?: readonly Need[];
+    }
+  | {
+      /** Runs when all earlier commands of the connection are answered, and before any later one. */
+      readonly type: 'barrier';
+      readonly run: () => Result | Promise<Result>;
+      readonly needs?: readonly Need[];
+    };
+
+export type PortCommand = {
+  /** How many arguments follow the name. */
+  readonly argsMin: number;
+  readonly argsMax: number;
+  /** For COMMAND: its flags, and the first key, the last one and the step between them. */
+  readonly flags?: readonly string[];
+  readonly keys?: readonly [number, number, number];
+  /** Throws a CommandError for what also aborts a transaction. */
+  readonly plan: (args: Args, connection: RedisConnection) => Plan;
+};
+
+export type PortCommands = Readonly<Record<string, PortCommand>>;
+
+export type RedisConnection = {
+  readonly server: RedisServer;
+  readonly id: number;
+  readonly remote: string;
+  protocol: Protocol;
+  /** What the client has said of itself: `name`, `lib-name` and `lib-ver`. */
+  readonly labels: Map<string, string>;
+  /** Open between MULTI and EXEC. */
+  transaction: Transaction | undefined;
+  readonly isAuthenticated: boolean;
+  /** Whether nobody waits for a reply any more. */
+  readonly isClosed: boolean;
+  /** Returns whether the token is valid. If not, nothing changes. */
+  authenticate(token: string): boolean;
+  /** Makes the connection as it was when it was accepted. */
+  reset(): void;
+  /** Closes it after the replies that are due. */
+  quit(): void;
+};
+
+/** What the port asks its node besides requests. */
+export type NodeFacts = {
+  readonly id: string;
+  state(): NodeState;
+  partitions(): number;
+  positionOf(key: Key): Uint8Array;
+  /** The time by which keys expire, ms since the epoch. */
+  nowMs(): number;
+};
+
+export type RedisServer = {
+  readonly config: Config;
+  readonly requests: NodeRequests;
+  readonly scripts: ScriptCache;
+  /** All commands, by name. */
+  readonly commands: ReadonlyMap<string, PortCommand>;
+  readonly node: NodeFacts;
+  counts(): {
+    readonly uptimeMs: number;
+    readonly connections: number;
+    readonly accepted: number;
+    readonly commands: number;
+  };
+};
+
+export const ADMIN: readonly Need[] = [{ type: 'role', role: 'admin' }];
+
+export const local = (run: () => Result): Plan => ({ type: 'local', run });
+
+export const arrayOf = (items: readonly Result[]): Result => ({ type: 'array', items });
+
+export const mapOf = (entries: readonly (readonly [string, Result | string])[]): Result => ({
+  type: 'map',
+  items: entries.flat().map((each) => (typeof each === 'string' ? bytesOfString(each) : each)),
+});
+
+const SHOWN_BYTES_MAX = 128;
+const PAGE = "coterie's src/docs/redis.md lists what is supported";
+
+/** A client's bytes as text for an error. */
+export const shown = (bytes: Uint8Array): string => showBytes(bytes.subarray(0, SHOWN_BYTES_MAX));
+
+/** The text of an error about something that Redis has, or may have. */
+export const unsupported = (what: string): string => `ERR ${what}; ${PAGE}`;
+
+export const unknownSubcommand = (name: string, subcommand: Uint8Array): CommandError =>
+  new CommandError(unsupported(`unknown subcommand '${shown(subcommand)}' of '${name}'`));
+
+/** Any other error is thrown on. */
+export const resultOfError = (error: unknown): Result => {
+  if (error instanceof CommandError) return errorOf(error.message);
+  throw error;
+};

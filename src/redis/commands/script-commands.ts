@@ -1,0 +1,74 @@
+/** EVAL, EVALSHA and SCRIPT. A script travels as its source, so only this node has to know it. */
+import { bytesOfString } from '../../core/base/ids.ts';
+import { flagOf, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
+import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { integerIn } from '../../core/datatypes/integers.ts';
+import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
+import { errorOf } from '../requests/failures.ts';
+import { onOneKey } from './key-commands.ts';
+import { checkFlushOptions } from './keyspace-commands.ts';
+import { ADMIN, arrayOf, local, unknownSubcommand, unsupported } from './plan.ts';
+import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
+
+const failing = (text: string): Plan => local(() => errorOf(text));
+
+const evaluate = (name: string, source: Uint8Array | undefined, args: Args): Plan => {
+  const keys = integerIn(args[1]!);
+  if (keys === undefined) return failing(NO_INTEGER);
+  if (keys < 0n) return failing("ERR Number of keys can't be negative");
+  if (keys > args.length - 2) {
+    return failing("ERR Number of keys can't be greater than number of args");
+  }
+  if (keys !== 1n) {
+    throw new CommandError(unsupported(`'${name}' takes exactly one key here, found ${keys}`));
+  }
+  if (source === undefined) return failing('NOSCRIPT No matching script. Please use EVAL.');
+  return onOneKey(args[2]!, { name: 'eval', args: [source, ...args.slice(3)] });
+};
+
+const script = ([subcommand, ...args]: Args, { server: { scripts } }: RedisConnection): Plan => {
+  switch (optionOf(subcommand!)) {
+    case 'load':
+      if (args.length !== 1) throw new CommandError(wrongArity('script|load'));
+      return local(() => bytesOfString(scripts.add(args[0]!)));
+    case 'exists':
+      if (args.length === 0) throw new CommandError(wrongArity('script|exists'));
+      return local(() =>
+        arrayOf(args.map((sha) => flagOf(scripts.get(optionOf(sha)) !== undefined))),
+      );
+    case 'flush':
+      checkFlushOptions(args);
+      return {
+        type: 'local',
+        needs: ADMIN,
+        run: () => {
+          scripts.clear();
+          return OK;
+        },
+      };
+    default:
+      throw unknownSubcommand('script', subcommand!);
+  }
+};
+
+const EVALUATING: Omit<PortCommand, 'plan'> = {
+  argsMin: 2,
+  argsMax: Infinity,
+  flags: ['noscript', 'movablekeys'],
+};
+
+export const SCRIPT_COMMANDS: PortCommands = {
+  eval: {
+    ...EVALUATING,
+    plan: (args, { server }) => {
+      // Clients send the source once, and its digest from then on.
+      server.scripts.add(args[0]!);
+      return evaluate('eval', args[0], args);
+    },
+  },
+  evalsha: {
+    ...EVALUATING,
+    plan: (args, { server }) => evaluate('evalsha', server.scripts.get(optionOf(args[0]!)), args),
+  },
+  script: { argsMin: 1, argsMax: Infinity, plan: script },
+};

@@ -1,0 +1,80 @@
+/** All commands of the Redis port, and how the words of a client become a plan. */
+import type { Need } from '../../core/access/access.ts';
+import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
+import { CommandError } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { errorOf } from '../requests/failures.ts';
+import { isWrite } from '../requests/key-queues.ts';
+import { CONNECTION_COMMANDS } from './connection-commands.ts';
+import { KEY_COMMANDS } from './key-commands.ts';
+import { KEYSPACE_COMMANDS } from './keyspace-commands.ts';
+import { local, shown, unsupported } from './plan.ts';
+import type { Plan, PortCommand, RedisConnection } from './plan.ts';
+import { SCRIPT_COMMANDS } from './script-commands.ts';
+import { SERVER_COMMANDS } from './server-commands.ts';
+import { NEVER_QUEUED, TRANSACTION_COMMANDS } from './transaction.ts';
+
+export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
+  Object.entries({
+    ...KEY_COMMANDS,
+    ...KEYSPACE_COMMANDS,
+    ...SCRIPT_COMMANDS,
+    ...TRANSACTION_COMMANDS,
+    ...CONNECTION_COMMANDS,
+    ...SERVER_COMMANDS,
+  }),
+);
+
+const QUEUED = local((): Result => ({ type: 'status', text: 'QUEUED' }));
+
+/** `denialOf` says why the connection's token does not allow a plan. */
+export const planOf = (
+  words: readonly Uint8Array[],
+  connection: RedisConnection,
+  denialOf: (plan: Plan) => string | undefined,
+): Plan => {
+  try {
+    const name = optionOf(words[0]!);
+    const plan = checkedCommand(name, words, connection).plan(words.slice(1), connection);
+    const denial = denialOf(plan);
+    if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
+    if (connection.transaction === undefined || NEVER_QUEUED.has(name)) return plan;
+    connection.transaction.add(name, plan, words);
+    return QUEUED;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    return rejection(error.message, connection);
+  }
+};
+
+/** The plan for a command that cannot run. It aborts an open transaction. */
+export const rejection = (text: string, connection: RedisConnection): Plan => {
+  connection.transaction?.abort();
+  return local(() => errorOf(text));
+};
+
+const checkedCommand = (
+  name: string,
+  words: readonly Uint8Array[],
+  { isAuthenticated }: RedisConnection,
+): PortCommand => {
+  const command = PORT_COMMANDS.get(name);
+  if (command === undefined) {
+    throw new CommandError(unsupported(`unknown command '${shown(words[0]!)}'`));
+  }
+  if (words.length <= command.argsMin || words.length - 1 > command.argsMax) {
+    throw new CommandError(wrongArity(name));
+  }
+  if (isAuthenticated || command.flags?.includes('no_auth') === true) return command;
+  throw new CommandError('NOAUTH Authentication required.');
+};
+
+/** What a token must grant for `plan`. */
+export const needsOf = (plan: Plan): readonly Need[] => {
+  const { needs = [] } = plan;
+  if (plan.type !== 'keys') return needs;
+  const ofKeys = plan.parts.map(({ key, commands }): Need => {
+    return { type: 'role', role: commands.some(isWrite) ? 'write' : 'read', key };
+  });
+  return [...needs, ...ofKeys];
+};

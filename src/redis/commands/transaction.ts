@@ -1,0 +1,144 @@
+/**
+ * The commands between MULTI and EXEC. Those of one key become one operation. With several keys it
+ * is only a batch of such operations: each of them may fail, and others see them one by one.
+ */
+import type { Need } from '../../core/access/access.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { Command } from '../../core/datatypes/operation.ts';
+import { CommandError, OK, TOO_LARGE } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import type { Config } from '../../node/config/config.ts';
+import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
+import { arrayOf, local, resultOfError, unsupported } from './plan.ts';
+import type { Plan, PortCommands, RedisConnection } from './plan.ts';
+
+/** The commands of one key. `index` is its place among the parts of EXEC. */
+type Part = {
+  readonly key: Key;
+  readonly commands: Command[];
+  readonly index: number;
+  bytes: number;
+};
+type Reply = (results: readonly (readonly Result[])[]) => Result;
+
+/** What a queued word costs to keep, besides its bytes. */
+const WORD_BYTES = 100;
+
+export class Transaction {
+  readonly #config: Config;
+  readonly #parts = new Map<Key, Part>();
+  readonly #replies: Reply[] = [];
+  readonly #needs = new Set<Need>();
+  #isAborted = false;
+  #bytes = 0;
+
+  constructor(config: Config) {
+    this.#config = config;
+  }
+
+  /** The memory that it takes, roughly. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** A command could not be queued, so none will run. */
+  abort(): void {
+    this.#isAborted = true;
+    this.#parts.clear();
+    this.#replies.length = 0;
+    this.#bytes = 0;
+  }
+
+  /** `words` are those of the command that `plan` was made for. Throws CommandError. */
+  add(name: string, plan: Plan, words: readonly Uint8Array[]): void {
+    const { clientBufferBytesMax: bytesMax } = this.#config;
+    if (plan.type === 'barrier') {
+      throw new CommandError(unsupported(`'${name}' is not allowed inside a transaction`));
+    }
+    if (this.#isAborted) return;
+    for (const { length } of words) this.#bytes += WORD_BYTES + length;
+    if (this.#bytes > bytesMax) {
+      throw new CommandError(`${TOO_LARGE} a transaction takes at most ${bytesMax} bytes`);
+    }
+    for (const need of plan.needs ?? []) this.#needs.add(need);
+    if (plan.type === 'local') return void this.#replies.push(plan.run);
+    const places = plan.parts.map(({ key, commands }) => this.#append(key, commands));
+    this.#replies.push((results) =>
+      plan.reply(places.map(({ index, from, to }) => results[index]!.slice(from, to))),
+    );
+  }
+
+  /** The plan of EXEC. Throws CommandError. */
+  plan(): Plan {
+    if (this.#isAborted) {
+      throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
+    }
+    const replyOf = (reply: Reply, results: Parameters<Reply>[0]): Result => {
+      try {
+        return reply(results);
+      } catch (error) {
+        return resultOfError(error);
+      }
+    };
+    return {
+      type: 'keys',
+      parts: [...this.#parts.values()],
+      needs: [...this.#needs],
+      reply: (results) => arrayOf(this.#replies.map((reply) => replyOf(reply, results))),
+    };
+  }
+
+  /** Returns where the results of `commands` will be. */
+  #append(key: Key, commands: readonly Command[]): { index: number; from: number; to: number } {
+    const part = this.#parts.get(key) ?? { key, commands: [], index: this.#parts.size, bytes: 0 };
+    this.#parts.set(key, part);
+    const from = part.commands.length;
+    const to = part.commands.push(...commands);
+    part.bytes += bytesOf(commands);
+    const bytesMax = this.#config.links.clientFrameBytesMax;
+    if (to <= OPERATION_COMMANDS_MAX && part.bytes <= bytesMax)
+      return { index: part.index, from, to };
+    throw new CommandError(
+      `${TOO_LARGE} a transaction has at most ${OPERATION_COMMANDS_MAX} commands and ${bytesMax} bytes for one key`,
+    );
+  }
+}
+
+const multi = (connection: RedisConnection): Result => {
+  if (connection.transaction !== undefined) {
+    throw new CommandError('ERR MULTI calls can not be nested');
+  }
+  connection.transaction = new Transaction(connection.server.config);
+  return OK;
+};
+
+const endTransaction = (name: string, connection: RedisConnection): Transaction => {
+  const { transaction } = connection;
+  if (transaction === undefined) throw new CommandError(`ERR ${name} without MULTI`);
+  connection.transaction = undefined;
+  return transaction;
+};
+
+const discard = (connection: RedisConnection): Result => {
+  endTransaction('DISCARD', connection);
+  return OK;
+};
+
+export const TRANSACTION_COMMANDS: PortCommands = {
+  multi: { argsMin: 0, argsMax: 0, plan: (_, connection) => local(() => multi(connection)) },
+  discard: { argsMin: 0, argsMax: 0, plan: (_, connection) => local(() => discard(connection)) },
+  exec: {
+    argsMin: 0,
+    argsMax: 0,
+    plan: (_, connection) => endTransaction('EXEC', connection).plan(),
+  },
+};
+
+/** These run at once, also inside a transaction. */
+export const NEVER_QUEUED: ReadonlySet<string> = new Set([
+  'multi',
+  'exec',
+  'discard',
+  'quit',
+  'reset',
+]);

@@ -1,0 +1,191 @@
+/**
+ * Runs the plans of one connection, and keeps their replies in the order of the commands. It takes
+ * a plan only when it has room, so a client that sends faster is slowed down, and never refused.
+ */
+import { CommandError, TOO_LARGE, isError } from '../core/datatypes/results.ts';
+import type { Result } from '../core/datatypes/results.ts';
+import { Line } from '../core/collections/line.ts';
+import type { Config } from '../node/config/config.ts';
+import type { Trace } from '../ports/trace.ts';
+import type { Plan } from './commands/plan.ts';
+import { UNKNOWN, errorOf } from './requests/failures.ts';
+import { COMMANDS_PER_REQUEST, KeyQueues } from './requests/key-queues.ts';
+import type { NodeRequests } from './requests/node-requests.ts';
+import { sizeOf } from './resp/reply-writer.ts';
+import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
+
+export type PipelineParts = {
+  readonly config: Config;
+  readonly requests: NodeRequests;
+  readonly trace: Trace;
+  /** Told of each reply that is an error. */
+  readonly failed: (text: string) => void;
+};
+
+/** The place of one command's reply. */
+type Slot = {
+  result: Result | undefined;
+  /** Of the results that have come so far. */
+  bytes: number;
+  before: Slot | undefined;
+  after: Slot | undefined;
+};
+
+/** A plan for keys, of which the first `begun` parts are in their queues. */
+type Batch = {
+  readonly plan: Plan & { readonly type: 'keys' };
+  readonly slot: Slot;
+  readonly results: (readonly Result[])[];
+  begun: number;
+  left: number;
+};
+
+export class Pipeline {
+  readonly #parts: PipelineParts;
+  readonly #progressed: () => void;
+  readonly #queues: KeyQueues;
+  readonly #slots = new Line<Slot>();
+  /** The last plan, while some of its parts wait for room. */
+  #batch: Batch | undefined;
+  /** The last plan, until it is answered. It has no slot before all earlier replies are written. */
+  #barrier: { readonly run: () => Result | Promise<Result>; hasBegun: boolean } | undefined;
+  #heldBytes = 0;
+
+  /** After `progressed`, the owner has to call `writeReplies` and `advance`, but not within it. */
+  constructor(parts: PipelineParts, progressed: () => void) {
+    this.#parts = parts;
+    this.#progressed = progressed;
+    this.#queues = new KeyQueues(parts.requests, parts.config);
+  }
+
+  get hasRoom(): boolean {
+    return (
+      this.#batch === undefined &&
+      this.#barrier === undefined &&
+      this.#slots.size < this.#parts.config.inFlightMax * COMMANDS_PER_REQUEST &&
+      !this.#queues.isFull
+    );
+  }
+
+  /** Whether every reply has been written. */
+  get isIdle(): boolean {
+    return this.#slots.size === 0 && this.#barrier === undefined;
+  }
+
+  /** Of results that wait for earlier ones. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  /** Only while it has room. Operations begin with `advance`, so that they can travel together. */
+  add(plan: Plan): void {
+    if (plan.type === 'barrier') {
+      this.#barrier = { run: plan.run, hasBegun: false };
+      this.#beginBarrier();
+    } else if (plan.type === 'local') this.#fill(this.#newSlot(), this.#guarded(plan.run));
+    else {
+      const slot = this.#newSlot();
+      const left = plan.parts.length;
+      if (left === 0) return this.#fill(slot, plan.reply([]));
+      this.#batch = { plan, slot, results: [], begun: 0, left };
+      this.#queueParts();
+    }
+  }
+
+  /** Begins what no longer has to wait. */
+  advance(): void {
+    this.#queueParts();
+    this.#beginBarrier();
+    this.#queues.start();
+  }
+
+  /** Writes the replies that are next in order, or drops them if there is no writer. */
+  writeReplies(writer: ReplyWriter | undefined, protocol: Protocol): void {
+    for (let slot = this.#slots.first; slot?.result !== undefined; slot = this.#slots.first) {
+      this.#slots.delete(slot);
+      this.#heldBytes -= slot.bytes;
+      writer?.write(slot.result, protocol);
+    }
+    writer?.flush();
+  }
+
+  #newSlot(): Slot {
+    const slot = { result: undefined, bytes: 0, before: undefined, after: undefined };
+    this.#slots.add(slot);
+    return slot;
+  }
+
+  #fill(slot: Slot, result: Result): void {
+    this.#hold(slot, sizeOf(result) - slot.bytes);
+    slot.result = result;
+    if (isError(result)) this.#parts.failed(result.text);
+    this.#progressed();
+  }
+
+  #hold(slot: Slot, bytes: number): void {
+    slot.bytes += bytes;
+    this.#heldBytes += bytes;
+  }
+
+  #queueParts(): void {
+    const batch = this.#batch;
+    if (batch === undefined) return;
+    const { parts } = batch.plan;
+    while (batch.begun < parts.length && !this.#queues.isFull) {
+      const index = batch.begun++;
+      this.#queues.add(parts[index]!, (results) => this.#gather(batch, index, results));
+    }
+    if (batch.begun === parts.length) this.#batch = undefined;
+  }
+
+  #gather(batch: Batch, index: number, results: readonly Result[]): void {
+    const { plan, slot } = batch;
+    batch.results[index] = plan.parts.length === 1 ? results : this.#kept(slot, results);
+    if (--batch.left === 0) this.#fill(slot, plan.reply(batch.results));
+    else this.#progressed();
+  }
+
+  /** A few bytes of MGET or EXEC can ask for any number of large values. */
+  #kept(slot: Slot, results: readonly Result[]): readonly Result[] {
+    const { clientBufferBytesMax: bytesMax } = this.#parts.config;
+    return results.map((result) => {
+      const bytes = sizeOf(result);
+      if (slot.bytes + bytes > bytesMax && isValue(result)) {
+        return errorOf(`${TOO_LARGE} the command has run, but its reply is over ${bytesMax} bytes`);
+      }
+      this.#hold(slot, bytes);
+      return result;
+    });
+  }
+
+  #beginBarrier(): void {
+    const barrier = this.#barrier;
+    if (barrier === undefined || barrier.hasBegun || this.#slots.size > 0) return;
+    barrier.hasBegun = true;
+    const slot = this.#newSlot();
+    const end = (result: Result): void => {
+      this.#barrier = undefined;
+      this.#fill(slot, result);
+    };
+    const result = this.#guarded(barrier.run);
+    if (result instanceof Promise) result.then(end, (error) => end(this.#resultOf(error)));
+    else end(result);
+  }
+
+  #guarded<T>(run: () => T): T | Result {
+    try {
+      return run();
+    } catch (error) {
+      return this.#resultOf(error);
+    }
+  }
+
+  #resultOf(error: unknown): Result {
+    if (error instanceof CommandError) return errorOf(error.message);
+    this.#parts.trace.log('error', 'client-request.crashed', { error: String(error) });
+    return errorOf(`${UNKNOWN} the command crashed`);
+  }
+}
+
+const isValue = (result: Result): boolean =>
+  typeof result === 'object' && result !== null && !('text' in result);

@@ -1,0 +1,164 @@
+/**
+ * The Redis port of a node (src/docs/redis.md). It turns commands into requests to the node's client
+ * handler, and knows nothing of how those are replicated.
+ *
+ *   resp/       bytes to commands, and results to bytes     commands/    commands to plans
+ *   pipeline.ts plans to operations, replies in order       requests/    operations to the node
+ */
+import type { Capability } from '../node/capability/capability.ts';
+import type { Admit } from '../node/client-api/client-access.ts';
+import type { Config } from '../node/config/config.ts';
+import { rateLimited } from '../node/telemetry/log-rate.ts';
+import { counter, one, total } from '../node/telemetry/metric-kinds.ts';
+import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { Metric } from '../ports/metric.ts';
+import type { Trace } from '../ports/trace.ts';
+import type { ClientHandler } from '../wire/client-messages.ts';
+import type { NodeFacts } from './commands/plan.ts';
+import { ScriptCache } from './commands/script-cache.ts';
+import { PORT_COMMANDS } from './commands/table.ts';
+import { NodeRequests } from './requests/node-requests.ts';
+import { CUT_REASONS, Session } from './session.ts';
+import type { CutReason, SessionHost } from './session.ts';
+
+export type RedisPortParts = {
+  readonly handler: ClientHandler;
+  readonly node: NodeFacts;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly trace: Trace;
+  /** What the bearer of a token may do; if absent, all clients may do everything. */
+  readonly admit: Admit | undefined;
+  /** Returns lower-case hex. */
+  readonly sha1: (bytes: Uint8Array) => string;
+};
+
+/** The memory of all connections together, in units of `clientBufferBytesMax`. */
+const HELD_IN_ALL = 16;
+/** A connection with less than this part of `clientBufferBytesMax` is not counted. */
+const COUNTED_FROM = 32;
+/** Scripts choose their own prefixes, so all others are counted as `other`. */
+const ERROR_PREFIXES = 'ERR WRONGTYPE TOOLARGE NOAUTH WRONGPASS NOPERM NOSCRIPT REFUSED UNKNOWN';
+
+export class RedisPort {
+  readonly #parts: RedisPortParts;
+  readonly #host: SessionHost;
+  readonly #open = new Set<Session>();
+  /** Sessions that may still have something to run or to write, open or not. */
+  readonly #unfinished = new Set<Session>();
+  /** Sessions that hold much memory. */
+  readonly #heavy = new Set<Session>();
+  readonly #errors = new Map([...ERROR_PREFIXES.split(' '), 'other'].map((name) => [name, 0]));
+  readonly #cuts = new Map<CutReason, number>(CUT_REASONS.map((reason) => [reason, 0]));
+  #accepted = 0;
+  #commands = 0;
+  #isStopping = false;
+  #drained: (() => void) | undefined;
+
+  constructor(parts: RedisPortParts) {
+    this.#parts = parts;
+    const { clock, trace } = parts;
+    const startedMs = clock.monotonicMs();
+    const limited = rateLimited(1, clock);
+    this.#host = {
+      ...parts,
+      requests: new NodeRequests(parts),
+      scripts: new ScriptCache(parts.sha1),
+      commands: PORT_COMMANDS,
+      counts: () => ({
+        uptimeMs: clock.monotonicMs() - startedMs,
+        connections: this.connections,
+        accepted: this.#accepted,
+        commands: this.#commands,
+      }),
+      took: () => void (this.#commands += 1),
+      failed: (text) => {
+        const prefix = text.split(' ', 1)[0]!;
+        increment(this.#errors, this.#errors.has(prefix) ? prefix : 'other');
+      },
+      cut: ({ remote }, reason) => {
+        increment(this.#cuts, reason);
+        limited((unsaid) => trace.log('warn', 'redis.closed', { remote, reason, ...unsaid }));
+      },
+      weigh: (session) => this.#weigh(session),
+      finished: (session) => {
+        this.#unfinished.delete(session);
+        this.#tellIfDrained();
+      },
+      closed: (session) => {
+        this.#open.delete(session);
+        this.#heavy.delete(session);
+      },
+    };
+  }
+
+  get connections(): number {
+    return this.#open.size;
+  }
+
+  accept(stream: ByteStream): ByteStreamEvents {
+    const session = new Session(stream, ++this.#accepted, this.#host);
+    this.#open.add(session);
+    this.#unfinished.add(session);
+    if (this.#isStopping) session.quit();
+    return session;
+  }
+
+  /** Closes the connections whose token is no longer valid, also idle ones. */
+  checkTokens(): void {
+    for (const session of this.#open) session.checkToken();
+  }
+
+  /** Takes no more commands. Each connection is closed once those that it has taken are answered. */
+  stop(): void {
+    this.#isStopping = true;
+    for (const session of this.#open) session.quit();
+  }
+
+  /** Calls `done` when all replies are written, after `stop`. */
+  readonly drain: NonNullable<Capability['drain']> = (done) => {
+    this.#drained = done;
+    this.#tellIfDrained();
+  };
+
+  metrics(): readonly Metric[] {
+    return [
+      one('coterie_redis_connections', 'Open connections to the Redis port.', this.connections),
+      total('coterie_redis_commands_total', 'Commands that the Redis port took.', this.#commands),
+      counter(
+        'coterie_redis_errors_total',
+        'Error replies of the Redis port, by prefix.',
+        [...this.#errors].map(([prefix, value]) => ({ labels: { prefix }, value })),
+      ),
+      counter(
+        'coterie_redis_connections_closed_total',
+        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, or left their replies unread.',
+        [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
+      ),
+    ];
+  }
+
+  /** If all connections together hold too much, the one that holds the most is cut off. */
+  #weigh(session: Session): void {
+    const { clientBufferBytesMax: max } = this.#parts.config;
+    if (session.heldBytes <= max / COUNTED_FROM) return void this.#heavy.delete(session);
+    this.#heavy.add(session);
+    let [sum, heaviest] = [0, session];
+    for (const each of this.#heavy) {
+      sum += each.heldBytes;
+      if (each.heldBytes > heaviest.heldBytes) heaviest = each;
+    }
+    if (sum > HELD_IN_ALL * max) heaviest.cut('unread');
+  }
+
+  #tellIfDrained(): void {
+    const done = this.#drained;
+    if (done === undefined || this.#unfinished.size > 0) return;
+    this.#drained = undefined;
+    done();
+  }
+}
+
+const increment = <Name>(counts: Map<Name, number>, name: Name): void =>
+  void counts.set(name, counts.get(name)! + 1);

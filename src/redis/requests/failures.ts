@@ -1,0 +1,31 @@
+/**
+ * The errors by which Redis clients hear of a failed request. `REFUSED` and `UNKNOWN` are prefixes
+ * that no client knows. Some clients send a whole pipeline again after `TRYAGAIN`, `LOADING` or
+ * `READONLY`, and so repeat those of its commands that were applied.
+ */
+import { marksOf } from '../../core/base/errors.ts';
+import { TOO_LARGE } from '../../core/datatypes/results.ts';
+import type { ErrorResult } from '../../core/datatypes/results.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+
+export const UNKNOWN = 'UNKNOWN';
+
+export const errorOf = (text: string): ErrorResult => ({ type: 'error', text });
+
+/** A read has changed nothing, whatever became of the request that it was part of. */
+export const failureOf = (
+  { code, message, details }: Omit<FailedReply, 'type'>,
+  kind: 'read' | 'write',
+): ErrorResult => {
+  if (kind === 'write' && marksOf(code, details).outcome === 'unknown') {
+    return errorOf(`${UNKNOWN} the write may or may not have been applied (${code}: ${message})`);
+  }
+  if (code === 'VALUE_TOO_LARGE') return errorOf(`${TOO_LARGE} ${message}`);
+  return errorOf(`REFUSED nothing was changed (${code}: ${message})`);
+};
+
+/** The error of a write to several keys, if some of them may have been changed before `cause`. */
+export const partlyApplied = (cause: ErrorResult): ErrorResult =>
+  cause.text.startsWith(UNKNOWN)
+    ? cause
+    : errorOf(`${UNKNOWN} only some keys may have been changed; for another: ${cause.text}`);

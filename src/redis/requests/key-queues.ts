@@ -1,0 +1,147 @@
+/**
+ * Runs the commands of one connection: concurrently across keys, and in order for each key. A key
+ * has one operation in flight, and the commands that wait for it travel together in the next.
+ */
+import type { Key } from '../../core/base/ids.ts';
+import { COMMANDS } from '../../core/datatypes/commands/table.ts';
+import type { Command } from '../../core/datatypes/operation.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failureOf } from './failures.ts';
+import type { NodeRequests } from './node-requests.ts';
+
+/** Commands for one key that run with nothing in between. */
+export type KeyCommands = { readonly key: Key; readonly commands: readonly Command[] };
+
+type Entry = {
+  readonly commands: readonly Command[];
+  readonly done: (results: readonly Result[]) => void;
+  readonly weight: number;
+  readonly bytes: number;
+};
+
+type Queue = { readonly key: Key; readonly entries: Entry[] };
+
+export type KeyQueuesLimits = {
+  readonly inFlightMax: number;
+  readonly links: { readonly clientFrameBytesMax: number };
+};
+
+/** So many commands with small replies count as one request in flight. */
+export const COMMANDS_PER_REQUEST = 8;
+/** Commands whose reply may be as large as a value. Each counts as a request in flight. */
+const LARGE_REPLIES: ReadonlySet<string> = new Set(
+  'get getdel getex getrange getset hget hgetall hkeys hmget hscan hvals smembers sscan eval'.split(
+    ' ',
+  ),
+);
+export const OPERATION_COMMANDS_MAX = 1000;
+/** The results of an operation must fit into one message between nodes. */
+const OPERATION_LARGE_REPLIES_MAX = 8;
+/** What an argument takes in such a message, besides its bytes. */
+const ARGUMENT_BYTES = 4;
+
+export class KeyQueues {
+  readonly #requests: NodeRequests;
+  readonly #limits: KeyQueuesLimits;
+  /** The keys that have commands waiting or in flight. */
+  readonly #queues = new Map<Key, Queue>();
+  /** Those of them that have none in flight. */
+  #ready: Queue[] = [];
+  #weight = 0;
+  #bytes = 0;
+
+  constructor(requests: NodeRequests, limits: KeyQueuesLimits) {
+    this.#requests = requests;
+    this.#limits = limits;
+  }
+
+  get isFull(): boolean {
+    const { inFlightMax, links } = this.#limits;
+    return (
+      this.#queues.size >= inFlightMax ||
+      this.#weight >= inFlightMax * COMMANDS_PER_REQUEST ||
+      this.#bytes >= 2 * links.clientFrameBytesMax
+    );
+  }
+
+  /** `done` gets a result for each command. After each call of it, `start` has more to do. */
+  add({ key, commands }: KeyCommands, done: Entry['done']): void {
+    const entry = { commands, done, weight: sumOf(commands, weightOf), bytes: bytesOf(commands) };
+    this.#weight += entry.weight;
+    this.#bytes += entry.bytes;
+    const known = this.#queues.get(key);
+    if (known !== undefined) return void known.entries.push(entry);
+    const queue = { key, entries: [entry] };
+    this.#queues.set(key, queue);
+    this.#ready.push(queue);
+  }
+
+  /** Sends an operation for each key that has commands waiting and none in flight. */
+  start(): void {
+    const ready = this.#ready;
+    if (ready.length === 0) return;
+    this.#ready = [];
+    for (const queue of ready) this.#send(queue);
+  }
+
+  #send(queue: Queue): void {
+    const { key, entries } = queue;
+    const sent = entries.splice(0, this.#fitting(entries));
+    const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
+    this.#requests.operate({ key, commands }, (reply) => {
+      if (entries.length === 0) this.#queues.delete(key);
+      else this.#ready.push(queue);
+      const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
+      let at = 0;
+      for (const { commands: own, done, weight, bytes } of sent) {
+        this.#weight -= weight;
+        this.#bytes -= bytes;
+        done(sent.length === 1 ? results : results.slice(at, (at += own.length)));
+      }
+    });
+  }
+
+  /** How many of the first entries make one operation: one at least. */
+  #fitting(entries: readonly Entry[]): number {
+    if (entries.length === 1) return 1;
+    let [count, large, bytes] = [0, 0, 0];
+    const beyond = entries.findIndex((entry) => {
+      count += entry.commands.length;
+      large += entry.commands.filter(hasLargeReply).length;
+      bytes += entry.bytes;
+      return (
+        count > OPERATION_COMMANDS_MAX ||
+        large > OPERATION_LARGE_REPLIES_MAX ||
+        bytes > this.#limits.links.clientFrameBytesMax
+      );
+    });
+    return beyond < 0 ? entries.length : Math.max(1, beyond);
+  }
+}
+
+export const isWrite = ({ name }: Command): boolean => COMMANDS.get(name)?.isWrite === true;
+
+export const bytesOf = (commands: readonly Command[]): number => sumOf(commands, bytesOfCommand);
+
+const bytesOfCommand = ({ args }: Command): number => sumOf(args, bytesOfArgument);
+
+const bytesOfArgument = ({ length }: Uint8Array): number => ARGUMENT_BYTES + length;
+
+/** SET has one with the option GET. */
+const hasLargeReply = ({ name, args }: Command): boolean =>
+  LARGE_REPLIES.has(name) || (name === 'set' && args.some(isGetOption));
+
+const isGetOption = (arg: Uint8Array): boolean =>
+  arg.length === 3 && String.fromCharCode(...arg).toLowerCase() === 'get';
+
+const weightOf = (command: Command): number => (hasLargeReply(command) ? COMMANDS_PER_REQUEST : 1);
+
+const sumOf = <T>(items: readonly T[], numberOf: (item: T) => number): number => {
+  let sum = 0;
+  for (const item of items) sum += numberOf(item);
+  return sum;
+};
+
+const failuresOf = (commands: readonly Command[], reply: FailedReply): Result[] =>
+  commands.map((command) => failureOf(reply, isWrite(command) ? 'write' : 'read'));

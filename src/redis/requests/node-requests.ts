@@ -1,0 +1,139 @@
+/**
+ * Passes the requests of all Redis connections to the node. A Redis client expects a busy server to
+ * be slow, and does not ask again by itself. So a request that is refused because the node is
+ * overloaded or not ready waits here and is sent again, until the time of a request is up.
+ */
+import { CoterieError, marksOf } from '../../core/base/errors.ts';
+import { Line } from '../../core/collections/line.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type {
+  ClientHandler,
+  HandledReply,
+  KeysReply,
+  OperateRequest,
+  ScanRequest,
+} from '../../wire/client-messages.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+
+export type NodeRequestsParts = {
+  readonly handler: ClientHandler;
+  readonly clock: Clock;
+  readonly trace: Trace;
+  readonly config: { readonly requestTimeoutMs: number };
+};
+
+type Pending = {
+  readonly request: OperateRequest | ScanRequest;
+  readonly done: (reply: HandledReply) => void;
+  /** Set when it first has to wait. */
+  deadlineMs: number | undefined;
+  before: Pending | undefined;
+  after: Pending | undefined;
+};
+
+/** How soon a full node is asked again if no reply tells that it has room. */
+const ROOM_CHECK_MS = 20;
+const RETRY_AFTER_MS = 100;
+
+export class NodeRequests {
+  readonly #parts: NodeRequestsParts;
+  /** Requests that wait for room at this node, in order. */
+  readonly #waiting = new Line<Pending>();
+  #isRoomCheckDue = false;
+  #isResuming = false;
+
+  constructor(parts: NodeRequestsParts) {
+    this.#parts = parts;
+  }
+
+  /** `done` may be called within this call. */
+  operate(
+    { key, commands }: Pick<OperateRequest, 'key' | 'commands'>,
+    done: (reply: OperationReply) => void,
+  ): void {
+    const timeoutMs = this.#parts.config.requestTimeoutMs;
+    const request = { type: 'operate', key, commands, stopsAtError: false, timeoutMs } as const;
+    this.#send(request, done as Pending['done']);
+  }
+
+  scan(page: Omit<ScanRequest, 'type' | 'timeoutMs'>): Promise<KeysReply | FailedReply> {
+    const timeoutMs = this.#parts.config.requestTimeoutMs;
+    return new Promise((resolve) =>
+      this.#send({ type: 'scan', ...page, timeoutMs }, resolve as Pending['done']),
+    );
+  }
+
+  #send(request: Pending['request'], done: Pending['done']): void {
+    const pending = { request, done, deadlineMs: undefined, before: undefined, after: undefined };
+    if (this.#waiting.size === 0 && this.#attempt(pending)) return;
+    this.#timeLeftMs(pending);
+    this.#waiting.add(pending);
+    this.#checkRoomLater();
+  }
+
+  /** Returns false if this node has no room for it now. */
+  #attempt(pending: Pending): boolean {
+    const { handler, clock, trace } = this.#parts;
+    let isWithinCall = true;
+    let hasRoom = true;
+    const hear = (reply: HandledReply): void => {
+      if (!isWithinCall && this.#waiting.size > 0) this.#resumeSoon();
+      if (reply.type !== 'failed' || !isPassing(reply)) return pending.done(reply);
+      const leftMs = this.#timeLeftMs(pending);
+      const { sameKey, retryAfterMs = RETRY_AFTER_MS } = reply.details;
+      if (leftMs <= 0) pending.done(reply);
+      else if (isWithinCall && sameKey !== true) hasRoom = false;
+      else {
+        clock.setTimeout(
+          () => {
+            this.#waiting.add(pending);
+            this.#resumeSoon();
+          },
+          Math.min(leftMs, Number(retryAfterMs)),
+        );
+      }
+    };
+    try {
+      handler.handle(pending.request, hear);
+    } catch (error) {
+      trace.log('error', 'client-request.crashed', { error: String(error) });
+      hear(failedReply(new CoterieError('INTERNAL', `the ${pending.request.type} crashed`)));
+    }
+    isWithinCall = false;
+    return hasRoom;
+  }
+
+  #timeLeftMs(pending: Pending): number {
+    const nowMs = this.#parts.clock.monotonicMs();
+    pending.deadlineMs ??= nowMs + pending.request.timeoutMs;
+    return pending.deadlineMs - nowMs;
+  }
+
+  #resumeSoon(): void {
+    if (this.#isResuming) return;
+    this.#isResuming = true;
+    this.#parts.clock.endOfTurn(() => {
+      this.#isResuming = false;
+      for (let first = this.#waiting.first; first !== undefined; first = this.#waiting.first) {
+        if (!this.#attempt(first)) return this.#checkRoomLater();
+        this.#waiting.delete(first);
+      }
+    });
+  }
+
+  #checkRoomLater(): void {
+    if (this.#isRoomCheckDue) return;
+    this.#isRoomCheckDue = true;
+    this.#parts.clock.setTimeout(() => {
+      this.#isRoomCheckDue = false;
+      this.#resumeSoon();
+    }, ROOM_CHECK_MS);
+  }
+}
+
+/** Whether nothing was written, for a reason that should be gone soon. */
+const isPassing = ({ code, details }: FailedReply): boolean =>
+  (code === 'OVERLOADED' || code === 'NOT_READY') && marksOf(code, details).outcome === 'refused';

@@ -1,0 +1,75 @@
+/** Encodes results as RESP2 or RESP3, and gathers small ones into one write. */
+import type { Result } from '../../core/datatypes/results.ts';
+
+export type Protocol = 2 | 3;
+
+const GATHERED_BYTES_MAX = 64 * 1024;
+const AGGREGATE_SIGNS = { array: '*', set: '~', map: '%' } as const;
+/** What a small reply costs to keep, roughly. */
+const REPLY_BYTES = 16;
+const utf8 = new TextEncoder();
+
+/** All writers share it, so each must `flush` before another one writes. */
+const gathered = new Uint8Array(GATHERED_BYTES_MAX);
+let length = 0;
+
+export class ReplyWriter {
+  readonly #output: (bytes: Uint8Array) => void;
+
+  /** `output` must copy the bytes that it keeps. */
+  constructor(output: (bytes: Uint8Array) => void) {
+    this.#output = output;
+  }
+
+  write(result: Result, protocol: Protocol): void {
+    if (result === null) this.#line(protocol === 3 ? '_' : '$-1');
+    else if (typeof result === 'bigint') this.#line(`:${result}`);
+    else if (result instanceof Uint8Array) {
+      this.#line(`$${result.length}`);
+      this.#bytes(result);
+      this.#line('');
+    } else if ('text' in result) this.#text(result.type === 'error' ? '-' : '+', result.text);
+    else {
+      const type = protocol === 3 ? result.type : 'array';
+      this.#line(`${AGGREGATE_SIGNS[type]}${result.items.length / (type === 'map' ? 2 : 1)}`);
+      for (const item of result.items) this.write(item, protocol);
+    }
+  }
+
+  flush(): void {
+    if (length === 0) return;
+    const bytes = gathered.subarray(0, length);
+    length = 0;
+    this.#output(bytes);
+  }
+
+  /** A line break in `text` would let the rest of it pass for another reply. */
+  #text(sign: string, text: string): void {
+    if (text === 'OK' && sign === '+') return this.#line('+OK');
+    this.#bytes(utf8.encode(sign + text.replace(/[\r\n]/g, ' ')));
+    this.#line('');
+  }
+
+  /** `ascii` is short. */
+  #line(ascii: string): void {
+    if (length + ascii.length + 2 > GATHERED_BYTES_MAX) this.flush();
+    for (let at = 0; at < ascii.length; at++) gathered[length++] = ascii.charCodeAt(at);
+    gathered[length++] = 13;
+    gathered[length++] = 10;
+  }
+
+  #bytes(bytes: Uint8Array): void {
+    if (length + bytes.length > GATHERED_BYTES_MAX) this.flush();
+    if (bytes.length > GATHERED_BYTES_MAX) return this.#output(bytes);
+    gathered.set(bytes, length);
+    length += bytes.length;
+  }
+}
+
+/** About how many bytes the reply has. */
+export const sizeOf = (result: Result): number => {
+  if (result === null || typeof result === 'bigint') return REPLY_BYTES;
+  if (result instanceof Uint8Array) return REPLY_BYTES + result.length;
+  if ('text' in result) return REPLY_BYTES + result.text.length;
+  return result.items.reduce<number>((sum, item) => sum + sizeOf(item), REPLY_BYTES);
+};

@@ -1,0 +1,231 @@
+/**
+ * Reads the commands of a Redis client from chunks of any size, and looks at each byte once.
+ *
+ *     *2␍␊ $3␍␊ GET␍␊ $1␍␊ k␍␊      an array of bulk strings, in RESP2 and RESP3 alike
+ *     GET k␍␊                        an inline command
+ *
+ * Nothing else is a command, so nothing nests.
+ */
+import { byteString, showBytes } from '../../core/base/ids.ts';
+import { wordsOf } from './inline-command.ts';
+
+export type ParserLimits = {
+  /** Of one command: its name and its arguments. */
+  readonly wordsMax: number;
+  readonly bytesMax: number;
+  /** Whether a command beyond these is passed over. Otherwise it is invalid. */
+  readonly skipsLarge: boolean;
+};
+
+/** After `invalid` or `http` the parser must not be used any more. */
+export type Parsed =
+  | { readonly type: 'command'; readonly words: readonly Uint8Array[] }
+  | { readonly type: 'too-large' }
+  | { readonly type: 'invalid'; readonly why: string }
+  | { readonly type: 'http' };
+
+/** The part of a command that the next byte belongs to. */
+type Expected =
+  | 'start'
+  | 'inline'
+  | 'count'
+  | 'count-lf'
+  | 'dollar'
+  | 'length'
+  | 'length-lf'
+  | 'bulk'
+  | 'bulk-cr'
+  | 'bulk-lf';
+
+export const INLINE_BYTES_MAX: number = 64 * 1024;
+/** Larger numbers are invalid, as they are for Redis. */
+const COUNT_MAX = 2 ** 31 - 1;
+const LENGTH_MAX = 512 * 1024 * 1024;
+
+const [TAB, LF, CR, SPACE, DOLLAR, STAR, MINUS, ZERO] = [9, 10, 13, 32, 36, 42, 45, 48];
+const NO_BYTES = new Uint8Array(0);
+const HTTP_REQUEST_LINE = /^\S+ \S+ HTTP\/\d(?:\.\d)?\r?$/;
+const HTTP_LINE = /^(?:post\s|host:)/i;
+
+const invalid = (why: string): Parsed => ({ type: 'invalid', why });
+const BAD_COUNT = invalid('invalid multibulk length');
+const BAD_LENGTH = invalid('invalid bulk length');
+const NO_BULK_END = invalid('expected CRLF after a bulk string');
+
+export class RequestParser {
+  /** It may be changed between two commands. */
+  limits: ParserLimits;
+  readonly #later: Uint8Array[] = [];
+  #chunk: Uint8Array = NO_BYTES;
+  #at = 0;
+  #expected: Expected = 'start';
+  #isFirst = true;
+  #line = '';
+  /** The number being read, and then the bytes of the bulk string that are still to come. */
+  #number = 0;
+  #digits = 0;
+  #isNegative = false;
+  /** Undefined while a command that is too large is passed over. */
+  #words: Uint8Array[] | undefined;
+  #wordsLeft = 0;
+  #bytes = 0;
+
+  constructor(limits: ParserLimits) {
+    this.limits = limits;
+  }
+
+  /** Whether `next` has bytes to look at. */
+  get hasInput(): boolean {
+    return this.#at < this.#chunk.length || this.#later.length > 0;
+  }
+
+  /** The words of commands may be views of `chunk`. */
+  push(chunk: Uint8Array): void {
+    this.#later.push(chunk);
+  }
+
+  /** Undefined when the input is used up. */
+  next(): Parsed | undefined {
+    while (this.hasInput) {
+      if (this.#at === this.#chunk.length) {
+        this.#chunk = this.#later.shift()!;
+        this.#at = 0;
+      }
+      while (this.#at < this.#chunk.length) {
+        const parsed = this.#step();
+        if (parsed === undefined) continue;
+        this.#isFirst = false;
+        return parsed;
+      }
+    }
+    this.#chunk = NO_BYTES;
+    this.#at = 0;
+    return undefined;
+  }
+
+  #step(): Parsed | undefined {
+    if (this.#expected === 'bulk') return this.#readBulk();
+    if (this.#expected === 'inline') return this.#readInline();
+    const byte = this.#chunk[this.#at++]!;
+    switch (this.#expected) {
+      case 'start':
+        return this.#begin(byte);
+      case 'count':
+        return this.#readDigit(byte, COUNT_MAX, 'count-lf') ? undefined : BAD_COUNT;
+      case 'count-lf':
+        return byte === LF ? this.#beginWords() : BAD_COUNT;
+      case 'dollar':
+        if (byte === DOLLAR) return this.#expectNumber('length');
+        return invalid(`expected '$', got '${showBytes(Uint8Array.of(byte))}'`);
+      case 'length':
+        return this.#readDigit(byte, LENGTH_MAX, 'length-lf') ? undefined : BAD_LENGTH;
+      case 'length-lf':
+        return byte === LF && !this.#isNegative ? this.#beginBulk() : BAD_LENGTH;
+      case 'bulk-cr':
+        this.#expected = 'bulk-lf';
+        return byte === CR ? undefined : NO_BULK_END;
+      default:
+        return byte === LF ? this.#endBulk() : NO_BULK_END;
+    }
+  }
+
+  #begin(byte: number): Parsed | undefined {
+    if (byte === STAR) return this.#expectNumber('count');
+    // A web page can also start a TLS handshake here, and choose some of its bytes.
+    if (byte < SPACE && byte !== CR && byte !== LF && byte !== TAB) {
+      return invalid('expected a command, found binary data, such as TLS');
+    }
+    this.#at -= 1;
+    this.#expected = 'inline';
+    return undefined;
+  }
+
+  #expectNumber(expected: 'count' | 'length'): undefined {
+    this.#expected = expected;
+    this.#number = 0;
+    this.#digits = 0;
+    this.#isNegative = false;
+  }
+
+  /** Whether `byte` may stand here in a number. */
+  #readDigit(byte: number, max: number, after: Expected): boolean {
+    if (byte === CR) {
+      this.#expected = after;
+      return this.#digits > 0;
+    }
+    if (byte === MINUS && this.#digits === 0 && !this.#isNegative) {
+      this.#isNegative = true;
+      return true;
+    }
+    const digit = byte - ZERO;
+    const hasLeadingZero = this.#digits++ > 0 && this.#number === 0;
+    this.#number = this.#number * 10 + digit;
+    return digit >= 0 && digit <= 9 && !hasLeadingZero && this.#number <= max;
+  }
+
+  #beginWords(): Parsed | undefined {
+    const { wordsMax, skipsLarge } = this.limits;
+    // An empty or null array is no command, and gets no reply.
+    this.#wordsLeft = this.#isNegative ? 0 : this.#number;
+    this.#expected = this.#wordsLeft === 0 ? 'start' : 'dollar';
+    this.#bytes = 0;
+    this.#words = this.#wordsLeft > wordsMax ? undefined : [];
+    return this.#words !== undefined || skipsLarge ? undefined : BAD_COUNT;
+  }
+
+  #beginBulk(): Parsed | undefined {
+    const length = this.#number;
+    this.#bytes += length;
+    if (this.#bytes > this.limits.bytesMax) {
+      if (!this.limits.skipsLarge) return BAD_LENGTH;
+      this.#words = undefined;
+    }
+    const { buffer, byteOffset, length: end } = this.#chunk;
+    if (this.#at + length <= end) {
+      this.#words?.push(new Uint8Array(buffer, byteOffset + this.#at, length));
+      this.#at += length;
+      this.#expected = 'bulk-cr';
+    } else {
+      this.#words?.push(new Uint8Array(length));
+      this.#expected = 'bulk';
+    }
+    return undefined;
+  }
+
+  /** Copies the part of a bulk string that this chunk has. */
+  #readBulk(): undefined {
+    const end = Math.min(this.#chunk.length, this.#at + this.#number);
+    const word = this.#words?.at(-1);
+    word?.set(this.#chunk.subarray(this.#at, end), word.length - this.#number);
+    this.#number -= end - this.#at;
+    this.#at = end;
+    if (this.#number === 0) this.#expected = 'bulk-cr';
+  }
+
+  #endBulk(): Parsed | undefined {
+    this.#expected = --this.#wordsLeft > 0 ? 'dollar' : 'start';
+    if (this.#wordsLeft > 0) return undefined;
+    const words = this.#words;
+    this.#words = undefined;
+    return words === undefined ? { type: 'too-large' } : { type: 'command', words };
+  }
+
+  #readInline(): Parsed | undefined {
+    const found = this.#chunk.indexOf(LF, this.#at);
+    const end = found < 0 ? this.#chunk.length : found;
+    if (this.#line.length + end - this.#at > Math.min(INLINE_BYTES_MAX, this.limits.bytesMax)) {
+      return invalid('too big inline request');
+    }
+    const line = this.#line + byteString(this.#chunk, this.#at, end);
+    this.#at = found < 0 ? end : end + 1;
+    this.#line = found < 0 ? line : '';
+    if (found < 0) return undefined;
+    this.#expected = 'start';
+    if (HTTP_LINE.test(line) || (this.#isFirst && HTTP_REQUEST_LINE.test(line))) {
+      return { type: 'http' };
+    }
+    const words = wordsOf(line);
+    if (words === undefined) return invalid('unbalanced quotes in request');
+    return words.length === 0 ? undefined : { type: 'command', words };
+  }
+}

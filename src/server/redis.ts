@@ -1,0 +1,88 @@
+/** A node's Redis listener, and what it adds to the node's status, metrics and stop. */
+import { hash } from 'node:crypto';
+import { openTcpListener } from '../adapters/tcp-listener.ts';
+import type { HostAndPort } from '../core/input/addresses.ts';
+import { positionOf } from '../core/ring/position.ts';
+import type { NodeParts } from '../node/node-parts.ts';
+import type { Node } from '../node/node.ts';
+import type { TlsMaterial } from '../ports/credentials.ts';
+import { RedisPort } from '../redis/redis-port.ts';
+import { isLoopback, parseListen } from './listen.ts';
+import type { NodeOptions } from './node-options.ts';
+
+export type RedisListener = {
+  /** `redis://host:port`, or `rediss://…` with TLS. */
+  readonly url: string;
+  /** Applies a new certificate, and closes the connections whose token is no longer valid. */
+  reload(tls: TlsMaterial | undefined): void;
+  close(): Promise<void>;
+};
+
+const OPEN_DOOR = 'anyone could read and write through the Redis port: give tokensFile';
+
+/** Where to listen, if at all. Throws RangeError for an address that strangers could use. */
+export const redisAddressOf = (options: NodeOptions): HostAndPort | undefined => {
+  if (options.redis === undefined || options.redis === 'off') return undefined;
+  const address = parseListen(options.redis, 'redis');
+  if (options.insecure === true || isGuarded(address, options.security?.tokensFile)) return address;
+  throw new RangeError(`redis: beyond loopback on ${address.host} ${OPEN_DOOR}; or say insecure`);
+};
+
+const isGuarded = ({ host }: HostAndPort, tokens: unknown): boolean =>
+  isLoopback(host) || tokens !== undefined;
+
+/** Rejects with the system's error if it cannot listen there. */
+export const openRedis = async (
+  address: HostAndPort,
+  node: Node,
+  { self, config, clock, digest, trace, admit, incidents }: NodeParts,
+  tls: TlsMaterial | undefined,
+): Promise<RedisListener> => {
+  const port = new RedisPort({
+    handler: node.handler,
+    node: {
+      id: self,
+      state: () => node.state,
+      partitions: () => node.ringView.inForce.partitions,
+      positionOf: (key) => positionOf(digest.md5, key),
+      nowMs: () => node.agreedMs() ?? clock.wallMs(),
+    },
+    config,
+    clock,
+    trace,
+    admit,
+    sha1: (bytes) => hash('sha1', bytes),
+  });
+  const listener = await openTcpListener({
+    ...address,
+    tls,
+    limits: config.links,
+    accept: (stream) => port.accept(stream),
+    refusal: '-ERR max number of clients reached\r\n',
+    crowded: (how) => incidents?.add(how),
+  });
+  const url = `${tls === undefined ? 'redis' : 'rediss'}://${listener.place}`;
+  const stop = (): void => {
+    listener.stopAccepting();
+    port.stop();
+  };
+  node.extend({
+    status: () => ({ redis: { url, connections: port.connections } }),
+    metrics: () => port.metrics(),
+    on: { stopping: stop },
+    drain: port.drain,
+  });
+  if (!isGuarded(address, admit)) trace.log('warn', 'security.open', { door: OPEN_DOOR });
+  trace.log('info', 'redis.listening', { url });
+  return {
+    url,
+    reload: (renewed) => {
+      if (renewed !== undefined) listener.renewTls(renewed);
+      port.checkTokens();
+    },
+    close: () => {
+      stop();
+      return listener.close();
+    },
+  };
+};
