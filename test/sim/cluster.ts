@@ -66,7 +66,7 @@ export const clusterOf = ({
   const get = (at: number, r = 2, key = 'k', waitMs = 7000) => {
     const request = { key: keyOfText(key), r, strict: false, timeoutMs: 3000 };
     const reply = ask(at, { type: 'get', ...request }, waitMs);
-    assert.ok(reply.type === 'value', JSON.stringify(reply));
+    if (reply.type !== 'value') assert.fail(JSON.stringify(reply));
     return { ...reply, texts: reply.values.map((value) => new TextDecoder().decode(value)).sort() };
   };
   return { world, ask, put, putOf, get };

@@ -195,7 +195,7 @@ const verifyFile = async (dir: string, file: BackupFile, partitions: number): Pr
     if (compareBytes(before, name) >= 0) throw wrong('keys out of order');
     before = name;
     try {
-      typedStateOf(decodeRecord(record));
+      typedStateOf(decodeRecord(record), 0);
     } catch (error) {
       throw wrong(`a record that cannot be read: ${(error as Error).message}`);
     }

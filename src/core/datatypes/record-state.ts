@@ -9,7 +9,7 @@ import {
   withoutExpired,
 } from '../record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../record/record.ts';
-import { contentOf } from './content.ts';
+import { contentOf, datatypeOf, expiryOf } from './content.ts';
 import type { Content } from './content.ts';
 import { withoutContent } from './draft.ts';
 import { bytesOfInteger } from './integers.ts';
@@ -26,17 +26,40 @@ export type Shown = {
 
 /** The record must have its values. Throws RangeError if a typed one is malformed. */
 export const stateOf = (record: RecordOfKey, nowMs: number): State => {
-  const [plain] = newestOf(record.siblings.filter(({ isTyped }) => isTyped !== true));
-  const state = mergeStates(typedStateOf(record), plain ? lifted(plain, nowMs) : EMPTY_STATE);
+  const plain = newestOf(record.siblings.filter((sibling) => !isTyped(sibling)));
+  const state = mergeSiblings([...record.siblings.filter(isTyped), ...plain], nowMs);
   // Reaping judges each sibling alone, and must not purge what their merge would still show.
   return record.siblings.length > 1 && isDead(record, nowMs) ? withoutContent(state) : state;
 };
 
 /** The merge of the typed siblings alone. */
-export const typedStateOf = ({ siblings }: RecordOfKey): State => {
-  let state = EMPTY_STATE;
-  for (const { isTyped, value } of siblings) {
-    if (isTyped === true) state = mergeStates(state, decodeState(value as Uint8Array));
+export const typedStateOf = ({ siblings }: RecordOfKey, nowMs: number): State =>
+  mergeSiblings(siblings.filter(isTyped), nowMs);
+
+/** The `writtenAt` of the next typed sibling: when the key was begun. `state` is the record's. */
+export const beginningOf = ({ siblings }: RecordOfKey, state: State, nowMs: number): number =>
+  datatypeOf(state) === 'none' || expiryOf(state) <= nowMs
+    ? nowMs
+    : Math.min(nowMs, ...siblings.map(({ writtenAt }) => writtenAt));
+
+const isTyped = (sibling: Sibling): boolean => sibling.isTyped === true;
+
+/** In the order of their writing. What had ended before a write goes as if its writer had seen it. */
+const mergeSiblings = (siblings: readonly Sibling[], nowMs: number): State => {
+  let [state, changedMs] = [EMPTY_STATE, 0];
+  for (const sibling of [...siblings].sort((a, b) => a.dot.time - b.dot.time)) {
+    const { value, dot, writtenAt } = sibling;
+    const next = isTyped(sibling) ? decodeState(value as Uint8Array) : lifted(sibling, nowMs);
+    const merged = mergeStates(state, next);
+    const writtenMs = Math.min(dot.time, nowMs);
+    const begunMs = isTyped(sibling) ? Math.min(writtenAt, nowMs) : writtenMs;
+    const hasEnded =
+      state !== EMPTY_STATE &&
+      (expiryOf(state) <= begunMs ||
+        (datatypeOf(state) === 'none' && changedMs <= begunMs) ||
+        (expiryOf(merged) <= writtenMs && writtenMs < expiryOf(next)));
+    state = hasEnded ? mergeStates({ ...withoutContent(state), expiries: [] }, next) : merged;
+    changedMs = dot.time;
   }
   return state;
 };
@@ -61,7 +84,7 @@ export const shownOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number):
   if (content.type === 'set' || content.type === 'map') return { values: [], content };
   if (mode === 'last-write-wins') return { values: content.type === 'none' ? [] : [content.value] };
   // Plain values stay siblings, of each other and of the latest string that an operation wrote.
-  const plain = withoutExpired(record, nowMs).siblings.filter(({ isTyped }) => isTyped !== true);
+  const plain = withoutExpired(record, nowMs).siblings.filter((it) => !isTyped(it));
   const values = shownValues({ siblings: plain }, mode);
   const own = state.strings.filter(({ stamp }) => plain.every(({ putId }) => putId !== stamp.id));
   const typed = content.type === 'string' ? own.at(-1) : undefined;

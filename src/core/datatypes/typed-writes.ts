@@ -70,7 +70,7 @@ export const putOverTyped = (
 ): PutOverTyped | undefined => {
   const { value, putId } = mint;
   if (knowsPut(record, putId)) return undefined;
-  const state = typedStateOf(record);
+  const state = typedStateOf(record, minting.nowMs);
   if (value !== 'tombstone') {
     const { type } = contentOf(stateOf(record, minting.nowMs), minting.nowMs);
     if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };

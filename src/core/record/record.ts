@@ -40,6 +40,7 @@ export type Sibling = {
   /**
    * The value is the state of a typed key, which only `core/datatypes` can read (RULES T5). Then
    * `expiresAt` says from when it shows nothing, 0 if it is deleted, and its bytes stay.
+   * `writtenAt` says when the key was begun.
    */
   readonly isTyped?: true;
 };

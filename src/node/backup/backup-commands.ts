@@ -211,7 +211,7 @@ const rowsOf = ({ rows }: AdminArguments): readonly KeyedRecord[] => {
 
 const checkedRow = ({ key, record }: KeyedRecord): KeyedRecord => {
   try {
-    typedStateOf(decodeRecord(record));
+    typedStateOf(decodeRecord(record), 0);
   } catch (error) {
     throw new CoterieError('BAD_ARGUMENT', `a record: ${(error as Error).message}`);
   }

@@ -28,7 +28,7 @@ import {
 } from '../../core/record/record.ts';
 import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
 import { entryOf } from '../../core/record/vector.ts';
-import { stateOf } from '../../core/datatypes/record-state.ts';
+import { beginningOf, stateOf } from '../../core/datatypes/record-state.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import {
   isDeleted,
@@ -193,7 +193,8 @@ export class Replica {
     const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
     if (full !== undefined) return { outcome, minted: refuse(full.code, full.message) };
     const { actor } = next;
-    const mint = { actor, putId, writtenAt: nowMs, nowMs, mode: 'causal', ...typed } as const;
+    const writtenAt = beginningOf(before, state, nowMs);
+    const mint = { actor, putId, writtenAt, nowMs, mode: 'causal', ...typed } as const;
     const { record } = write(before, contextOf(before), mint, limits.record) as StoredRecord;
     const how = { isNew: true, isMadeOfHeld: sameRecord(held, before), context: NO_CONTEXT };
     return { outcome, minted: this.#keep(key, slot, { record, me: next }, how) };
