@@ -65,6 +65,7 @@ export class Surrenders {
     const { partition } = view.placeOf(key);
     if (view.isHolder(partition)) return;
     const text = showKey(key);
+    if (history.ofKey(text).length === 0) return;
     const gone = namesIn([holdings.onPlatter(host, text)], history);
     // An owner that has ceased to be one since it confirmed may have handed the record on.
     const owners = this.#parts.rings.in(view.inForce.site.name).ownersNow(text);

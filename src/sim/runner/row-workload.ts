@@ -9,26 +9,17 @@ import type { SortRange } from '../../core/base/sort-range.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, RangeRequest, RowsReply } from '../../wire/client-messages.ts';
 import { livingOwners, servingHosts } from '../checkers/checks.ts';
-import type { OnlineJudge } from '../checkers/judge.ts';
 import { RangeModel, rowText } from '../checkers/ranges.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
-import type { History, WriteFate } from '../world/history.ts';
+import type { WriteFate } from '../world/history.ts';
 import { TRIES_MAX } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
-import type { World } from '../world/world.ts';
+import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
 import type { Request } from './tries.ts';
-
-type Dependencies = {
-  readonly world: World;
-  readonly scenario: Scenario;
-  readonly history: History;
-  readonly judge: OnlineJudge;
-  readonly count: (path: string) => void;
-};
 
 type Row = RowsReply['rows'][number];
 
@@ -45,8 +36,8 @@ const EVERYTHING: SortRange = { from: '', reverse: false };
 export const hasRows = ({ seed, holdsFeatures }: Scenario): boolean =>
   !holdsFeatures && randomStream(seed, 'has rows').fraction() < SEEDS_WITH_ROWS;
 
-export class RowWorkload {
-  readonly #dependencies: Dependencies;
+export class RowWorkload implements SideWorkload {
+  readonly #dependencies: SideDependencies;
   readonly #model: RangeModel;
   readonly #random: Random;
   readonly #tries: Tries;
@@ -54,7 +45,7 @@ export class RowWorkload {
   #running = 0;
   #isEnding = false;
 
-  constructor(dependencies: Dependencies) {
+  constructor(dependencies: SideDependencies) {
     const { world, history, count } = dependencies;
     this.#dependencies = dependencies;
     this.#model = new RangeModel(history);
@@ -66,7 +57,6 @@ export class RowWorkload {
     for (; this.#running < CLIENTS; this.#running++) this.#next();
   }
 
-  /** Lets the requests under way end, and begins no others. Throws InvariantBroken. */
   end(stepper: Stepper): void {
     this.#isEnding = true;
     stepper.advanceUntil('the clients of groups end', () => this.#running === 0);

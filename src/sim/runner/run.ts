@@ -21,6 +21,7 @@ import { Stepper } from './stepper.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
 import { RowWorkload, hasRows } from './row-workload.ts';
+import { TypedWorkload, hasTypedKeys } from './typed-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
 
@@ -54,6 +55,12 @@ export type RunResult = {
 /** How long the founders get to find each other before the faults, at least, virtual ms. */
 const WARM_UP_MS = 3000;
 
+/** Each `SideWorkload`, and which seeds have it. */
+const SIDE_WORKLOADS = [
+  [hasRows, RowWorkload],
+  [hasTypedKeys, TypedWorkload],
+] as const;
+
 export const runSeed = (options: RunOptions): RunResult => withoutRealTime(() => run(options));
 
 const run = (options: RunOptions): RunResult => {
@@ -83,8 +90,9 @@ const run = (options: RunOptions): RunResult => {
   const workload = new Workload(world, scenario, history, judge, baskets);
   const watchers = new Watchers({ world, scenario, history, paths });
   const count = (path: string): void => paths.add(path);
-  const hasGroups = basket === undefined && hasRows(scenario);
-  const rows = hasGroups ? new RowWorkload({ world, scenario, history, judge, count }) : undefined;
+  const sides = SIDE_WORKLOADS.filter(([isIn]) => basket === undefined && isIn(scenario)).map(
+    ([, Side]) => new Side({ world, scenario, history, judge, count }),
+  );
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -99,7 +107,7 @@ const run = (options: RunOptions): RunResult => {
     enter('faults');
     world.usualNetwork = network;
     workload.start();
-    rows?.start();
+    for (const side of sides) side.start();
     watchers.start();
     for (const strike of scenario.strikes) {
       world.clock.schedule(() => {
@@ -109,12 +117,12 @@ const run = (options: RunOptions): RunResult => {
       }, strike.atMs);
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
-    rows?.end(stepper);
+    for (const side of sides) side.end(stepper);
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
     settle(stepper, workload, watchers, scenario, paths, digest);
-    rows?.checkFinal(stepper);
+    for (const side of sides) side.checkFinal(stepper);
     enter('end');
     stopAll(stepper);
   } catch (error) {

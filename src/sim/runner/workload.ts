@@ -17,6 +17,7 @@ import { TRIES_MAX, mayGo, modeOn } from '../world/scenario.ts';
 import type { OperationPlan, Scenario } from '../world/scenario.ts';
 import { stepsOf } from './bursts.ts';
 import type { Step } from './bursts.ts';
+import { SIDE_PREFIX } from './side-workload.ts';
 import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
 import type { Request } from './tries.ts';
 import type { World } from '../world/world.ts';
@@ -351,7 +352,7 @@ export class Workload {
             this.#say(plan, `fails to scan partition ${partition}`);
             return ended();
           }
-          keys.push(...reply.keys.map(showKey));
+          keys.push(...reply.keys.map(showKey).filter((it) => !it.startsWith(SIDE_PREFIX)));
           if (page === 2) this.#count('scan of many pages');
           if (reply.next !== undefined) return ask(page + 1, reply.next);
           this.#say(plan, `scans partition ${partition}: ${keys.join() || 'nothing'}`);

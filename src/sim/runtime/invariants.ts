@@ -31,6 +31,13 @@ export const INVARIANTS = {
   'ranges are complete': 'a page shows each row that a get would have to show, and as new',
   'ranges are in order': 'a page lists each row once, in order and within its bounds',
   'pages are full': 'a few deleted rows never make a page shorter than its limit',
+  'typed keys keep every change':
+    'an acknowledged increment, member or field stays until a SET, a delete or an expiry takes it',
+  'no change counts twice': 'a counter holds each increment at most once',
+  'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',
+  'an add beats a remove': 'a member or field stays if no remove saw one of its adds',
+  'the later string wins': 'no SET hides one that began after it had ended',
+  'one type everywhere': 'all owners of a typed key end with the same type and value',
   'no item lost': 'a merge function keeps every item until a write that saw it takes it out',
   'no item returns': 'what was taken out stays out, whatever is merged later',
   'mergers answer':

@@ -211,7 +211,7 @@ export class History {
    * were lost as had it at its ack, or as N was at its lowest; or, if none had it, as many memories
    * and disks as held it. A site that was destroyed counts as if it had never had the write.
    */
-  isForgiven(write: WriteFate): boolean {
+  isForgiven(write: Pick<WriteFate, 'acks' | 'durable' | 'startedMs' | 'endedMs'>): boolean {
     const isLeft = (node: NodeId): boolean => !this.destroyed.has(node);
     const [acks, durable] = [write.acks.filter(isLeft), write.durable.filter(isLeft)];
     const since = this.losses.filter(({ node, atMs }) => atMs >= write.startedMs && isLeft(node));

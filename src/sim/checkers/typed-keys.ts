@@ -1,0 +1,181 @@
+/**
+ * Judges typed keys by what their clients were told (RULES T). Every change adds an item that no
+ * other change adds, and every operation reads the key before it changes it. So a value tells which
+ * changes it holds, and a reply tells which of them a remove saw.
+ */
+import type { NodeId } from '../../core/base/ids.ts';
+import { demand } from '../runtime/invariants.ts';
+import type { Invariant } from '../runtime/invariants.ts';
+import type { History } from '../world/history.ts';
+
+export type Change = {
+  /** Its place among the changes of its key, which also names the item that it adds. */
+  readonly id: number;
+  /**
+   * `add`: an increment, or a member or field of its own and the shared one; `remove`: of the shared
+   * one; `set`: a string, which is the base of a counter; `touch`: an expiry beyond the run.
+   */
+  readonly kind: 'add' | 'remove' | 'set' | 'delete' | 'expire' | 'touch';
+  /** A plain put or delete, which does not tell what it saw. */
+  readonly isPlain: boolean;
+  /** Wall clock, ms. */
+  readonly expiresAt: number;
+  readonly startedMs: number;
+  endedMs: number;
+  outcome: 'open' | 'applied' | 'refused' | 'unknown';
+  /** As many as disks had it when it was acknowledged. */
+  durable: readonly NodeId[];
+  saw: View | undefined;
+};
+
+/** The value of a key, in terms of its changes. */
+export type View = {
+  /** The `add` changes that it holds, once for each time that it holds them. */
+  readonly added: readonly number[];
+  /** The `set` change whose string it holds. */
+  readonly base?: number | undefined;
+  /** Whether it has the shared member; for a field, the `add` change whose value it has. */
+  readonly shared?: boolean | number | undefined;
+};
+
+export type TypedKey = { readonly name: string; readonly changes: Change[] };
+
+export type Ending = {
+  readonly history: History;
+  /** The wall time at which the run began; undefined if a fault has moved a clock. */
+  readonly epochMs: number | undefined;
+  /** The wall time of the final read. */
+  readonly nowMs: number;
+};
+
+/** Clocks are read in whole milliseconds, and nodes estimate each other's. */
+const SLACK_MS = 500;
+
+/** Holds for any read at any time. Throws InvariantBroken. */
+export const checkView = ({ name, changes }: TypedKey, { added, base }: View): void => {
+  const twice = added.find((id, at) => added.indexOf(id) !== at);
+  demand(twice === undefined, 'no change counts twice', name, () => `#${twice} is there twice`);
+  const stranger =
+    added.find((id) => changes[id]?.kind !== 'add') ??
+    (base === undefined || changes[base]?.kind === 'set' ? undefined : base);
+  demand(stranger === undefined, 'no invention', name, () => `nobody added #${stranger}`);
+};
+
+/** Holds once the replicas have converged on `view`. Throws InvariantBroken. */
+export const checkFinalView = (key: TypedKey, view: View, ending: Ending): void => {
+  checkView(key, view);
+  const judge = new FinalJudge(key, view, ending);
+  judge.checkRefused();
+  judge.checkKept();
+  judge.checkRemoved();
+  judge.checkShared();
+  judge.checkString();
+};
+
+class FinalJudge {
+  readonly #key: TypedKey;
+  readonly #view: View;
+  readonly #ending: Ending;
+  /** Changes that may have been applied. */
+  readonly #possible: readonly Change[];
+  /** Acknowledged changes that the faults were not allowed to lose. */
+  readonly #certain: readonly Change[];
+  /** A node may repeat a plain write elsewhere, and only one of the two states stays (T6). */
+  readonly #hasPlain: boolean;
+
+  constructor(key: TypedKey, view: View, ending: Ending) {
+    this.#key = key;
+    this.#view = view;
+    this.#ending = ending;
+    this.#possible = key.changes.filter(({ outcome }) => outcome !== 'refused');
+    this.#certain = key.changes.filter(
+      (it) => it.outcome === 'applied' && !ending.history.isForgiven({ ...it, acks: it.durable }),
+    );
+    this.#hasPlain = this.#possible.some(({ isPlain }) => isPlain);
+  }
+
+  checkRefused(): void {
+    const { changes } = this.#key;
+    const views = [this.#view, ...changes.flatMap(({ saw }) => saw ?? [])];
+    for (const { id, outcome } of changes) {
+      const isWrong = outcome === 'refused' && views.some((view) => holds(view, id));
+      this.#demand(!isWrong, 'refused is refused', `#${id} was refused and was there`);
+    }
+  }
+
+  checkKept(): void {
+    for (const add of ofKind(this.#certain, 'add')) {
+      const isKept =
+        holds(this.#view, add.id) || this.#possible.some((it) => this.#mayTake(it, add));
+      this.#demand(isKept, 'typed keys keep every change', `#${add.id} is gone`);
+    }
+  }
+
+  checkRemoved(): void {
+    if (this.#hasPlain) return;
+    for (const { id, saw } of this.#certain.filter((it) => this.#mustTake(it))) {
+      const back = this.#possible.find((it) => holds(saw!, it.id) && holds(this.#view, it.id));
+      this.#demand(back === undefined, 'removed stays removed', `#${id} took #${back?.id} in vain`);
+    }
+  }
+
+  /** The shared member or field is there as long as one of its adds is that no remove saw. */
+  checkShared(): void {
+    const { added, shared } = this.#view;
+    if (shared === undefined) return;
+    const unseenBy = (removes: readonly Change[]): readonly number[] =>
+      added.filter((id) => ofKind(removes, 'remove').every(({ saw }) => saw && !holds(saw, id)));
+    if (shared === false) {
+      const [add] = unseenBy(this.#possible);
+      this.#demand(add === undefined, 'an add beats a remove', `no remove saw #${add}`);
+    } else if (!this.#hasPlain) {
+      const left = unseenBy(this.#certain);
+      const isLeft = shared === true ? left.length > 0 : left.includes(shared);
+      this.#demand(isLeft, 'removed stays removed', 'the shared member or field is back');
+    }
+  }
+
+  /** A string gives way only to a delete, an expiry, or a string that is not plainly older. */
+  checkString(): void {
+    const { base } = this.#view;
+    const set = ofKind(this.#certain, 'set').at(-1);
+    if (set === undefined || set.isPlain) return;
+    if (base === undefined) {
+      const mayBeGone = ofKind(this.#possible, 'delete', 'expire').length > 0;
+      return this.#demand(mayBeGone, 'typed keys keep every change', `#${set.id} is gone`);
+    }
+    const { endedMs, outcome, isPlain } = this.#key.changes[base]!;
+    const isOlder = outcome === 'applied' && !isPlain && endedMs + SLACK_MS < set.startedMs;
+    const isWrong = isOlder && this.#ending.epochMs !== undefined && !this.#hasPlain;
+    this.#demand(!isWrong, 'the later string wins', `#${base} hides #${set.id}`);
+  }
+
+  #mayTake({ kind, isPlain, saw, expiresAt }: Change, add: Change): boolean {
+    const { epochMs } = this.#ending;
+    if (kind === 'expire') {
+      return epochMs === undefined || epochMs + add.startedMs < expiresAt + SLACK_MS;
+    }
+    // A plain put is refused where an increment shows.
+    if (kind !== 'delete' && (kind !== 'set' || isPlain)) return false;
+    return saw === undefined || holds(saw, add.id);
+  }
+
+  /** An expiry must take what it saw unless a later one, or a SET without one, may have won. */
+  #mustTake({ kind, expiresAt }: Change): boolean {
+    if (kind !== 'expire') return kind === 'delete' || kind === 'set';
+    const { epochMs, nowMs } = this.#ending;
+    const rivals = ofKind(this.#possible, 'expire', 'touch', 'set');
+    const isLatest = rivals.every((it) => it.expiresAt <= expiresAt);
+    return isLatest && epochMs !== undefined && expiresAt + SLACK_MS < nowMs;
+  }
+
+  #demand(isTrue: boolean, invariant: Invariant, message: string): void {
+    const there = (): string => `${message}; there is ${JSON.stringify(this.#view)}`;
+    demand(isTrue, invariant, this.#key.name, there);
+  }
+}
+
+const holds = ({ added, base }: View, id: number): boolean => base === id || added.includes(id);
+
+const ofKind = (changes: readonly Change[], ...kinds: Change['kind'][]): readonly Change[] =>
+  changes.filter(({ kind }) => kinds.includes(kind));

@@ -1,0 +1,260 @@
+/**
+ * Simulated clients of counters, sets, maps and sessions. They meet on a few keys, each through any
+ * node, and never repeat a request. A key that has had its share of changes gives way to a new one.
+ */
+import { hexOf, keyOfText, putId } from '../../core/base/ids.ts';
+import { contentOf } from '../../core/datatypes/content.ts';
+import type { Command } from '../../core/datatypes/operation.ts';
+import { stateOf } from '../../core/datatypes/record-state.ts';
+import { isError } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { marksOf } from '../../core/base/errors.ts';
+import { EMPTY_RECORD } from '../../core/record/record.ts';
+import type { Random } from '../../ports/random.ts';
+import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
+import { checkConvergence, livingOwners, servingHosts } from '../checkers/checks.ts';
+import { checkFinalView, checkView } from '../checkers/typed-keys.ts';
+import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
+import { EPOCH_MS } from '../runtime/clock.ts';
+import { demand } from '../runtime/invariants.ts';
+import { randomStream } from '../runtime/random.ts';
+import type { Scenario } from '../world/scenario.ts';
+import { hasRows } from './row-workload.ts';
+import { SIDE_PREFIX } from './side-workload.ts';
+import type { SideDependencies, SideWorkload } from './side-workload.ts';
+import type { Stepper } from './stepper.ts';
+import { TRY_TIMEOUT_MS } from './tries.ts';
+import { CHANGES_MAX, DIALECTS, stringOf } from './typed-commands.ts';
+import type { Dialect } from './typed-commands.ts';
+
+/** The chances are those of each change. */
+type Plan = TypedKey & {
+  readonly dialect: Dialect;
+  readonly deletes: number;
+  readonly expiries: number;
+  readonly plainPuts: number;
+  readonly plainDeletes: number;
+};
+
+const CLIENTS = 4;
+const KEYS_AT_ONCE = 3;
+const PAUSE_MS_MAX = 300;
+const TTL_MS_MAX = 1500;
+const DAY_MS = 86_400_000;
+/** Of the seeds without rows, so that no seed pays for both. */
+const SEEDS_WITH_TYPED_KEYS = 0.7;
+const CLOCK_FAULTS: ReadonlySet<string> = new Set(['clock-jump', 'clock-drift']);
+
+export const hasTypedKeys = (scenario: Scenario): boolean =>
+  !scenario.holdsFeatures &&
+  !hasRows(scenario) &&
+  randomStream(scenario.seed, 'has typed keys').fraction() < SEEDS_WITH_TYPED_KEYS;
+
+export class TypedWorkload implements SideWorkload {
+  readonly #dependencies: SideDependencies;
+  readonly #random: Random;
+  readonly #keys: Plan[] = [];
+  /** The keys that still take changes. */
+  readonly #open: Plan[];
+  #running = 0;
+  #isEnding = false;
+
+  constructor(dependencies: SideDependencies) {
+    this.#dependencies = dependencies;
+    this.#random = dependencies.world.random('typed keys');
+    this.#open = Array.from({ length: KEYS_AT_ONCE }, () => this.#newKey());
+  }
+
+  start(): void {
+    for (; this.#running < CLIENTS; this.#running++) this.#next();
+  }
+
+  end(stepper: Stepper): void {
+    this.#isEnding = true;
+    stepper.advanceUntil('the clients of typed keys end', () => this.#running === 0);
+  }
+
+  checkFinal(stepper: Stepper): void {
+    const { world, scenario, history } = this.#dependencies;
+    const hasTrueClocks = !scenario.strikes.some(({ kind }) => CLOCK_FAULTS.has(kind));
+    const ending = { history, epochMs: hasTrueClocks ? EPOCH_MS : undefined, nowMs: this.#wallMs };
+    const replies: HandledReply[] = [];
+    const read = (at: number): void => {
+      const key = this.#keys[at];
+      if (key === undefined) return;
+      const host = this.#pick(servingHosts(world));
+      const r = livingOwners(world, key.name, host).length;
+      world.ask(host, { ...operationOf(key, [key.dialect.read]), r }, (reply) => {
+        read(replies.push(reply));
+      });
+    };
+    for (const key of this.#keys) this.#checkOneType(key);
+    read(0);
+    stepper.advanceUntil('typed keys are read', () => replies.length === this.#keys.length);
+    for (const [at, reply] of replies.entries()) {
+      const key = this.#keys[at]!;
+      demand(reply.type === 'operated', 'calm reads succeed', key.name, () => shown(reply));
+      const view = reply.type === 'operated' ? viewOf(key, reply.results[0]!) : undefined;
+      world.say(`final ${key.name} = ${shown(view)}`);
+      if (view !== undefined) checkFinalView(key, view, ending);
+    }
+  }
+
+  #checkOneType({ name }: Plan): void {
+    const { world, count } = this.#dependencies;
+    const nowMs = this.#wallMs;
+    const contents = livingOwners(world, name).map(({ node }) => {
+      const record = node!.recordOf(keyOfText(name)) ?? EMPTY_RECORD;
+      if (record.siblings.length > 1) count('typed siblings merged');
+      return shown(contentOf(stateOf(record, nowMs), nowMs));
+    });
+    const distinct = [...new Set(contents)];
+    demand(distinct.length <= 1, 'one type everywhere', name, () => distinct.join(' and '));
+    // Owners purge a key that expires just now one after another.
+    if (distinct[0] !== shown({ type: 'none' })) checkConvergence(world, [name]);
+  }
+
+  #newKey(): Plan {
+    const type = this.#pick(Object.keys(DIALECTS)) as keyof typeof DIALECTS;
+    const dialect: Dialect = DIALECTS[type];
+    const hasPlain = this.#chance(0.25);
+    const key: Plan = {
+      name: `${SIDE_PREFIX}${type}${this.#keys.length}`,
+      changes: [],
+      dialect,
+      deletes: this.#pick([0, 0.1]),
+      expiries: this.#pick([0, 0, 0.08]),
+      plainPuts: hasPlain && dialect.read === 'get' ? 0.15 : 0,
+      plainDeletes: hasPlain ? this.#pick([0, 0.1]) : 0,
+    };
+    this.#keys.push(key);
+    return key;
+  }
+
+  /** A client sends one change or several at once, which then share a round. */
+  #next(): void {
+    this.#dependencies.world.clock.schedule(() => {
+      if (this.#isEnding) return void (this.#running -= 1);
+      const slot = this.#random.integer(KEYS_AT_ONCE);
+      let open = this.#pick([1, 1, 1, 3]);
+      for (let left = open; left > 0; left--) {
+        if (this.#open[slot]!.changes.length === CHANGES_MAX) this.#open[slot] = this.#newKey();
+        this.#change(this.#open[slot]!, () => --open === 0 && this.#next());
+      }
+    }, this.#random.fraction() * PAUSE_MS_MAX);
+  }
+
+  #change(key: Plan, ended: () => void): void {
+    const { world, scenario, judge, count } = this.#dependencies;
+    const change = this.#drawn(key);
+    key.changes.push(change);
+    const n = Math.min(scenario.n, scenario.founders);
+    const w = Math.min(this.#pick([1, 2, 2]), n);
+    const dw = this.#pick([1, w]);
+    const scope = scenario.layout !== undefined && this.#chance(0.1) ? 'all' : undefined;
+    const line = key.dialect.commandOf(change);
+    const request = change.isPlain
+      ? this.#plainWrite(key, change)
+      : operationOf(key, [key.dialect.read, line]);
+    const host = this.#pick(world.hosts.filter(({ gone }) => !gone));
+    const said = `#${change.id} of ${key.name}`;
+    world.say(`${said} goes to ${host.id}: ${change.isPlain ? 'plain ' : ''}${line} (dw=${dw})`);
+    const end = (outcome: Change['outcome'], words: string): void => {
+      if (change.outcome !== 'open') return;
+      silence.cancel();
+      [change.outcome, change.endedMs] = [outcome, world.clock.nowMs];
+      world.say(`${said} is ${outcome}: ${words}`);
+      count(`operation ${outcome}`);
+      ended();
+    };
+    const silence = world.clock.schedule(() => end('unknown', 'no answer'), TRY_TIMEOUT_MS + 200);
+    world.ask(host, { ...request, w, dw, scope }, (reply) => {
+      if (reply.type === 'failed') {
+        end(marksOf(reply.code, reply.details).outcome, reply.code);
+      } else if (reply.type === 'applied') {
+        change.durable = reply.durable;
+        end('applied', `on disk ${reply.durable.join()}`);
+      } else if (reply.type === 'operated') {
+        // The reply does not name the disks. Only their number and their site matter.
+        change.durable = Array.from({ length: dw }, () => reply.node);
+        judge.check(() => (change.saw = viewOf(key, ...reply.results)));
+        if (reply.degraded) count('operation on a degraded read');
+        end('applied', `${reply.node} saw ${shown(change.saw)}`);
+      }
+    });
+  }
+
+  #drawn({ changes, dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): Change {
+    let [kind, isPlain] = [this.#pick(dialect.kinds), false];
+    if (this.#chance(deletes)) kind = 'delete';
+    else if (this.#chance(expiries)) kind = 'expire';
+    else if (this.#chance(plainPuts)) [kind, isPlain] = ['set', true];
+    else if (this.#chance(plainDeletes)) [kind, isPlain] = ['delete', true];
+    const ttlMs = kind === 'touch' ? DAY_MS : 1 + this.#random.integer(TTL_MS_MAX);
+    return {
+      id: changes.length,
+      kind,
+      isPlain,
+      expiresAt: kind === 'expire' || kind === 'touch' ? this.#wallMs + ttlMs : Infinity,
+      startedMs: this.#dependencies.world.clock.nowMs,
+      endedMs: Infinity,
+      outcome: 'open',
+      durable: [],
+      saw: undefined,
+    };
+  }
+
+  #plainWrite({ name }: Plan, { kind, id }: Change): Request<'put'> {
+    return {
+      type: 'put',
+      key: keyOfText(name),
+      value: kind === 'delete' ? 'tombstone' : new TextEncoder().encode(stringOf(id)),
+      contexts: [],
+      putId: putId(hexOf(this.#random.bytes(8))),
+      writtenAt: this.#wallMs,
+      attempt: 1,
+      mode: this.#pick(['causal', 'last-write-wins'] as const),
+      strict: false,
+      timeoutMs: TRY_TIMEOUT_MS,
+    };
+  }
+
+  get #wallMs(): number {
+    return EPOCH_MS + Math.floor(this.#dependencies.world.clock.nowMs);
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return items[this.#random.integer(items.length)]!;
+  }
+
+  #chance(share: number): boolean {
+    return this.#random.fraction() < share;
+  }
+}
+
+type Request<Type> = Extract<HandledRequest, { readonly type: Type }>;
+
+const operationOf = ({ name }: Plan, lines: readonly string[]): Request<'operate'> => ({
+  type: 'operate',
+  key: keyOfText(name),
+  commands: lines.map(commandIn),
+  stopsAtError: false,
+  timeoutMs: TRY_TIMEOUT_MS,
+});
+
+const commandIn = (line: string): Command => {
+  const [name, ...args] = line.split(' ');
+  return { name: name!, args: args.map((arg) => new TextEncoder().encode(arg)) };
+};
+
+/** By the first of `results`, which is that of the read. Throws InvariantBroken. */
+const viewOf = (key: Plan, ...results: readonly Result[]): View | undefined => {
+  if (key.dialect.viewOf === undefined) return undefined;
+  demand(!results.some(isError), 'one type everywhere', key.name, () => shown(results));
+  const view = key.dialect.viewOf(results[0]!);
+  checkView(key, view);
+  return view;
+};
+
+const shown = (value: unknown): string =>
+  JSON.stringify(value ?? null, (_, it: unknown) => (typeof it === 'bigint' ? `${it}` : it));
