@@ -61,7 +61,8 @@ export class LiveCluster {
     const url = this.urlOf(id);
     const args = ['start', '--id', id, '--data', this.dataDir(id), '--listen', url.slice(5)];
     args.push('--log-level', 'error', ...this.#flags);
-    if (this.#founders.includes(id)) args.push('--bootstrap', this.#founders.join(','));
+    const isFounder = this.#founders.includes(id) && !args.includes('--bootstrap');
+    if (isFounder) args.push('--bootstrap', this.#founders.join(','));
     for (const seed of this.urls) if (seed !== url) args.push('--seed', seed);
     const main = speaks === 'next-minor' ? nextMinorIn(this.dir) : MAIN;
     const child = fork(main, args, {

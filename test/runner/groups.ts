@@ -27,6 +27,7 @@ const LONG: readonly string[] = [
   'live/rolling',
   'live/security',
   'live/shell',
+  'live/site-counter',
   'live/slow-wire',
   'live/space',
   'live/spellings',
