@@ -39,7 +39,7 @@ const EXCEPTIONS = {
  * for every folder that is not named, and those do not import each other. `.` is the top folder.
  */
 const ORDER = {
-  core: 'base input access collections record datatypes ring quorum merkle load backup',
+  core: 'base input access collections record datatypes ring strong quorum merkle load backup',
   node: 'config telemetry capability peers ring storage membership replica background coordinator streaming * .',
   client: 'datatypes transport api .',
   redis: 'resp requests commands .',

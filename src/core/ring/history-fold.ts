@@ -1,6 +1,6 @@
 /** Folds the membership history into the members of each site. Every node gets the same result (B1). */
 import type { NodeId } from '../base/ids.ts';
-import { isRemoved, siteNamed } from './members.ts';
+import { isRemoved, isStrongChange, siteNamed } from './members.ts';
 import type { Founder, History, Member, Membership, MembershipEvent } from './members.ts';
 import { DEFAULT_SITE, nameOfSite, newSite } from './sites.ts';
 import type { Site } from './sites.ts';
@@ -28,7 +28,7 @@ export const applyEvent = (
     const members = founders.map(seated);
     return { members, sites, homes, n, partitions, retired: [], removed: [] };
   }
-  if (before === undefined || event.type === 'enable') return before;
+  if (before === undefined || event.type === 'enable' || isStrongChange(event)) return before;
   if (event.type === 'set-n') return withN(before, event.n, event.site);
   if (event.type === 'add-site') return withSite(before, event);
   if ('site' in event && event.type !== 'join') return withoutSite(before, event);

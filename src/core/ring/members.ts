@@ -3,7 +3,7 @@
  * issuer, and reconciled by gossip. Every node folds the same history into the same members (B1).
  */
 import { isNodeId, nodeId } from '../base/ids.ts';
-import type { NodeId, StartId } from '../base/ids.ts';
+import type { Key, NodeId, StartId } from '../base/ids.ts';
 import { DEFAULT_SITE, SITE_NAME_SHAPE, isSiteName } from './sites.ts';
 import type { Homes, Site } from './sites.ts';
 
@@ -15,6 +15,17 @@ export type Founder = {
   /** Absent: `default`. */
   readonly site?: string;
 };
+
+/** The keys that begin with `prefix` are agreed on by owners in the site with the id `home`. */
+export type StrongPrefix = { readonly prefix: Key; readonly home: string };
+
+/** Steps in making a prefix strong (RULES S1); `id` names the attempt. */
+type StrongChange =
+  | ({ readonly type: 'strong-propose'; readonly id: string } & StrongPrefix)
+  | ({ readonly type: 'strong-declare'; readonly id: string } & StrongPrefix)
+  | { readonly type: 'strong-withdraw'; readonly id: string }
+  /** New versions of strong keys are above this one. */
+  | { readonly type: 'strong-floor'; readonly version: number };
 
 type EventHead = {
   /** 1 + the highest lamport its issuer had seen. */
@@ -43,6 +54,8 @@ export type MembershipEvent = EventHead &
         readonly founders: readonly Founder[];
         /** Sorted by name; absent if all founders are in `default`. */
         readonly sites?: readonly Pick<Site, 'name' | 'n'>[];
+        /** Sorted by prefix; absent if there is none. */
+        readonly strong?: readonly StrongPrefix[];
       }
     | {
         readonly type: 'join';
@@ -72,12 +85,13 @@ export type MembershipEvent = EventHead &
     | { readonly type: 'leave-site' | 'remove-site'; readonly site: string }
     /** Every node has announced these cluster features: from now on they may be used (B6). */
     | { readonly type: 'enable'; readonly features: readonly string[] }
+    | StrongChange
   );
 
 type WithoutHead<T> = T extends unknown ? Omit<T, keyof EventHead> : never;
 /** What an operator asks for: an event not yet issued. */
 export type MembershipChange = WithoutHead<
-  Exclude<MembershipEvent, { type: 'create' | 'left' | 'gone' | 'enable' }>
+  Exclude<MembershipEvent, { type: 'create' | 'left' | 'gone' | 'enable' | StrongChange['type'] }>
 >;
 /** Any event but the first, before its issuer has numbered it. */
 export type UnissuedEvent = WithoutHead<Exclude<MembershipEvent, { type: 'create' }>>;
@@ -135,6 +149,7 @@ export const creationEvent = (settings: {
   readonly founders: readonly Founder[];
   /** The N of the sites in which it is not `n`. */
   readonly siteN?: Readonly<Record<string, number>> | undefined;
+  readonly strong?: readonly StrongPrefix[] | undefined;
 }): MembershipEvent => {
   const founders = [...settings.founders].sort((a, b) => (a.id < b.id ? -1 : 1));
   const issuer = founders[0]?.id;
@@ -143,6 +158,9 @@ export const creationEvent = (settings: {
   const siteN = new Map(Object.entries(settings.siteN ?? {}));
   const sites = names.map((name) => ({ name, n: siteN.get(name) ?? settings.n }));
   const hasSites = names.some((name) => name !== DEFAULT_SITE);
+  const strong = (settings.strong ?? [])
+    .map(({ prefix, home }) => ({ prefix, home }))
+    .sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
   return {
     type: 'create',
     lamport: 1,
@@ -155,6 +173,7 @@ export const creationEvent = (settings: {
     placement: 1,
     founders,
     ...(hasSites && { sites }),
+    ...(strong.length > 0 && { strong }),
   };
 };
 
@@ -253,6 +272,9 @@ export const siteNamed = ({ sites }: Pick<Membership, 'sites'>, name: string): S
 /** Whether only a release with the cluster feature for sites can read `event`. */
 export const namesSite = (event: UnissuedEvent | MembershipEvent): boolean =>
   'site' in event || 'sites' in event;
+
+export const isStrongChange = (event: MembershipEvent): event is EventHead & StrongChange =>
+  event.type.startsWith('strong-');
 
 const nameOf = (event: MembershipEvent): string =>
   `${event.lamport} ${issuingLife(event)} ${event.sequence}`;

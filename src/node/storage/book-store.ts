@@ -1,7 +1,7 @@
 /** Stores a node's identity and its membership book. */
 import { FEATURES, enabledIn, unsupported } from '../../core/ring/features.ts';
 import { creationEvent } from '../../core/ring/members.ts';
-import type { Announcement, Founder, History } from '../../core/ring/members.ts';
+import type { Announcement, Founder, History, StrongPrefix } from '../../core/ring/members.ts';
 import { withBook } from '../../core/ring/gossip.ts';
 import type { Book } from '../../core/ring/gossip.ts';
 import type { CommitResult, Storage, StorageOp } from '../../ports/storage.ts';
@@ -97,6 +97,7 @@ export type Founding = {
   readonly founders: readonly Founder[];
   /** The N of the sites in which it is not `n`. */
   readonly siteN?: Readonly<Record<string, number>> | undefined;
+  readonly strong?: readonly StrongPrefix[] | undefined;
 };
 
 /** The book of a founder at its first start. */

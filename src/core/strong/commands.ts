@@ -1,0 +1,171 @@
+/** Applies the commands that wait for a strong key to its register, in order (RULES S4, S5). Pure. */
+import { contentOf } from '../datatypes/content.ts';
+import type { DatatypeLimits } from '../datatypes/draft.ts';
+import { applyOperations, isReadOnly } from '../datatypes/operation.ts';
+import type { Environment, Operation } from '../datatypes/operation.ts';
+import { stateOf } from '../datatypes/record-state.ts';
+import { bytesIn } from '../datatypes/results.ts';
+import type { State } from '../datatypes/state.ts';
+import { isDeleted, typedValueOf } from '../datatypes/typed-writes.ts';
+import type { Floor } from './acceptor.ts';
+import { joinForgotten, mayBeForgotten, shortened } from './recent.ts';
+import type { Effect, RecentWrite, Try } from './recent.ts';
+import { hasExpired, recordOfState } from './register.ts';
+import type { Register, StrongState, StrongValue } from './register.ts';
+
+/** What the writer of a conditional put has seen. Version 0 and no value stand for `ifAbsent`. */
+export type Seen = { readonly version: number; readonly hasValue: boolean };
+
+export type StrongCommand =
+  | { readonly type: 'get' }
+  /** A get that makes every acceptor in reach hold the state, and publish it. */
+  | { readonly type: 'write-back' }
+  /** Without a value it deletes. */
+  | {
+      readonly type: 'put';
+      readonly value?: StrongValue | undefined;
+      readonly seen?: Seen | undefined;
+    }
+  | ({ readonly type: 'operate' } & Operation);
+
+/** `wasProposed`: this proposer has sent it to the acceptors before, and got no majority. */
+export type Queued = Try & { readonly command: StrongCommand; readonly wasProposed: boolean };
+
+export type Outcome = Effect | { readonly type: 'state'; readonly state: StrongState };
+
+export type Terms = {
+  readonly nowMs: number;
+  /** Of the acceptors that answered, and of the cluster. */
+  readonly floor: Pick<Floor, 'version' | 'forgotten'>;
+  readonly limits: DatatypeLimits;
+  readonly defaultTtlMs: number | undefined;
+  readonly environment: Environment;
+};
+
+export type Applied = {
+  /** The very same object if nothing has to be written. */
+  readonly register: Register;
+  readonly outcomes: readonly Outcome[];
+};
+
+/** Larger results are not kept for a retry. */
+const KEPT_RESULT_BYTES = 128;
+/** All writes of a strong key form one line, so they are those of one writer (T4). */
+const WRITER = '0'.repeat(16);
+
+export const isRead = (command: StrongCommand): boolean =>
+  command.type === 'get' || (command.type === 'operate' && isReadOnly(command));
+
+export const applyCommands = (
+  before: Register,
+  queue: readonly Queued[],
+  terms: Terms,
+): Applied => {
+  const { nowMs, floor } = terms;
+  const key = new StrongDraft(before.state, terms);
+  const forgotten = joinForgotten(before.recent.forgotten, floor.forgotten);
+  const writes: RecentWrite[] = [...before.recent.writes];
+  const effects = new Map(writes.map(({ id, effect }) => [id, effect]));
+  let mustWrite = false;
+  // Only an agreed delete lets a value expire: otherwise a slower clock would show it again.
+  if (hasExpired(before.state, nowMs)) key.replace(undefined);
+  const outcomes = queue.map(({ command, id, issuedAt, isRetry, wasProposed }): Outcome => {
+    mustWrite ||= command.type === 'write-back';
+    if (command.type === 'get' || command.type === 'write-back') {
+      return { type: 'state', state: key.finish() };
+    }
+    if (isRead(command)) return key.apply(command);
+    const known = effects.get(id);
+    if (known !== undefined) return known;
+    const isRepeat = isRetry || wasProposed;
+    if (mayBeForgotten(forgotten, issuedAt, isRepeat, nowMs)) return { type: 'forgotten' };
+    const { version } = key;
+    const effect = key.apply(command);
+    // A repeat is listed even if it changes nothing, so that no other try of it applies later.
+    if (isRepeat || key.version !== version) {
+      writes.push({ id, issuedAt, isRetry, effect: keptOf(effect) });
+      effects.set(id, effect);
+      mustWrite = true;
+    }
+    return effect;
+  });
+  const state = key.finish();
+  if (!mustWrite && state === before.state) return { register: before, outcomes };
+  return { register: { state, recent: shortened({ writes, forgotten }, nowMs) }, outcomes };
+};
+
+const keptOf = (effect: Effect): Effect =>
+  effect.type === 'operated' &&
+  bytesIn({ type: 'array', items: effect.results }) > KEPT_RESULT_BYTES
+    ? { type: 'forgotten' }
+    : effect;
+
+/** The state of a key within a round. A typed one is decoded once, and encoded when it is needed. */
+class StrongDraft {
+  readonly #terms: Terms;
+  #state: StrongState;
+  #typed: State | undefined;
+  /** Whether `#typed` is newer than the value in `#state`. */
+  #isAhead = false;
+
+  constructor(state: StrongState, terms: Terms) {
+    this.#state = state;
+    this.#terms = terms;
+  }
+
+  get version(): number {
+    return this.#state.version;
+  }
+
+  finish(): StrongState {
+    if (!this.#isAhead) return this.#state;
+    this.#isAhead = false;
+    const typed = typedValueOf(this.#typed!);
+    const value = { bytes: typed.value as Uint8Array, isTyped: true, expiresAt: typed.expiresAt };
+    return (this.#state = { ...this.#state, value: isDeleted(typed) ? undefined : value });
+  }
+
+  replace(value: StrongValue | undefined): void {
+    const { floor, nowMs } = this.#terms;
+    const version = Math.max(this.version, floor.version) + 1;
+    this.#state = { version, writtenAt: nowMs, value };
+    this.#typed = undefined;
+    this.#isAhead = false;
+  }
+
+  apply(command: Extract<StrongCommand, { type: 'put' | 'operate' }>): Effect {
+    if (command.type === 'operate') return this.#operate(command);
+    const { value, seen } = command;
+    const { nowMs } = this.#terms;
+    const held = this.finish();
+    if (seen !== undefined && !isAsSeen(held, seen)) return { type: 'condition not met' };
+    if (value !== undefined && held.value?.isTyped === true) {
+      const { type: found } = contentOf(this.#typedState(), nowMs);
+      if (found !== 'string' && found !== 'none') return { type: 'wrong type', found };
+    }
+    this.replace((value?.expiresAt ?? Infinity) <= nowMs ? undefined : value);
+    return { type: 'written', version: this.version };
+  }
+
+  #operate(operation: Operation): Effect {
+    const { nowMs, limits, defaultTtlMs, environment } = this.#terms;
+    const write = { nowMs, id: WRITER, writer: WRITER, mark: '', limits, defaultTtlMs };
+    const before = this.#typedState();
+    const { state, results } = applyOperations(before, [operation], write, environment);
+    if (state !== before) {
+      this.replace(undefined);
+      this.#typed = state;
+      this.#isAhead = true;
+    }
+    return { type: 'operated', results: results[0]! };
+  }
+
+  #typedState(): State {
+    const state = this.#state.value === undefined ? { ...this.#state, version: 0 } : this.#state;
+    return (this.#typed ??= stateOf(recordOfState(state), this.#terms.nowMs));
+  }
+}
+
+/** An absent key is as it was seen by all who saw no value, since its version is reaped in the end. */
+const isAsSeen = ({ version, value }: StrongState, seen: Seen): boolean =>
+  value === undefined && !seen.hasValue ? true : version > 0 && seen.version === version;

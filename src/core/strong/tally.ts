@@ -1,0 +1,29 @@
+/** What a proposer or a reader concludes from the answers of a majority (RULES S3, S4, S6). */
+import { majorityOf, compareStamps } from './ballots.ts';
+import type { Stamp } from './ballots.ts';
+import type { Epoch } from './epochs.ts';
+
+type Stamped = { readonly stamp: Stamp };
+
+/** The answer that a proposer goes on from. There is at least one. */
+export const highestOf = <Answer extends Stamped>(answers: readonly Answer[]): Answer =>
+  answers.reduce((a, b) => (compareStamps(a.stamp, b.stamp) < 0 ? b : a));
+
+/**
+ * Whether the answers of a majority show an agreed state, which need not be written back: all have
+ * accepted one proposal in this epoch, or none has a row. Copies from an earlier epoch do not count,
+ * since another acceptor may have copied a rival proposal.
+ */
+export const isAgreed = (answers: readonly Stamped[], epoch: number): boolean => {
+  const { stamp } = answers[0]!;
+  const isAlike = answers.every((each) => compareStamps(each.stamp, stamp) === 0);
+  return isAlike && (stamp.epoch === epoch || stamp.epoch === 0);
+};
+
+/**
+ * Whether sources with rows of these epochs suffice for an acceptor of `epoch`: one that votes in it
+ * already, or a majority of the epoch before.
+ */
+export const areEnoughSources = (epoch: Epoch, copied: readonly number[]): boolean =>
+  copied.includes(epoch.number) ||
+  copied.filter((each) => each === epoch.number - 1).length >= majorityOf(epoch.sources.length);
