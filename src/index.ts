@@ -5,6 +5,7 @@
 import { openCredentials } from './adapters/credentials.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
 import { standardOutput } from './adapters/log-output.ts';
+import { luaEngine } from './adapters/lua/lua-engine.ts';
 import { pinoTrace } from './adapters/pino-trace.ts';
 import { nodeDigest } from './adapters/node-digest.ts';
 import { once } from './adapters/once.ts';
@@ -148,6 +149,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       busyMs: loopBusyMs,
       random: systemRandom,
       digest: nodeDigest,
+      scripts: luaEngine(),
       storage: faults?.storage(storage) ?? storage,
       links: withSiteDelay(faults?.links(links) ?? links, id, sites, config.links.siteDelayMs),
       trace,

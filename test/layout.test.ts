@@ -41,6 +41,7 @@ const EXCEPTIONS = {
 const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
   node: 'config telemetry capability peers ring storage membership replica background coordinator streaming * .',
+  adapters: '* .',
   client: 'datatypes transport api .',
   redis: 'resp requests commands .',
   sim: 'runtime world checkers runner .',

@@ -342,6 +342,7 @@ export const composeComponents = (
     operations: new Operations({
       ...shared,
       random,
+      scripts: parts.scripts,
       router,
       sites,
       features,

@@ -1,4 +1,5 @@
 /** What a node is given: its ports, its identity, its settings, and whom it trusts. */
+import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
 import type { FeatureSupport } from '../core/ring/features.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -28,6 +29,8 @@ export type NodeParts = {
   readonly busyMs?: (() => number) | undefined;
   readonly random: Random;
   readonly digest: Digest;
+  /** Runs the scripts of operations; without it they fail. */
+  readonly scripts?: ScriptEngine | undefined;
   readonly storage: Storage;
   readonly links: Links;
   readonly trace: Trace;

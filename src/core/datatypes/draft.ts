@@ -69,6 +69,10 @@ export class Draft {
     return this.#write.nowMs;
   }
 
+  get limits(): DatatypeLimits {
+    return this.#write.limits;
+  }
+
   /** `none` if the key is absent or has expired. */
   get type(): Datatype {
     return expiryOf(this.#state) <= this.nowMs ? 'none' : datatypeOf(this.#state);
@@ -99,6 +103,21 @@ export class Draft {
     const removed = [...(this.#fields ?? [])].filter(([, field]) => !isLive(field));
     for (const [name] of removed.slice(0, -REMOVED_FIELDS_MAX)) this.#fields!.delete(name);
     return state;
+  }
+
+  /** Runs several changes, and takes them all back if `change` throws. */
+  allOrNothing<T>(change: () => T): T {
+    const [hasDot, size] = [this.#hasDot, this.#size];
+    const state = this.#state === this.#before ? this.#state : { ...this.#state };
+    const members = this.#members && (state.members = new Map(this.#members));
+    const fields = this.#fields && (state.fields = new Map(this.#fields));
+    try {
+      return change();
+    } catch (error) {
+      [this.#state, this.#members, this.#fields] = [state, members, fields];
+      [this.#hasDot, this.#size] = [hasDot, size];
+      throw error;
+    }
   }
 
   /** Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. */

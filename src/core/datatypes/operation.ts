@@ -3,10 +3,12 @@
  * They know nothing of how the state is read or replicated.
  */
 import type { Key } from '../base/ids.ts';
+import type { ScriptEngine } from './commands/scripts.ts';
+import { wrongArity } from './commands/spec.ts';
 import { COMMANDS } from './commands/table.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
-import { CommandError, TOO_LARGE, bytesIn, isError } from './results.ts';
+import { TOO_LARGE, bytesIn, isError, resultOf } from './results.ts';
 import type { Result } from './results.ts';
 import type { State } from './state.ts';
 
@@ -21,7 +23,7 @@ export type Operation = {
 };
 
 /** What commands may use besides the key's state. */
-export type Environment = { readonly key: Key };
+export type Environment = { readonly key: Key; readonly scripts?: ScriptEngine | undefined };
 
 export type Outcome = {
   /** The very same object if nothing has changed. */
@@ -68,12 +70,7 @@ export const runCommand = (draft: Draft, command: Command, environment: Environm
   const spec = COMMANDS.get(name);
   if (spec === undefined) return { type: 'error', text: `ERR unknown command '${name}'` };
   if (args.length < spec.argsMin || args.length > spec.argsMax) {
-    return { type: 'error', text: `ERR wrong number of arguments for '${name}' command` };
+    return { type: 'error', text: wrongArity(name) };
   }
-  try {
-    return spec.run(draft, args, environment);
-  } catch (error) {
-    if (error instanceof CommandError) return { type: 'error', text: error.message };
-    throw error;
-  }
+  return resultOf(() => spec.run(draft, args, environment));
 };

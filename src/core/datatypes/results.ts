@@ -30,6 +30,16 @@ export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
+/** What `run` returns, or the error with which it ends a command. */
+export const resultOf = (run: () => Result): Result => {
+  try {
+    return run();
+  } catch (error) {
+    if (error instanceof CommandError) return { type: 'error', text: error.message };
+    throw error;
+  }
+};
+
 export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
 export const NO_INTEGER = 'ERR value is not an integer or out of range';
 export const FIELD_NO_INTEGER = 'ERR hash value is not an integer';

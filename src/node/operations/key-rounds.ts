@@ -7,6 +7,7 @@ import type { GetReply } from '../../../actors/get.ts';
 import type { Minted } from '../../../actors/put.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
+import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -29,6 +30,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly random: Random;
+  readonly scripts: ScriptEngine | undefined;
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
@@ -105,7 +107,7 @@ export class KeyRounds {
   }
 
   #apply(all: Round, read: GetReply): void {
-    const { self, config, nursery, prefixDefaults, random, replica } = this.#dependencies;
+    const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const round = all.filter(({ request }) => this.#isAwaited(request));
     if (round.length === 0) return;
@@ -120,7 +122,7 @@ export class KeyRounds {
     const operations = round.map(({ operation }) => operation);
     const terms = { limits: limitsOf(config), defaultTtlMs: defaults.ttlMs };
     const { outcome, minted } = replica.mintState({ key, putId }, known, (state, write) =>
-      applyOperations(state, operations, { ...terms, ...write }, { key }),
+      applyOperations(state, operations, { ...terms, ...write }, { key, scripts }),
     );
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;

@@ -4,7 +4,7 @@ import type { Draft } from '../draft.ts';
 import { CommandError, OK } from '../results.ts';
 import type { Result } from '../results.ts';
 import { scanned } from './scans.ts';
-import { flagOf, integerOf, namesOf, reading, writing, wrongArity } from './spec.ts';
+import { bounded, flagOf, integerOf, namesOf, reading, writing, wrongArity } from './spec.ts';
 import type { Args, CommandSpecs } from './spec.ts';
 
 /** Returns how many fields were new. */
@@ -22,7 +22,9 @@ const arrayOf = (items: readonly Result[]): Result => ({ type: 'array', items })
 
 export const MAP_COMMANDS: CommandSpecs = {
   hget: reading(1, (draft, [name]) => fieldOf(draft, name!)),
-  hmget: reading({ atLeast: 1 }, (draft, names) => arrayOf(names.map((it) => fieldOf(draft, it)))),
+  hmget: reading({ atLeast: 1 }, (draft, names) =>
+    bounded(draft, arrayOf(names.map((it) => fieldOf(draft, it)))),
+  ),
   hexists: reading(1, (draft, [name]) => flagOf(fieldOf(draft, name!) !== null)),
   hlen: reading(0, (draft) => BigInt(draft.fieldCount())),
   hkeys: reading(0, (draft) => arrayOf(draft.fieldNames().map(bytesOfString))),

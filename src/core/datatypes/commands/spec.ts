@@ -3,7 +3,7 @@ import { byteString } from '../../base/ids.ts';
 import type { Draft } from '../draft.ts';
 import { integerIn } from '../integers.ts';
 import type { Environment } from '../operation.ts';
-import { CommandError, NO_INTEGER } from '../results.ts';
+import { CommandError, NO_INTEGER, TOO_LARGE, bytesIn } from '../results.ts';
 import type { Result } from '../results.ts';
 
 export type Args = readonly Uint8Array[];
@@ -50,5 +50,11 @@ export const optionOf = (arg: Uint8Array): string =>
   byteString(arg.subarray(0, OPTION_BYTES_MAX)).toLowerCase();
 
 export const namesOf = (args: Args): string[] => args.map((arg) => byteString(arg));
+
+/** For a result that the size of the key does not bound. */
+export const bounded = ({ limits: { resultBytesMax } }: Draft, result: Result): Result => {
+  if (bytesIn(result) <= resultBytesMax) return result;
+  throw new CommandError(`${TOO_LARGE} a reply has at most ${resultBytesMax} bytes`);
+};
 
 export const flagOf = (isSo: boolean): bigint => (isSo ? 1n : 0n);

@@ -23,7 +23,7 @@ export const oneKey = (environment = {}) => {
         id: (++writes).toString(16).padStart(16, '0'),
         writer: '00000000000000a1',
         mark: '',
-        limits: { valueBytesMax: 1 << 20, membersMax: 10_000 },
+        limits: { valueBytesMax: 1 << 20, membersMax: 10_000, resultBytesMax: 4 << 20 },
       };
       const operations = [{ commands: [command], stopsAtError: true }];
       const outcome = applyOperations(key.state, operations, write, { key: 'k', ...environment });

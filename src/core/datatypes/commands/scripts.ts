@@ -1,0 +1,77 @@
+/** Lua scripts of one key, or of none: which commands they may call, and what those answer. */
+import { byteString, bytesOfString } from '../../base/ids.ts';
+import type { Draft } from '../draft.ts';
+import type { Environment } from '../operation.ts';
+import { CommandError, resultOf } from '../results.ts';
+import type { ErrorResult, Result } from '../results.ts';
+import { DATA_COMMANDS } from './data.ts';
+import { bounded, optionOf, writing } from './spec.ts';
+import type { Args, CommandSpec } from './spec.ts';
+
+export type Script = { readonly source: Uint8Array; readonly keys: Args; readonly argv: Args };
+
+/** Runs Lua. It keeps nothing of one script that another could see. */
+export type ScriptEngine = {
+  /** The error, if the source does not compile. */
+  check(source: Uint8Array): ErrorResult | undefined;
+  /**
+   * `call` answers `redis.call`, and gets at least a name. An error of the script is a result. A
+   * script that passes a limit is stopped, with a CommandError.
+   */
+  run(script: Script, call: (words: Args) => Result): Result;
+};
+
+export const NO_ENGINE = 'ERR this node has no engine for scripts';
+const OTHER_KEY = 'ERR a script may use only one key, which must be passed as KEYS[1]';
+
+/** Those whose further arguments are keys. */
+const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists']);
+
+/** The key of a script, which only the commands that it calls may touch. */
+type Target = { readonly draft: Draft; readonly environment: Environment };
+
+const called = (words: Args, nowMs: number, target: Target | undefined): Result => {
+  const [name, key, args] = [optionOf(words[0]!), words[1], words.slice(2)];
+  if (name === 'ping' && args.length === 0) return key ?? { type: 'status', text: 'PONG' };
+  if (name === 'time' && key === undefined) {
+    const parts = [Math.floor(nowMs / 1000), Math.floor((nowMs % 1000) * 1000)];
+    return { type: 'array', items: parts.map((part) => bytesOfString(String(part))) };
+  }
+  const spec = DATA_COMMANDS.get(name);
+  if (spec === undefined) {
+    throw new CommandError(
+      `ERR Unknown Redis command called from script: '${name}' is not among those that ` +
+        'src/docs/redis.md lists for scripts',
+    );
+  }
+  if (args.length > 0 && OF_MANY_KEYS.has(name)) throw new CommandError(OTHER_KEY);
+  if (key === undefined || args.length < spec.argsMin || args.length > spec.argsMax) {
+    throw new CommandError('ERR Wrong number of args calling Redis command from script');
+  }
+  if (target?.environment.key !== byteString(key)) throw new CommandError(OTHER_KEY);
+  return spec.run(target.draft, args, target.environment);
+};
+
+/**
+ * Its arguments are the source, and then ARGV. As in Redis, what a script wrote before an error
+ * stays. One that is stopped at a limit has written nothing.
+ */
+export const EVAL: CommandSpec = writing({ atLeast: 1 }, (draft, args, environment) => {
+  const { key, scripts } = environment;
+  if (scripts === undefined) throw new CommandError(NO_ENGINE);
+  const script = { source: args[0]!, keys: [bytesOfString(key)], argv: args.slice(1) };
+  const call = (words: Args): Result =>
+    resultOf(() => called(words, draft.nowMs, { draft, environment }));
+  return draft.allOrNothing(() => bounded(draft, scripts.run(script, call)));
+});
+
+/** EVAL with no key. It can read and write nothing, so any node may run it. */
+export const evalWithoutKey = (
+  engine: ScriptEngine,
+  source: Uint8Array,
+  argv: Args,
+  nowMs: number,
+): Result => {
+  const call = (words: Args): Result => resultOf(() => called(words, nowMs, undefined));
+  return resultOf(() => engine.run({ source, keys: [], argv }, call));
+};
