@@ -140,6 +140,15 @@ stories('an expiry does not take what is added after it by a node that missed it
   assert.deepEqual([made.run(2, 'get'), made.run(2, 'ttl')], ['7', -1]);
 });
 
+stories('a last-write-wins put does not drop a typed string that is later', () => {
+  const { world, run, put } = typed();
+  run(0, 'set first');
+  const writtenAt = world.hosts[0].clock.wallMs() - 100;
+  run(0, 'set last');
+  put(1, 'between', { mode: 'last-write-wins', writtenAt });
+  assert.equal(run(2, 'get'), 'last');
+});
+
 stories('a plain put does not bring back a set that has expired', () => {
   const { run, put, get } = typed();
   run(0, 'sadd a; expire 1', {}, 2000);
