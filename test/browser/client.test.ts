@@ -93,6 +93,22 @@ browser('is one small file that loads nothing and makes no code at run time', ()
   assert.doesNotMatch(text, /\bimport\s*[({*"']|\brequire\(|new Function|\beval\(/);
 });
 
+it('counts in 64 bits, and watches a set', async ({ page, urls }) => {
+  const seen = await page.evaluate(async (seeds) => {
+    const db = globalThis.coterie.connect(seeds);
+    const total = await db.increment('page:hits', 2n ** 62n, { timeoutMs: 20_000 });
+    const tags = db.setOf('page:tags', { ttlMs: 60_000 });
+    const states = tags.watch();
+    await states.next();
+    await tags.add('grün');
+    const { value: members } = await states.next();
+    const code = await db.get('page:tags').catch((error) => error.code);
+    await db.close();
+    return [String(total), members, code];
+  }, urls);
+  assert.deepEqual(seen, [String(2n ** 62n), ['grün'], 'WRONG_TYPE']);
+});
+
 it('asks a node by message whether it is there, as a page can send no pings', async ({
   page,
   urls,

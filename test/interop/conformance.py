@@ -651,6 +651,25 @@ async def a_watch_of_a_group_lists_its_rows_and_then_tells_changes():
 
 
 @check
+async def operations_count_in_64_bits_and_keep_sets_and_maps():
+    db, other = await connect(), await connect(1)
+    hits, tags, user = fresh("hits"), fresh("tags"), fresh("user")
+    assert await db.operate(hits, ["incrby", b"9223372036854775806"], ["ttl"]) == [2**63 - 2, -1]
+    total, error = await other.operate(hits, ["incr"], ["incr"], ["del"], stopsAtError=True)
+    assert total == 2**63 - 1 and error[0] == "error" and "overflow" in error[1]
+    assert (await db.get(hits))[1] == [b"9223372036854775807"]
+    assert await db.operate(tags, ["sadd", b"a", b"\xff"], ["smembers"]) == [2, {b"a", b"\xff"}]
+    assert await db.operate(user, ["hset", b"f", b"v"], ["hgetall"]) == [1, {b"f": b"v"}]
+    await failure(db.get(user), "WRONG_TYPE", "refused", False)
+    _, _, state, values, context, options = await db.ask(GET, user, {"typed": True})
+    assert (state, values, options["content"]) == ("found", [], ["map", b"f", b"v"])
+    await db.put(Put(user, None, [context]))
+    assert await other.operate(user, ["hget", b"f"]) == [None]
+    await db.close()
+    await other.close()
+
+
+@check
 async def the_ring_tells_where_a_key_lies_and_its_owners_hold_it():
     db, key = await connect(), fresh("placed")
     await db.put(Put(key, b"here"), w=3)

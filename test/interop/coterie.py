@@ -17,6 +17,7 @@ GET_MANY, PUT_MANY, SCAN, RING, REPLICA_GET, REPAIR = 7, 8, 9, 10, 11, 12
 PART, DONE, KEYS, RING_IS, REPLICA_IS = 24, 25, 26, 27, 28
 RANGE, ROWS = 14, 31
 WATCH, WATCH_GROUP, MORE, CHANGES = 32, 33, 34, 48
+OPERATE, OPERATED = 35, 49
 
 
 class Failed(Exception):
@@ -146,6 +147,12 @@ class Client:
         assert reply[0] == APPLIED
         return reply[2], reply[3], reply[4]
 
+    async def operate(self, key, *commands, **options):
+        """The results. Integers become int; an error stays ["error", text]."""
+        reply = await self.ask(OPERATE, key, [list(command) for command in commands], options)
+        assert reply[0] == OPERATED
+        return [result_of(item) for item in reply[2]]
+
     async def range(self, group, **options):
         """Yields (sort, values, context) of each row. `from_` is the option from."""
         options = {name.rstrip("_"): value for name, value in options.items()}
@@ -186,6 +193,18 @@ class Client:
     async def close(self):
         await self.ws.close()
         await self.reader
+
+
+def result_of(item):
+    if not isinstance(item, list) or item[0] in ("status", "error"):
+        return item
+    kind, *rest = item
+    if kind == "integer":
+        return int(rest[0])
+    items = [result_of(each) for each in rest]
+    if kind == "map":
+        return dict(zip(items[::2], items[1::2]))
+    return set(items) if kind == "set" else items
 
 
 def answered(reply):
