@@ -34,6 +34,8 @@ export type NodeOptions = {
   readonly delayMs?: number;
   /** `off`: no node has an inspector. */
   readonly inspector?: 'off';
+  /** The port on which each founder speaks the Redis protocol; default: none does. */
+  readonly redisPorts?: readonly number[];
   /** Each node is given the first so many as seeds; default: all. */
   readonly seeds?: number;
   /** So many nodes are starting at any time; default: all. */
@@ -202,6 +204,8 @@ export class Nodes {
     args.push('--admin', this.#options.inspector ?? `${HOST}:0`);
     if (this.#founders.includes(id) && !this.#wiped.has(id))
       args.push('--bootstrap', this.#founding);
+    const redisPort = this.#options.redisPorts?.[this.#founders.indexOf(id)];
+    if (redisPort !== undefined) args.push('--redis', `${HOST}:${redisPort}`);
     if (door !== port) args.push('--advertise', `ws://${HOST}:${door}`);
     for (const seed of doors.slice(0, this.#options.seeds))
       if (seed !== door) args.push('--seed', `ws://${HOST}:${seed}`);

@@ -1,5 +1,6 @@
 /** The rows of the comparison. To add one, add an entry to `CASES`. */
 import { coterie } from './coterie.ts';
+import type { CoterieClient } from './coterie.ts';
 import { etcd } from './etcd.ts';
 import type { System } from './system.ts';
 import { valkey } from './valkey.ts';
@@ -20,6 +21,8 @@ type Details<Client> = {
   readonly run: (client: Client, request: Request) => Promise<unknown>;
   /** Runs before each turn, and is not measured. */
   readonly prepare?: (client: Client) => Promise<unknown>;
+  /** Runs after each turn. It throws if the turn has left something wrong, which ends the run. */
+  readonly check?: (client: Client) => Promise<unknown>;
   /** The reason why the case cannot be measured, if there is one. */
   readonly skip?: (client: Client, inFlight: number) => Promise<string | undefined>;
 };
@@ -38,6 +41,11 @@ const WAIT_MS = '5000';
 /** Each system's load comes from a process of its own, so they do not share this. */
 const watched = new WatchedKeys('watched');
 
+const LAST_WINS = { lastWriteWins: true };
+
+const writeRedisKeys = (client: CoterieClient): Promise<void> =>
+  client.copyKeys('set:', (key, value) => client.connectionOf(0).set(key, value));
+
 export const CASES: readonly Case[] = [
   caseOf(coterie, 'put', {
     guarantee: 'on two nodes, and on the disk of one (the default)',
@@ -46,6 +54,27 @@ export const CASES: readonly Case[] = [
   caseOf(coterie, 'put, dw = 2', {
     guarantee: 'on two disks',
     run: (client, { key, value }) => client.overwrite(key, value, { dw: 2 }),
+  }),
+  caseOf(coterie, 'put, last write wins', {
+    guarantee: 'on two nodes, and on the disk of one',
+    prepare: (client) =>
+      client.copyKeys('lww:', (key, value) => client.db.put(key, value, LAST_WINS)),
+    run: ({ db }, { key, value }) => db.put(`lww:${key}`, value, LAST_WINS),
+  }),
+  caseOf(coterie, 'SET', {
+    guarantee: 'on two nodes, and on the disk of one',
+    prepare: writeRedisKeys,
+    run: (client, { key, value }) => client.connectionOf(0).set(`set:${key}`, value),
+  }),
+  caseOf(coterie, 'SET, a connection each', {
+    guarantee: 'on two nodes, and on the disk of one',
+    prepare: writeRedisKeys,
+    run: (client, { lane, key, value }) => client.connectionOf(lane).set(`set:${key}`, value),
+  }),
+  caseOf(coterie, 'INCR of one key', {
+    guarantee: 'on two nodes, and on the disk of one',
+    run: (client, { lane }) => client.incrementHotKey(lane),
+    check: (client) => client.checkHotKey(),
   }),
   caseOf(etcd, 'put', {
     guarantee: 'on two disks, and linearizable',
@@ -80,6 +109,12 @@ export const CASES: readonly Case[] = [
     guarantee: 'what two of three nodes have',
     run: async ({ db }, { key }) => expect((await db.get(key)).state === 'found', 'a value'),
   }),
+  caseOf(coterie, 'GET, Redis port', {
+    guarantee: 'what two of three nodes have',
+    prepare: writeRedisKeys,
+    run: async (client, { key }) =>
+      expect((await client.connectionOf(0).getBuffer(`set:${key}`)) !== null, 'a value'),
+  }),
   caseOf(etcd, 'get', {
     guarantee: 'linearizable',
     run: async (client, { key }) => expect((await client.get(key).buffer()) !== null, 'a value'),
@@ -107,6 +142,14 @@ export const CASES: readonly Case[] = [
 
 /** Pairs of cases whose median latencies with one request in flight are reported as a ratio. */
 export const RATIOS: readonly (readonly [string, string])[] = [['coterie put', 'etcd put']];
+
+/** Pairs of cases of which one figure is reported as a ratio, with the most requests in flight. */
+export const LOADED_RATIOS: readonly (readonly [string, string, 'rate' | 'server CPU'])[] = [
+  ['coterie INCR of one key', 'coterie SET, a connection each', 'rate'],
+  ['coterie GET, Redis port', 'coterie get', 'server CPU'],
+  ['coterie SET', 'coterie put, last write wins', 'server CPU'],
+  ['coterie SET, a connection each', 'Valkey SET, WAITAOF 1 1', 'rate'],
+];
 
 /** The cases that a word names exactly, or else those that contain it. Throws RangeError for none. */
 export const casesNamed = (words: readonly string[]): readonly Case[] => {

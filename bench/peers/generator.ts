@@ -42,7 +42,7 @@ const load = async ({ system: name, addresses, data }: Load): Promise<Answer> =>
 
 answerQuestions<Question, Answer>(async (question) => {
   if (question.type === 'load') return load(question);
-  const { run, prepare, skip } = CASES.find(({ name }) => name === question.name)!;
+  const { run, prepare, check, skip } = CASES.find(({ name }) => name === question.name)!;
   if (question.type === 'prepare') {
     const skipped = await skip?.(client, question.inFlight);
     if (skipped !== undefined) return { skipped };
@@ -52,5 +52,6 @@ answerQuestions<Question, Answer>(async (question) => {
   const played = await closedLoop(question.inFlight, question.seconds, (lane) =>
     run(client, { key: keys[requestCount++ % keys.length]!, value, lane }),
   );
+  await check?.(client);
   return { played };
 });

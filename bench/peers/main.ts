@@ -5,7 +5,8 @@ import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 import { CASES, casesNamed } from './cases.ts';
 import { compare } from './compare.ts';
-import { ratiosOf, reportOf } from './report.ts';
+import { counterSize } from './counter-size.ts';
+import { counterSizeText, ratiosOf, reportOf } from './report.ts';
 
 type Options = {
   readonly only?: readonly string[];
@@ -15,6 +16,7 @@ type Options = {
   readonly warm: number;
   readonly keys: number;
   readonly valueBytes: number;
+  readonly counterSize?: boolean;
   readonly json?: string;
 };
 
@@ -34,12 +36,20 @@ const options = wakefulCommand('npm run bench:peers --')
   .option('--warm <seconds>', 'warm-up of each case', positiveNumber, 3)
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
+  .option('--counter-size', 'instead, measure a counter after 100,000 clients and 100 restarts')
   .option('--json <file>', 'also write the results there')
   .addHelpText('after', `\nCases:\n${CASES.map((c) => `  ${c.name}: ${c.guarantee}`).join('\n')}`)
   .parse()
   .opts<Options>();
 
+const measureCounter = async (): Promise<void> => {
+  const size = await counterSize(100_000, 100);
+  console.log(counterSizeText(size));
+  if (options.json !== undefined) writeJson(options.json, size);
+};
+
 const main = async (): Promise<void> => {
+  if (options.counterSize === true) return measureCounter();
   const { only, rounds, seconds, warm, keys, valueBytes, json } = options;
   const wanted = only === undefined ? CASES : casesNamed(only);
   for (const advice of new Set(wanted.map(({ system }) => system.missing()))) {

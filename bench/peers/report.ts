@@ -1,8 +1,9 @@
 /** A comparison as Markdown, ready to be pasted into bench/README.md. */
 import { figure, markdownTable } from '../support/markdown.ts';
 import { settingNow } from '../support/table.ts';
-import { RATIOS } from './cases.ts';
+import { LOADED_RATIOS, RATIOS } from './cases.ts';
 import type { Comparison, Row } from './compare.ts';
+import type { CounterSize } from './counter-size.ts';
 
 export type Ratio = {
   readonly of: string;
@@ -21,6 +22,25 @@ export const ratiosOf = (rows: readonly Row[]): readonly Ratio[] =>
     const p50ByRound = ours.p50MsByRound.map((ms, round) => ms / theirs.p50MsByRound[round]!);
     return [{ of, to, p50: ours.p50Ms / theirs.p50Ms, p50ByRound }];
   });
+
+const loadedRatioTexts = (rows: readonly Row[]): readonly string[] => {
+  const most = Math.max(...rows.map(({ inFlight }) => inFlight));
+  return LOADED_RATIOS.flatMap(([of, to, what]) => {
+    const [ours, theirs] = [of, to].map((name) => {
+      const row = rows.find((each) => each.name === name && each.inFlight === most);
+      return what === 'rate' ? row?.perSecond : row?.serverMicroseconds;
+    });
+    if (ours === undefined || theirs === undefined) return [];
+    const times = (ours / theirs).toFixed(2);
+    return [
+      `With ${most} in flight, the ${what} of "${of}" is **${times} times** that of "${to}".`,
+    ];
+  });
+};
+
+export const counterSizeText = ({ clients, restarts, total, bytes }: CounterSize): string =>
+  `After ${figure(clients)} clients and ${restarts} restarts, a counter holds ${figure(total)} ` +
+  `in a record of **${figure(bytes)} bytes**.`;
 
 const tableOf = (rows: readonly Row[], inFlight: number): string =>
   markdownTable(
@@ -54,6 +74,7 @@ export const reportOf = ({ versions, rows, skipped, stolenShare }: Comparison): 
         `With one in flight, the p50 of ${of} is **${p50.toFixed(2)} times** that of ${to} ` +
         `(by round: ${p50ByRound.map((each) => each.toFixed(2)).join(', ')}).`,
     ),
+    ...loadedRatioTexts(rows),
     ...skipped.map(
       ({ name, inFlight, reason }) => `Left out: ${name} with ${inFlight} in flight, as ${reason}.`,
     ),

@@ -18,7 +18,7 @@ const SETTINGS = Object.entries({
 }).flatMap(([name, value]) => [`--${name}`, value]);
 
 /** A lost connection fails its commands, instead of being opened again. */
-const connectionTo = (address: string): Redis =>
+export const connectionTo = (address: string): Redis =>
   new Redis(address, { retryStrategy: () => null }).on('error', () => undefined);
 
 export class ValkeyClient {
