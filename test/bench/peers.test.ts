@@ -41,7 +41,12 @@ const run = async (only, programs) => {
 peers('a whole name chooses one case, and a part of a name all that have it', () => {
   const names = (...words) => casesNamed(words).map(({ name }) => name);
   assert.deepEqual(names('etcd put', 'Coterie put'), ['coterie put', 'etcd put']);
-  assert.deepEqual(names('get'), ['coterie get', 'etcd get', 'Valkey GET']);
+  assert.deepEqual(names('get'), [
+    'coterie get',
+    'coterie GET, Redis port',
+    'etcd get',
+    'Valkey GET',
+  ]);
   assert.throws(() => names('get', 'nothing'), /"nothing".*"coterie put"/);
 });
 
@@ -73,13 +78,16 @@ peers('the ratio compares lone puts', () => {
 });
 
 peers('without the others it says how to get them, and measures coterie', async () => {
-  const { code, output, result } = await run(['coterie put', 'get'], {});
+  const { code, output, result } = await run(
+    ['coterie put', 'coterie get', 'etcd get', 'Valkey GET', 'INCR'],
+    {},
+  );
   assert.equal(code, 0, output);
   assert.match(output, /apt-get install etcd-server.*\n.*conda-forge valkey-server/);
   assert.match(output, /^\| coterie put +\| on two nodes.*\| \d/m);
   assert.deepEqual(
     result.rows.map(({ name, inFlight }) => `${name} ${inFlight}`),
-    ['coterie put 1', 'coterie get 1', 'coterie put 4', 'coterie get 4'],
+    [1, 4].flatMap((n) => ['put', 'INCR of one key', 'get'].map((name) => `coterie ${name} ${n}`)),
   );
   for (const { errors, p50Ms, p999Ms } of result.rows) {
     assert.deepEqual(errors, {});
