@@ -234,4 +234,43 @@ data('without --show-values no byte of a value reaches the page', async () => {
   }
 });
 
+data(
+  'typed keys appear live, can be deleted, and show only their sizes if values are hidden',
+  async () => {
+    const tags = db.setOf(['typed', 'tags']);
+    await tags.add(MARKUP, 'marlin');
+    await db.increment(['typed', 'hits'], 7);
+    await db.mapOf(['typed', 'user']).set('name', 'haddock');
+    await page.goto('about:blank');
+    frames = [];
+    await visit('closed', { group: 'typed', sort: 'tags' });
+    await says('group', 'map of 1 field');
+    await says('value', 'set of 2 members');
+    assert.doesNotMatch(frames.join(), /marlin|haddock/);
+    await visit('open', { group: 'typed', sort: 'tags' });
+    await says('group', 'name=haddock');
+    await tags.add(...Array.from({ length: 200 }, (_, i) => `tag ${i}`));
+    await says('value', 'And 2 more');
+    assert.deepEqual((await firstCells('value')).slice(0, 2), [MARKUP, 'marlin']);
+    assert.equal(await button('new value').count(), 0);
+    await button('delete').click();
+    await button('yes, delete').click();
+    await says('value', 'Deleted or expired');
+    assert.equal(await tags.size(), 0);
+  },
+);
+
+data('an operation that is passed to its owner is one request, with its steps', async () => {
+  await page.goto(`${nodes.open.inspectorUrl}#requests`);
+  const rows = panel('requests').locator('tr', { hasText: 'passed on' });
+  // The list stands still under the pointer.
+  await page.mouse.move(0, 0);
+  await until('operations are recorded', async () => {
+    await db.increment('passed on');
+    return (await rows.count()) > 0;
+  });
+  await rows.filter({ hasText: 'operation' }).filter({ hasText: 'operated' }).first().click();
+  await page.getByText('operation coordinator').first().waitFor();
+});
+
 data.run();

@@ -122,6 +122,20 @@ const loadOn = (db, name) => {
 
 const probe = buildWithProbe();
 
+/** An older client reads a counter as text, fails on a set, and can delete both. */
+const checkTypedKeys = async (old, urls) => {
+  await using db = (await today.load('./client')).connect(urls);
+  await db.increment('typed:hits', 5, { w: 3 });
+  await db.setOf('typed:tags', { w: 3 }).add('a');
+  assert.equal((await old.get('typed:hits')).text(), '5');
+  await assert.rejects(old.get('typed:tags'), { message: /is a set/, outcome: 'refused' });
+  await old.delete('typed:hits');
+  await old.delete('typed:tags', { context: [] });
+  for (const key of ['typed:hits', 'typed:tags']) {
+    assert.equal((await old.get(key)).state, 'deleted');
+  }
+};
+
 for (const commit of RELEASES) {
   const release = buildRelease(commit);
 
@@ -133,6 +147,7 @@ for (const commit of RELEASES) {
         try {
           await writeSample(db, library);
           await checkSample(db, library);
+          await checkTypedKeys(db, urls);
         } finally {
           await db.close();
         }
