@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
@@ -93,6 +93,37 @@ typed('watch and the shell show a set', async () => {
     stdin.end("db.setOf('w').add('y')\ndb.get('w', { typed: true })\n");
   });
   assert.equal(stdout, "1\nset [ 'y' ]\n");
+});
+
+typed('a backup of typed keys has format 2, and no restore counts an increment twice', async () => {
+  const folder = join(dir, 'backup');
+  const succeeds = async (command, { url }) => {
+    const { code, stderr } = await cli([command, folder], url);
+    assert.equal(code, 0, stderr);
+  };
+  await db.increment('saved', 5, { w: 3 });
+  await db.increment('deleted', 5, { w: 3 });
+  await succeeds('backup', nodes[0]);
+  const { format, features } = JSON.parse(readFileSync(join(folder, 'manifest.json'), 'utf8'));
+  assert.deepEqual([format, features.includes('datatypes')], [2, true]);
+
+  await db.increment('saved', 20);
+  await db.delete('deleted');
+  await db.increment('deleted', 20);
+  await succeeds('restore', nodes[0]);
+  assert.deepEqual([await db.increment('saved'), await db.increment('deleted')], [26, 21]);
+
+  const other = await startNode({ id: 'a', dataDir: join(dir, 'other'), logLevel: 'silent' });
+  try {
+    const client = other.client();
+    await client.increment('saved', 100);
+    for (const total of [106, 107]) {
+      await succeeds('restore', other);
+      assert.equal(await client.increment('saved'), total);
+    }
+  } finally {
+    await other.stop();
+  }
 });
 
 typed.run();
