@@ -9,6 +9,9 @@ import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
+import type { Outcome } from '../../core/datatypes/operation.ts';
+import type { State } from '../../core/datatypes/state.ts';
+import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -120,10 +123,19 @@ export class KeyRounds {
     const putId = hexOf(random.bytes(8)) as PutId;
     const known = read.type === 'failed' ? EMPTY_RECORD : read.record;
     const operations = round.map(({ operation }) => operation);
-    const terms = { limits: limitsOf(config), defaultTtlMs: defaults.ttlMs };
-    const { outcome, minted } = replica.mintState({ key, putId }, known, (state, write) =>
-      applyOperations(state, operations, { ...terms, ...write }, { key, scripts }),
-    );
+    const change = (state: State, { nowMs, id, writer, mark }: StateWrite): Outcome => {
+      // Field by field: two spreads cost more than a SET itself.
+      const write = {
+        nowMs,
+        id,
+        writer,
+        mark,
+        limits: limitsOf(config),
+        defaultTtlMs: defaults.ttlMs,
+      };
+      return applyOperations(state, operations, write, { key, scripts });
+    };
+    const { outcome, minted } = replica.mintState({ key, putId }, known, change);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
     const degraded = read.type === 'failed' || read.degraded === true;
