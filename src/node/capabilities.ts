@@ -17,6 +17,7 @@ import { replication } from './replica/replica-capability.ts';
 import { scrub } from './scrub/scrub-capability.ts';
 import { localStorage } from './storage/storage-capability.ts';
 import { streaming } from './streaming/streaming-capability.ts';
+import { strongKeysCapability } from './strong/strong-capability.ts';
 import { transfer } from './transfer/transfer-capability.ts';
 import { watching } from './watch/watch-capability.ts';
 
@@ -30,6 +31,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   streaming,
   coordinator,
   operating,
+  strongKeysCapability,
   clientApi,
   watching,
   background,

@@ -45,6 +45,10 @@ import { Rebuild } from './streaming/rebuild.ts';
 import { Incidents } from './telemetry/incidents.ts';
 import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
+import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
+import { StrongKeys } from './ring/strong-keys.ts';
+import { strongParts } from './strong/strong-parts.ts';
+import type { StrongParts } from './strong/strong-parts.ts';
 import { Watches } from './watch/watches.ts';
 
 /** What only the node itself can do or tell. */
@@ -93,6 +97,11 @@ export type Components = NodeBasics &
     readonly ranges: Ranges;
     readonly watches: Watches;
     readonly operations: Operations;
+    readonly start: StartId;
+    readonly strongKeys: StrongKeys;
+    readonly strong: StrongParts;
+    readonly prefixDefaults: PrefixDefaults;
+    readonly scripts: NodeParts['scripts'];
   };
 
 /** Everything that a capability can name among the things it needs. */
@@ -129,6 +138,7 @@ export const composeComponents = (
     failed: (reason) => hooks.failed(`commit failed: ${reason}`),
   });
   const { ring } = map;
+  const strongKeys = new StrongKeys(ring);
   const movePause = new MovePause(ring);
   const support = parts.featureSupport ?? { features: FEATURES, holdsFeatures: false };
   const announced = new AnnouncedFeatures(storage, hooks.failed);
@@ -195,6 +205,7 @@ export const composeComponents = (
       events.recordsLost(partitions);
       tell('antiEntropy', { type: 'exchange.wanted' });
     },
+    distrusted: events.diskDistrusted,
     caughtUp: () => rebuild.reviewAll(),
   });
   const rebuild: Rebuild = new Rebuild({
@@ -221,6 +232,7 @@ export const composeComponents = (
     trace,
     ring,
     missed: events.recordMissed,
+    objectionTo: (key) => strongKeys.objectionTo(key),
     contextSecret: () => map.contextSecret(),
     limits: config.replica,
   });
@@ -241,9 +253,11 @@ export const composeComponents = (
       start,
       ...support,
       site: parts.place?.site,
+      strongProposals: strongKeys.prefixes.proposals || undefined,
     }),
     featureRefusal: (hello) => {
       announced.record(hello);
+      strongKeys.heard(hello.node, hello.strongProposals);
       return features.refusalOf(hello.node);
     },
     met: (node) => {
@@ -317,9 +331,13 @@ export const composeComponents = (
     state: hooks.state,
     actorHost: parts.actorHost,
   });
-  return {
+  const components = {
     ...hooks,
     ...shared,
+    start,
+    strongKeys,
+    prefixDefaults,
+    scripts: parts.scripts,
     random,
     digest,
     storage,
@@ -352,6 +370,7 @@ export const composeComponents = (
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };
+  return { ...components, strong: strongParts(components) };
 };
 
 /**

@@ -30,6 +30,8 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     ranges: components.ranges,
     openWatch: (request, reply) => components.watches.open(request, reply),
     operate: (request, reply) => components.operations.operate(request, reply),
+    strongKeys: components.strongKeys,
+    strong: components.strong.clients,
     cluster: () => map.cluster,
     siteRefusal: () => siteRefusal(map.ring),
     siteWelcome: (isRefusing) =>

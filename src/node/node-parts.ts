@@ -45,6 +45,8 @@ export type NodeParts = {
   readonly prefixDefaults?: PrefixDefaults | undefined;
   /** Only for a founder's first start; ignored once the storage knows a history. */
   readonly founding?: Founding | undefined;
+  /** The data directory was put back to an earlier state, which nothing in it shows (RULES C7, S2). */
+  readonly isRestored?: boolean | undefined;
   /** What this node was started with, for whoever lets it in; a member has what its cluster says. */
   readonly place?: Place | undefined;
   /** The cluster features that it announces; by default those of this release, not held back. */

@@ -34,6 +34,7 @@ import type { RecordStore } from './storage/record-store.ts';
 import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
 import type { Reply } from './peers/peers-parts.ts';
+import { markAsCopy } from './replica/completeness.ts';
 import type { RingView } from './ring/ring-view.ts';
 import type { NodeState, Status } from './telemetry/status.ts';
 import { createSupervisor } from './supervision.ts';
@@ -122,6 +123,9 @@ export class Node {
   start(): void {
     const { storage, links, seeds, advertise, trace } = this.#parts;
     this.#mark('running');
+    // If this commit fails, so does the next.
+    if (this.#parts.isRestored === true && this.#earlier !== undefined)
+      markAsCopy(storage, () => undefined);
     const { incarnation } = this.#identity;
     trace.log('info', 'node.started', {
       ...{ address: advertise, incarnation, after: lastEnd(this.#earlier) },
@@ -293,6 +297,7 @@ export class Node {
     let before = this.#state;
     return new Departure({
       ...this.#components,
+      isSpare: () => this.#components.strong.changes.isSpare,
       fellSilent: () => {
         before = this.#state;
         if (before === 'serving') this.clientPort.announceGoingAway();

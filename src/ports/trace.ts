@@ -20,7 +20,7 @@ export const EVENT_SUBJECTS = [
     'scan',
     'scrub',
   ],
-  ...['security', 'stream', 'tree'],
+  ...['security', 'stream', 'strong', 'tree'],
 ] as const;
 export type LogEvent = `${(typeof EVENT_SUBJECTS)[number] | 'actor'}.${string}`;
 

@@ -160,7 +160,13 @@ export type WatchGroupRequest = Omit<RangeRequest, 'type' | 'limit'> & {
   readonly type: 'watch-group';
 };
 /** Applies commands to one typed key, with nothing in between (RULES T1). */
-export type OperateRequest = OperationCommand & { readonly type: 'operate' };
+export type OperateRequest = OperationCommand & {
+  readonly type: 'operate';
+  /** As in a put. Only a strong key recognises a repeat by them. */
+  readonly putId?: PutCommand['putId'] | undefined;
+  readonly writtenAt?: number | undefined;
+  readonly attempt?: number | undefined;
+};
 export type RingRequest = { readonly type: 'ring' };
 /** Asks what this very node holds of a key, for clients that coordinate their own reads. */
 export type ReplicaGetRequest = {
@@ -227,8 +233,12 @@ export type ValueReply = {
   readonly node?: NodeId;
   /** Fewer than R owners answered. Only a get that allowed it is told so. */
   readonly degraded?: true;
+  /** Only of a strong key. It grows with each change. */
+  readonly version?: number;
 };
 export type AppliedReply = {
+  /** Only of a strong key: its version with this write. */
+  readonly version?: number;
   readonly type: 'applied';
   readonly acks: readonly NodeId[];
   /** Those among `acks` that were durable by then. */
@@ -296,6 +306,8 @@ export type RingReply = {
   readonly r?: number;
   /** Key prefixes that have defaults of their own, which only nodes know. */
   readonly prefixes: readonly Key[];
+  /** The strong prefixes, which are among `prefixes`; absent if there is none. */
+  readonly strong?: readonly Key[];
   /** The owners of each partition in rank order, as indexes in `nodes`. */
   readonly owners: readonly (readonly number[])[];
 };

@@ -89,11 +89,16 @@ const resultAt = (depth: number): Form<Result> => {
   };
 };
 
+export const results: Form<readonly Result[]> = list(resultAt(0));
+export const commands: Form<readonly Command[]> = list(
+  object<Command>({ name: text, args: list(bytes) }),
+);
+
 export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMessage> => ({
   operate: {
     request: uint,
     key,
-    commands: list(object<Command>({ name: text, args: list(bytes) })),
+    commands,
     stopsAtError: flag,
     timeoutMs: finite,
     r: optional(uint),
@@ -105,7 +110,7 @@ export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMes
   operated: {
     request: uint,
     reply: variants<OperationReply>({
-      operated: { results: list(resultAt(0)), node, degraded: flag },
+      operated: { results, node, degraded: flag },
       failed,
     }),
   },

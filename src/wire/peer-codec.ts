@@ -44,6 +44,7 @@ import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from '
 import { operationShapes } from './operation-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SITE_SHAPES } from './site-messages.ts';
+import { strongShapes } from './strong-messages.ts';
 import { watchAsk, watchTell } from './watch-forms.ts';
 
 /** Only a frame of a single message is larger. */
@@ -140,6 +141,7 @@ const message = variants<PeerMessage>({
     features: optional(features),
     holdsFeatures: optional(flag),
     site: optional(siteName),
+    strongProposals: optional(uint),
   },
   ping: { sentAtMs: optional(finite) },
   pong: { sentAtMs: optional(finite), wallMs: optional(finite) },
@@ -269,6 +271,7 @@ const message = variants<PeerMessage>({
     last: optional(bytes),
   },
   ...operationShapes(failed),
+  ...strongShapes(failed),
 });
 
 /**

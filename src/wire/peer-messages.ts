@@ -2,6 +2,7 @@
  * The messages between nodes. Every protocol here survives loss, duplication and reordering:
  * answers name their request, and everything is idempotent.
  */
+import type { StrongMessage } from './strong-messages.ts';
 import type { OperationMessage } from './operation-messages.ts';
 import type { SiteMessage } from './site-messages.ts';
 import type { GossipMessage } from '../core/ring/gossip.ts';
@@ -40,6 +41,8 @@ export type Hello = {
   readonly holdsFeatures?: boolean;
   /** The site that the node was started for, if it names one. */
   readonly site?: string | undefined;
+  /** How many proposals of strong prefixes it knows, if any (RULES S1). */
+  readonly strongProposals?: number | undefined;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */
@@ -478,6 +481,7 @@ export type DiskAge = {
 export type PeerMessage =
   | Hello
   | Proof
+  | StrongMessage
   | ReplicaRequest
   | ReplicaReply
   | Forwarding

@@ -17,15 +17,17 @@ export const SITES = 'sites';
 export const WATCH = 'watch';
 /** Records may hold typed states, which operations change (RULES T). */
 export const DATATYPES = 'datatypes';
+/** The keys of some prefixes are agreed on by consensus (RULES S). */
+export const STRONG = 'strong';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH, DATATYPES];
+export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH, DATATYPES, STRONG];
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH];
+const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>
@@ -34,10 +36,11 @@ export const neededForRecords = (enabled: readonly string[]): readonly string[] 
 export const isFeatureName = (name: unknown): name is string =>
   typeof name === 'string' && /^[a-z][a-z0-9-]{0,31}$/.test(name);
 
-/** The features that `history` has enabled, sorted. An event that names a site implies two. */
+/** The features that `history` has enabled, sorted. Sites and strong prefixes imply two each. */
 export const enabledIn = (history: History): readonly string[] => {
   const named = history.flatMap((event) => (event.type === 'enable' ? event.features : []));
   const implied = history.some(namesSite) ? [SITES, STREAMS] : [];
+  if (history.some((event) => 'strong' in event)) implied.push(STRONG, DATATYPES);
   return [...new Set([...named, ...implied])].sort();
 };
 

@@ -2,6 +2,8 @@
 import type { AnyStateMachine } from 'xstate';
 import { allSitesMachine } from '../../../actors/all-sites.ts';
 import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
+import { consensusMachine } from '../../../actors/consensus.ts';
+import { strongRequestMachine } from '../../../actors/strong-request.ts';
 import { exchangeMachine } from '../../../actors/exchange.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
 import { getMachine } from '../../../actors/get.ts';
@@ -19,6 +21,8 @@ export const MACHINES = {
   forward: forwardMachine,
   'all-sites': allSitesMachine,
   operation: operationMachine,
+  'strong-request': strongRequestMachine,
+  consensus: consensusMachine,
   scan: scanMachine,
   range: rangeMachine,
   watcher: watcherMachine,

@@ -4,15 +4,20 @@
  * page in twice is the same as once, since records merge.
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { partitionId } from '../../core/base/ids.ts';
-import type { NodeId } from '../../core/base/ids.ts';
+import { partitionId, showKey } from '../../core/base/ids.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { typedStateOf } from '../../core/datatypes/record-state.ts';
 import { decodeRecord, encodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { DATATYPES, GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
+import { isDead } from '../../core/record/reap.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
+import { versionIn } from '../../core/strong/register.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { badArgument, itemOfKey, keyOfItem } from '../../wire/fields.ts';
-import type { KeyedRecord } from '../../wire/peer-messages.ts';
+import type { FailedReply, KeyedRecord } from '../../wire/peer-messages.ts';
 import type { KeyItem } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminArguments, AdminCommands } from '../capability/admin-commands.ts';
@@ -41,6 +46,17 @@ export type BackupParts = {
   readonly config: Config;
   readonly clock: Clock;
   readonly state: () => NodeState;
+  readonly strongKeys: StrongKeys;
+  readonly strong: {
+    readonly clients: {
+      restore(
+        shard: ShardId,
+        key: Key,
+        record: RecordOfKey,
+        done: (failure?: FailedReply) => void,
+      ): void;
+    };
+  };
 };
 
 /** What a page holds at most; a larger record travels alone. */
@@ -92,15 +108,13 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
     'restore.part': (args, answer) => {
       const uploaded = uploads.take(args);
       if (uploaded.type === 'partly') return answer({ node: self, have: uploaded.have });
-      const refused = mergeAll(parts, [checkedRow(uploaded)]);
-      if (refused !== undefined) return answer(refused);
-      store.whenAllDurable(() => answer({ node: self, have: uploaded.record.length }));
+      restoreAll(parts, [checkedRow(uploaded)], (refused) =>
+        answer(refused ?? { node: self, have: uploaded.record.length }),
+      );
     },
     'restore.write': (args, answer) => {
       const rows = rowsOf(args);
-      const refused = mergeAll(parts, rows);
-      if (refused !== undefined) return answer(refused);
-      store.whenAllDurable(() => answer({ node: self, taken: rows.length }));
+      restoreAll(parts, rows, (refused) => answer(refused ?? { node: self, taken: rows.length }));
     },
   };
 };
@@ -155,6 +169,48 @@ const pageOf = (
     from = next;
   }
   return { rows, next: from };
+};
+
+/** Merges the plain rows, and writes those of strong keys by consensus where they are absent. */
+const restoreAll = (
+  parts: BackupParts,
+  rows: readonly KeyedRecord[],
+  done: (refusal?: CoterieError) => void,
+): void => {
+  const { store, strong, strongKeys } = parts;
+  const plain = rows.filter(({ key }) => strongKeys.shardOf(key) === undefined);
+  const refused = plainRefusal(parts, plain) ?? mergeAll(parts, plain);
+  if (refused !== undefined) return done(refused);
+  let [left, failure]: [number, FailedReply | undefined] = [
+    rows.length - plain.length + 1,
+    undefined,
+  ];
+  const ended = (failed?: FailedReply): void => {
+    failure ??= failed;
+    if (--left === 0)
+      done(failure && new CoterieError(failure.code, failure.message, failure.details));
+  };
+  for (const { key, record } of rows) {
+    const shard = strongKeys.shardOf(key);
+    if (shard !== undefined) strong.clients.restore(shard, key, decodeRecord(record), ended);
+  }
+  store.whenAllDurable(() => ended());
+};
+
+/** A key that was strong must not come back as a plain one. */
+const plainRefusal = (
+  { strongKeys }: BackupParts,
+  rows: readonly KeyedRecord[],
+): CoterieError | undefined => {
+  for (const { key, record } of rows) {
+    const objection = strongKeys.objectionTo(key);
+    if (objection !== undefined) return new CoterieError('NOT_READY', objection);
+    const decoded = decodeRecord(record);
+    if (versionIn(decoded) === 0 || isDead(decoded, 0)) continue;
+    const message = `${showKey(key)} was strong: run \`coterie strong add\` for its prefix first`;
+    return new CoterieError('BAD_ARGUMENT', message);
+  }
+  return undefined;
 };
 
 /**

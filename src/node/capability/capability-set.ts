@@ -23,6 +23,7 @@ export class CapabilitySet {
     recordChanged: this.#emitter('recordChanged'),
     valuesExpired: this.#emitter('valuesExpired'),
     recordsLost: this.#emitter('recordsLost'),
+    diskDistrusted: this.#emitter('diskDistrusted'),
     recordMissed: this.#emitter('recordMissed'),
     leavesSuspected: this.#emitter('leavesSuspected'),
     stopping: this.#emitter('stopping'),

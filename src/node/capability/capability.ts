@@ -69,6 +69,8 @@ export type NodeEvents = {
   valuesExpired(key: Key): void;
   /** Records of these partitions are lost here, and will be refilled (RULES C7). */
   recordsLost(partitions: readonly PartitionId[]): void;
+  /** This disk is a copy, or behind what a peer remembers (RULES C7). */
+  diskDistrusted(): void;
   /** A read found no record of `key` here. */
   recordMissed(key: Key): void;
   /** These Merkle leaves differ from a peer's although their records do not. */

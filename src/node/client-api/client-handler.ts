@@ -19,6 +19,7 @@ import type {
   HandledRequest,
   ManyRequest,
   OperateRequest,
+  PutRequest,
   RangeRequest,
   ReplicaGetRequest,
   RingReply,
@@ -40,6 +41,8 @@ import type { NodeState, Status } from '../telemetry/status.ts';
 import { GROUPS } from '../../core/ring/features.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { requestNeedsGroups } from '../membership/message-features.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { SiteWelcome } from './site-welcome.ts';
 
 export type ClientHandlerParts = {
@@ -54,6 +57,13 @@ export type ClientHandlerParts = {
   readonly ranges: Ranges;
   readonly openWatch: (request: WatchRequest | WatchGroupRequest, reply: Answer) => void;
   readonly operate: (request: OperateRequest, reply: Answer) => void;
+  readonly strongKeys: StrongKeys;
+  /** Serves the keys for which `strongKeys` names a shard. */
+  readonly strong: {
+    get(shard: ShardId, request: GetRequest, answer: (reply: OneReply) => void): void;
+    put(shard: ShardId, request: PutRequest, answer: (reply: OneReply) => void): void;
+    operate(shard: ShardId, request: OperateRequest, answer: Answer): void;
+  };
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly replica: Replica;
   readonly status: () => Status;
@@ -133,11 +143,13 @@ const handle = (parts: ClientHandlerParts, request: HandledRequest, answer: Answ
     case 'watch-group':
       return parts.openWatch(request, answer);
     case 'operate':
-      return parts.operate(request, answer);
+      return operate(parts, request, answer);
     case 'ring':
       return answer(parts.ring());
     case 'replica-get':
-      return replicaGet(parts, request, answer);
+      return parts.strongKeys.objectionTo(request.key) === undefined
+        ? replicaGet(parts, request, answer)
+        : answer(failed('BAD_ARGUMENT', 'only a node can read a strong key'));
     case 'repair':
       return router.repair(request.key, request.timeoutMs, (result) =>
         answer(result.type === 'failed' ? result : { type: 'done' }),
@@ -160,8 +172,24 @@ const one = (parts: ClientHandlerParts, request: One, answer: (reply: OneReply) 
     const { traceparent: _, ...rest } = request;
     return parts.traced(traceparent, () => one(parts, rest as One, answer));
   }
+  const shard = parts.strongKeys.shardOf(request.key);
+  if (shard !== undefined) {
+    if (request.type === 'put') return parts.strong.put(shard, request, answer);
+    return parts.strong.get(shard, request, answer);
+  }
+  const objection = parts.strongKeys.objectionTo(request.key);
+  if (objection !== undefined) return answer(failed('NOT_READY', objection));
   if (request.type === 'put') return parts.router.put(request, answer);
   parts.router.get(request, (result) => answer(valueReply(parts, request, result)));
+};
+
+const operate = (parts: ClientHandlerParts, request: OperateRequest, answer: Answer): void => {
+  const shard = parts.strongKeys.shardOf(request.key);
+  if (shard !== undefined) return parts.strong.operate(shard, request, answer);
+  const objection = parts.strongKeys.objectionTo(request.key);
+  if (objection !== undefined) return answer(failed('NOT_READY', objection));
+  if ((request.attempt ?? 1) === 1) return parts.operate(request, answer);
+  answer(failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation'));
 };
 
 /** Starts a coordinator for each request at once, and passes on each answer when it comes. */

@@ -1,4 +1,5 @@
 /** The ring as clients see it: the owners of each partition in this site, and their addresses. */
+import { strongPrefixesIn } from '../../core/strong/prefixes.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -26,12 +27,14 @@ export const ringReply = (
 ): RingReply => {
   const { ring: view } = map;
   const nodes = view.isSiteGone ? [] : view.nodesOfSite();
+  const strong = strongPrefixesIn(view.inForce.history).declared.map(({ prefix }) => prefix);
   return {
     type: 'ring-is',
     ringVersion: ringVersionOf(map),
     partitions: view.inForce.partitions,
     r: defaultR,
-    prefixes: prefixDefaults.map(({ prefix }) => prefix),
+    prefixes: [...prefixDefaults.map(({ prefix }) => prefix), ...strong],
+    ...(strong.length > 0 && { strong }),
     nodes: nodes.map((id) => ({
       id,
       // Clients would ask a removed node that is still up, and it refuses everything.

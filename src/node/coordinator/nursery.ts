@@ -13,6 +13,8 @@ import type { BatchedEvent } from '../../../actors/batched.ts';
 import type { ForwardEvent } from '../../../actors/forward.ts';
 import type { GetEvent } from '../../../actors/get.ts';
 import type { OperationEvent } from '../../../actors/operation.ts';
+import type { ConsensusEvent } from '../../../actors/consensus.ts';
+import type { StrongRequestEvent } from '../../../actors/strong-request.ts';
 import type { PutEvent } from '../../../actors/put.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
@@ -33,7 +35,9 @@ export type CoordinatorEvent =
   | RangeEvent
   | BatchedEvent
   | AllSitesEvent
-  | OperationEvent;
+  | OperationEvent
+  | StrongRequestEvent
+  | ConsensusEvent;
 
 export type Birth = {
   readonly logic: AnyActorLogic;

@@ -2,6 +2,8 @@
 import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { FailedReply, PutCommand } from '../../wire/peer-messages.ts';
+import type { OperationCommand } from '../../wire/operation-messages.ts';
+import type { Config } from '../config/config.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { NodeState } from '../telemetry/status.ts';
 
@@ -51,6 +53,24 @@ export const valueRefusal = (put: PutCommand, valueBytesMax: number): FailedRepl
     'VALUE_TOO_LARGE',
     `a value is at most ${valueBytesMax} bytes, found ${put.value.length}`,
   );
+};
+
+/** What a command or an argument takes in a message, besides its bytes. */
+const ITEM_BYTES = 4;
+
+/** An operation must fit a message between nodes. */
+export const sizeRefusal = (
+  { commands }: OperationCommand,
+  { replica: { recordBytesMax } }: Config,
+): FailedReply | undefined => {
+  let bytes = 0;
+  for (const { name, args } of commands) {
+    bytes += ITEM_BYTES + name.length;
+    for (const arg of args) bytes += ITEM_BYTES + arg.length;
+  }
+  if (bytes <= 2 * recordBytesMax) return undefined;
+  const message = `an operation has at most ${2 * recordBytesMax} bytes, found ${bytes}`;
+  return failed('VALUE_TOO_LARGE', message);
 };
 
 /** The largest time of a Date. A value that is to stay for ever has no expiry instead. */

@@ -26,7 +26,8 @@ import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Replica } from '../replica/replica.ts';
-import { limitsOf, quorumsOf } from './operation-terms.ts';
+import { limitsOf } from '../config/datatype-limits.ts';
+import { quorumsOf } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
 
 export type KeyRoundsDependencies = TermsDependencies & {

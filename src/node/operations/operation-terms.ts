@@ -1,11 +1,10 @@
-/** The quorums and limits of an operation, and the reasons to refuse it before it is queued. */
-import type { DatatypeLimits } from '../../core/datatypes/draft.ts';
+/** The quorums of an operation, and the reasons to refuse it before it is queued. */
 import type { OperationCommand } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { Config } from '../config/config.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
-import { failed, quorumRefusal, reachRefusal } from '../coordinator/refusals.ts';
+import { quorumRefusal, reachRefusal } from '../coordinator/refusals.ts';
 import type { SiteRequests } from '../coordinator/site-requests.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
@@ -17,17 +16,6 @@ export type TermsDependencies = {
 };
 
 export type Quorums = Readonly<Record<'r' | 'w' | 'dw' | 'n', number>>;
-
-/** Members of a set, and fields of a map. Every operation reads and writes all of them. */
-const MEMBERS_MAX = 10_000;
-/** What a command or an argument takes in a message, besides its bytes. */
-const ITEM_BYTES = 4;
-
-export const limitsOf = ({ valueBytesMax, replica }: Config): DatatypeLimits => ({
-  valueBytesMax,
-  membersMax: MEMBERS_MAX,
-  resultBytesMax: replica.recordBytesMax,
-});
 
 export const quorumsOf = (
   { key, r, w, dw }: OperationCommand,
@@ -41,21 +29,6 @@ export const quorumsOf = (
     dw: dw ?? Math.min(defaults.dw ?? config.defaultDw, n),
     n,
   };
-};
-
-/** It must fit a message between nodes. */
-export const sizeRefusal = (
-  { commands }: OperationCommand,
-  { replica: { recordBytesMax } }: Config,
-): FailedReply | undefined => {
-  let bytes = 0;
-  for (const { name, args } of commands) {
-    bytes += ITEM_BYTES + name.length;
-    for (const arg of args) bytes += ITEM_BYTES + arg.length;
-  }
-  if (bytes <= 2 * recordBytesMax) return undefined;
-  const message = `an operation has at most ${2 * recordBytesMax} bytes, found ${bytes}`;
-  return failed('VALUE_TOO_LARGE', message);
 };
 
 export const writeRefusal = (

@@ -19,14 +19,21 @@ import type {
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
-import { crashed, failed, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
+import {
+  crashed,
+  failed,
+  siteRefusal,
+  sizeRefusal,
+  stateRefusal,
+} from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { NodeState } from '../telemetry/status.ts';
 import { KeyRounds } from './key-rounds.ts';
 import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
-import { limitsOf, quorumsOf, sizeRefusal, writeRefusal } from './operation-terms.ts';
+import { limitsOf } from '../config/datatype-limits.ts';
+import { quorumsOf, writeRefusal } from './operation-terms.ts';
 
 export type OperationsDependencies = KeyRoundsDependencies & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;

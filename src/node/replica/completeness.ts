@@ -26,6 +26,8 @@ export type CompletenessParts = {
   readonly trace: Trace;
   /** Records of these partitions are lost, so they have to be refilled. */
   readonly lost: (partitions: readonly PartitionId[]) => void;
+  /** Anything on this disk may be out of date. It is called before the marks change. */
+  readonly distrusted?: () => void;
   /** The node has turned out to have missed no move, and may need fewer sources now (C7). */
   readonly caughtUp: () => void;
 };
@@ -223,6 +225,7 @@ export class Completeness {
   forgetAll(): void {
     this.#hasLost = true;
     for (const peers of Object.values(this.#equals)) peers.clear();
+    this.#parts.distrusted?.();
     this.forget([...this.#complete, ...this.missing(), ...this.#parts.ring.arriving()]);
   }
 
@@ -259,6 +262,13 @@ export const carryMarks = (
   }
   copy.commit(ops, done);
 };
+
+/** Makes the file count as a copy when its node next begins. */
+export const markAsCopy = (storage: Storage, done: (result: CommitResult) => void): void =>
+  storage.commit(
+    [{ type: 'put', table: 'meta', key: META.birthmark, value: utf8.encode('restored') }],
+    done,
+  );
 
 /** Frames may be lost, so the news that an owner is complete again is repeated. */
 const TOLD_AGAIN = 10;

@@ -85,6 +85,8 @@ export type ReplicaParts = {
   readonly limits: ReplicaLimits;
   /** A read found no row of `key`. If rows were lost there, this unmarks its partition (C7). */
   readonly missed?: (key: Key) => void;
+  /** Why `key` gets no dot now, if so (S1). */
+  readonly objectionTo?: (key: Key) => string | undefined;
 };
 
 export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
@@ -189,6 +191,8 @@ export class Replica {
     const next = this.#nextDot(me, before);
     const outcome = change(state, stateWrite(state, { nowMs, putId, next, last: this.#ownMe(me) }));
     if (outcome.state === state) return { outcome };
+    const objection = this.#parts.objectionTo?.(key);
+    if (objection !== undefined) return { outcome, minted: refuse('NOT_READY', objection) };
     const typed = typedValueOf(outcome.state);
     const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
     if (full !== undefined) return { outcome, minted: refuse(full.code, full.message) };
@@ -230,9 +234,11 @@ export class Replica {
     const { clocks, limits, store } = this.#parts;
     const diskRefusal = store.refusalOf(put.value === 'tombstone' ? 'delete' : 'put');
     if (diskRefusal !== undefined) return refuse(diskRefusal.code, diskRefusal.message);
+    const objection = this.#parts.objectionTo?.(put.key);
+    if (objection !== undefined) return refuse('NOT_READY', objection);
     const untimely = timeRefusal(put, clocks, nowMs, limits);
     if (untimely !== undefined) return untimely;
-    const context = this.#contextOf(put);
+    const context = this.contextOfPut(put);
     if (context instanceof CoterieError) return { type: 'refused', error: context };
 
     const living = this.#livingMe(me, record);
@@ -368,6 +374,10 @@ export class Replica {
     return sealContext(contextOf(record), fastest, this.#sealOf(key));
   }
 
+  sealed(key: Key, context: CausalContext): Uint8Array {
+    return sealContext(context, undefined, this.#sealOf(key));
+  }
+
   /** The node that answered the preceding read fastest, if the context of `put` names it (paper § 5). */
   fastestIn(put: PutCommand): NodeId | undefined {
     for (const bytes of put.contexts) {
@@ -445,7 +455,8 @@ export class Replica {
     return { ...slot, held: 'nothing' };
   }
 
-  #contextOf(put: PutCommand): CausalContext | CoterieError {
+  /** What the contexts of `put` have seen together. */
+  contextOfPut(put: PutCommand): CausalContext | CoterieError {
     let context = BLIND;
     for (const bytes of put.contexts) {
       const opened = openContext(bytes, this.#sealOf(put.key));

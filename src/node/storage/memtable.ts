@@ -23,6 +23,8 @@ export type Layer = {
   readonly hinted: Set<Key>;
   /** Rows of the meta table, by name. */
   readonly meta: Map<string, { readonly name: Uint8Array; readonly value: Uint8Array }>;
+  /** Changes that another store holds, and adds to the commit. */
+  elsewhere: number;
   /** Size of its records. */
   bytes: number;
   lastSequence: number;
@@ -128,6 +130,11 @@ export class Memtable {
     this.#next();
   }
 
+  countElsewhere(): void {
+    this.#open.elsewhere += 1;
+    this.#next();
+  }
+
   /** The number of the newest change, which is durable once `durableSequence` reaches it. */
   get lastSequence(): number {
     return this.#sequence;
@@ -169,7 +176,8 @@ export class Memtable {
   }
 }
 
-const sizeOf = ({ records, hints, meta }: Layer): number => records.size + hints.size + meta.size;
+const sizeOf = ({ records, hints, meta, elsewhere }: Layer): number =>
+  records.size + hints.size + meta.size + elsewhere;
 
 const isOf = ({ records, hinted }: Layer, key: Key): boolean => records.has(key) || hinted.has(key);
 
@@ -180,6 +188,7 @@ const newLayer = (lastSequence: number): Layer => ({
   hints: new Map(),
   hinted: new Set(),
   meta: new Map(),
+  elsewhere: 0,
   bytes: 0,
   lastSequence,
 });

@@ -82,6 +82,9 @@ export type Written = 'logged' | 'placed';
  */
 export type Handed = 'kept' | 'lent';
 
+/** What another store adds to a commit, and a function to call once that is durable. */
+export type CommitShare = { readonly ops: readonly StorageOp[]; readonly durable: () => void };
+
 type EncodedRecord = {
   readonly partition: PartitionId;
   readonly bytes: Uint8Array | 'nothing' | 'corrupt';
@@ -98,6 +101,7 @@ export class RecordStore {
   readonly #space: FreeSpace;
   readonly #looking: RowParts;
   readonly #waiting: { readonly sequence: number; readonly task: () => void }[] = [];
+  #takeShare: () => CommitShare | undefined = () => undefined;
   #hurried = 0;
   /** Something other than a change waits for the next commit. */
   #wanted = false;
@@ -285,6 +289,16 @@ export class RecordStore {
     this.#memtable.putMeta(name, value);
   }
 
+  /** Lets the store of strong keys add its changes to each commit. */
+  shareCommits(takeShare: () => CommitShare | undefined): void {
+    this.#takeShare = takeShare;
+  }
+
+  /** That store has a change for the next commit. */
+  changedElsewhere(): void {
+    this.change(() => this.#memtable.countElsewhere());
+  }
+
   /**
    * Makes changes in memory, and tells the write buffer if they are the first or too many. A call
    * within another is part of it, so their changes share a commit.
@@ -316,15 +330,21 @@ export class RecordStore {
     this.#wanted = false;
     const { storage, witness } = this.#parts;
     const layer = this.#memtable.seal();
-    const carries = layer.records.size + layer.hints.size > 0 ? 'records' : 'none';
+    const share = this.#takeShare();
+    const carries =
+      layer.records.size + layer.hints.size + layer.elsewhere > 0 ? 'records' : 'none';
     const counted = witness?.commit(carries);
-    storage.commit([...this.#opsOf(layer), ...(counted?.ops ?? [])], (result) => {
-      if (result.type === 'durable') {
-        this.#memtable.settle();
-        counted?.durable();
-        done(undefined);
-      } else done(result.reason);
-    });
+    storage.commit(
+      [...this.#opsOf(layer), ...(share?.ops ?? []), ...(counted?.ops ?? [])],
+      (result) => {
+        if (result.type === 'durable') {
+          this.#memtable.settle();
+          share?.durable();
+          counted?.durable();
+          done(undefined);
+        } else done(result.reason);
+      },
+    );
   }
 
   /** Runs the tasks whose writes are durable. If one throws, the others stay in line. */

@@ -193,6 +193,7 @@ const DURABLE: ReadonlySet<PeerMessage['type']> = new Set([
   'offer.answered',
   'compared',
   'fence.up',
+  'strong.accepted',
 ]);
 
 const encodeMemories = (memories: Memories): Uint8Array =>

@@ -23,6 +23,8 @@ export type DepartureParts = {
     readonly hints: Pick<HintStore, 'total'>;
   };
   readonly nursery: Pick<Nursery, 'whenEmpty'>;
+  /** Whether no strong key needs it as an acceptor, or needs its rows (RULES S6). */
+  readonly isSpare?: () => boolean;
   /** From here on nothing is taken, and clients are sent elsewhere. */
   readonly fellSilent: () => void;
   /** Something had come in before that, and has to be given away first. */
@@ -62,6 +64,7 @@ export class Departure {
   #isEmptied(): boolean {
     const { self, ring, store } = this.#parts;
     const isOut = ring.inForce.retired.includes(self) && !ring.nodes().includes(self);
-    return isOut && !ring.hasLeft(self) && store.isEmpty && store.hints.total === 0;
+    const isEmpty = isOut && !ring.hasLeft(self) && store.isEmpty && store.hints.total === 0;
+    return isEmpty && this.#parts.isSpare?.() !== false;
   }
 }

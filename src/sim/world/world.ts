@@ -5,6 +5,7 @@
 import type { FeatureSupport } from '../../core/ring/features.ts';
 import { bytesOfKey, keyOfText, nodeId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import type { StrongPrefix } from '../../core/ring/members.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
@@ -50,6 +51,8 @@ export type WorldOptions = {
   readonly seeds?: number;
   readonly config?: Partial<Config>;
   readonly prefixDefaults?: PrefixDefaults;
+  /** The prefixes that are strong from the founding. */
+  readonly strong?: readonly StrongPrefix[];
   readonly digest: Digest;
   /** Records the run, by the time of the world. */
   readonly watch?: WatchOf | undefined;
@@ -76,6 +79,8 @@ export type Host = {
   gone: boolean;
   /** Its disk was put back in place to an older state, which only other nodes can tell it. */
   isRolledBack: boolean;
+  /** Its next start is with `--restored`. */
+  isRestored?: boolean;
   /** The cluster features of the release that it starts with next; by default this release's. */
   featureSupport?: FeatureSupport;
 };
@@ -227,6 +232,7 @@ export class World {
       },
       advertise: host.address,
       featureSupport: host.featureSupport,
+      isRestored: host.isRestored,
       place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
       seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),
       founding: as === 'newcomer' ? undefined : this.#founding(partitions),
@@ -359,7 +365,8 @@ export class World {
       weight: 1,
       ...(each.site !== DEFAULT_SITE && { site: each.site }),
     }));
-    return { clusterName: 'sim', n: this.n, siteN: this.#options.siteN, partitions, founders };
+    const { siteN, strong } = this.#options;
+    return { clusterName: 'sim', n: this.n, siteN, strong, partitions, founders };
   }
 
   /** Ends every fault that is under way. */

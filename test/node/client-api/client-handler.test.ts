@@ -13,6 +13,7 @@ import { suite } from '../../suite.ts';
 const handlers = suite('what clients are told');
 
 const GET = { type: 'get', key: keyOfText('k'), strict: false, timeoutMs: 1000 } as const;
+const PLAIN_KEYS = { shardOf: () => undefined, objectionTo: () => undefined };
 const actor = actorId(startId('0123456789abcdef'), 1);
 const mortal: RecordOfKey = {
   vector: [{ actor, n: 1, time: 1 }],
@@ -34,6 +35,7 @@ const told = (
   const handler = clientHandler({
     ...{ self: nodeId('n1'), state: () => state, siteRefusal: () => undefined, status: () => ({}) },
     clocks: { nowMs: () => nowMs },
+    strongKeys: PLAIN_KEYS,
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) =>
@@ -73,6 +75,7 @@ handlers('a client that reads from the replicas itself gets nothing that has exp
 handlers('many requests are done when the last is answered, whichever it is', () => {
   const waiting: ((answer: object) => void)[] = [];
   const handler = clientHandler({
+    strongKeys: PLAIN_KEYS,
     ...{ state: () => 'serving', siteRefusal: () => undefined, clocks: { nowMs: () => 0 } },
     router: {
       readingModeOf: () => 'causal',

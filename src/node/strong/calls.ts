@@ -1,0 +1,109 @@
+/** Questions to other nodes, or to this one, for the rarer procedures of strong keys. */
+import { sameBytes } from '../../core/base/bytes.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { RequestId } from '../../wire/peer-messages.ts';
+import type { Call, CallAnswer } from '../../wire/strong-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
+import type { Shards } from './shards.ts';
+
+export type CallsDependencies = Pick<
+  NodeBasics,
+  'self' | 'clock' | 'send' | 'nextNumber' | 'state'
+> & {
+  readonly map: Pick<ClusterMap, 'ring' | 'mayReturn' | 'historyDigest'>;
+  readonly shards: Pick<Shards, 'isInReach'>;
+};
+
+export type Serve = (call: Call, answer: (answer: CallAnswer) => void) => void;
+
+/** The disk of every member and leaver, or why there is no answer from all. */
+export type Survey =
+  ReadonlyMap<NodeId, string> | { readonly reason: string; readonly isPassing: boolean };
+
+type Pending = {
+  readonly node: NodeId;
+  readonly timer: Timer;
+  readonly done: (answer: CallAnswer) => void;
+};
+
+const CALL_MS_MAX = 2000;
+const NOT_NOW: CallAnswer = { type: 'not now' };
+
+export class Calls {
+  readonly #dependencies: CallsDependencies;
+  readonly #serve: Serve;
+  readonly #pending = new Map<RequestId, Pending>();
+
+  constructor(dependencies: CallsDependencies, serve: Serve) {
+    this.#dependencies = dependencies;
+    this.#serve = serve;
+  }
+
+  /** Calls `done` in a later turn, with `not now` if no answer comes, unless the node has stopped. */
+  ask(node: NodeId, call: Call, done: (answer: CallAnswer) => void): void {
+    const { self, clock, nextNumber, send, shards } = this.#dependencies;
+    const request = nextNumber();
+    const delayMs = shards.isInReach(node) ? CALL_MS_MAX : 0;
+    const timer = clock.setTimeout(() => this.answered(node, request, NOT_NOW), delayMs);
+    this.#pending.set(request, { node, timer, done });
+    if (node !== self) return send(node, { type: 'strong.call', request, call });
+    this.#serve(call, (answer) => clock.setTimeout(() => this.answered(self, request, answer), 0));
+  }
+
+  askAll(
+    nodes: readonly NodeId[],
+    call: Call,
+    done: (answers: ReadonlyMap<NodeId, CallAnswer>) => void,
+  ): void {
+    const answers = new Map<NodeId, CallAnswer>();
+    for (const node of nodes) {
+      this.ask(node, call, (answer) => {
+        if (answers.set(node, answer).size === nodes.length) done(answers);
+      });
+    }
+  }
+
+  /** S1, S2: finds out whether all nodes that may hold anything have this node's history. */
+  survey(done: (survey: Survey) => void): void {
+    const { self, map } = this.#dependencies;
+    const [returning] = map.mayReturn();
+    if (returning !== undefined) {
+      return done({ reason: `${returning} was removed and may still return`, isPassing: false });
+    }
+    const history = map.historyDigest();
+    const nodes = [self, ...map.ring.members().map(({ id }) => id), ...map.ring.leavers()];
+    this.askAll([...new Set(nodes)], { type: 'survey' }, (answers) => {
+      const disks = new Map<NodeId, string>();
+      for (const [node, answer] of answers) {
+        if (answer.type !== 'survey')
+          return done({ reason: `${node} cannot be reached`, isPassing: false });
+        if (!sameBytes(answer.history, history)) {
+          return done({ reason: `${node} knows another membership`, isPassing: true });
+        }
+        disks.set(node, answer.disk);
+      }
+      done(disks);
+    });
+  }
+
+  answered(from: NodeId, request: RequestId, answer: CallAnswer): void {
+    const { clock, state } = this.#dependencies;
+    const pending = this.#pending.get(request);
+    if (pending?.node !== from) return;
+    this.#pending.delete(request);
+    clock.clearTimeout(pending.timer);
+    if (state() !== 'draining' && state() !== 'stopped') pending.done(answer);
+  }
+
+  /** The link to `node` is gone, and with it the answers. */
+  lost(node: NodeId): void {
+    for (const request of this.#pending.keys()) this.answered(node, request, NOT_NOW);
+  }
+
+  close(): void {
+    for (const { timer } of this.#pending.values()) this.#dependencies.clock.clearTimeout(timer);
+    this.#pending.clear();
+  }
+}

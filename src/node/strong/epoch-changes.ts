@@ -1,0 +1,175 @@
+/**
+ * Keeps the acceptors of each shard in step with the ring (RULES S6).
+ *
+ *   voting, and the ring wants others ──▶ proposes the successor
+ *   named in a new epoch ───────────────▶ copies the rows, then votes
+ *   holds rows, and is named no more ───▶ deletes them once a majority votes in the new epoch
+ */
+import type { NodeId } from '../../core/base/ids.ts';
+import { nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
+import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
+import * as forms from '../../wire/strong-forms.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { ShardCopy, clearShard } from './shard-copy.ts';
+import type { CopyDependencies } from './shard-copy.ts';
+import type { StrongRequests } from './strong-requests.ts';
+
+export type EpochChangesDependencies = CopyDependencies &
+  Pick<NodeBasics, 'trace'> & { readonly requests: StrongRequests };
+
+/** A shard pauses from its seal until its rows are copied, so only a few are changed at a time. */
+const PROPOSALS_MAX = 8;
+const COPIES_MAX = 32;
+const REQUEST_MS = 3000;
+
+export class EpochChanges {
+  readonly #dependencies: EpochChangesDependencies;
+  readonly #copied: (shard: ShardId) => void;
+  /** The disk of each node, as told over its present link. */
+  readonly #disks = new Map<NodeId, string | 'asked'>();
+  readonly #busy = new Map<ShardId, 'proposing' | 'copying' | 'leaving'>();
+  /** Shards whose last step failed, and waits for the next gossip round. */
+  readonly #resting = new Set<ShardId>();
+  /** For how many gossip rounds each shard has needed other acceptors. */
+  readonly #overdue = new Map<ShardId, number>();
+  /** Shards that may have rows but no votes, after a crash or a new disk name. */
+  #unchecked: Set<ShardId> | undefined;
+  #isDue = false;
+
+  constructor(dependencies: EpochChangesDependencies, copied: (shard: ShardId) => void) {
+    this.#dependencies = dependencies;
+    this.#copied = copied;
+  }
+
+  /** Whether no shard needs this node. */
+  get isSpare(): boolean {
+    const { self, rows } = this.#dependencies;
+    const isNamed = ({ acceptors }: Epoch): boolean => acceptors.some(({ node }) => node === self);
+    return rows.votes.size === 0 && ![...rows.epochs.values()].some(isNamed);
+  }
+
+  /** `node` may have another disk by now. */
+  forgetDiskOf(node: NodeId): void {
+    this.#disks.delete(node);
+    if (node === this.#dependencies.self) this.#unchecked = undefined;
+  }
+
+  /** Call once each gossip round. */
+  round(): void {
+    this.#resting.clear();
+    for (const [shard, rounds] of this.#overdue) this.#overdue.set(shard, rounds + 1);
+    this.#step();
+  }
+
+  /** Takes the next steps soon, since something has changed. */
+  wake(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#dependencies.clock.setTimeout(() => {
+      this.#isDue = false;
+      this.#step();
+    }, 0);
+  }
+
+  #step(): void {
+    const { rows, shards, state } = this.#dependencies;
+    if (state() === 'draining' || state() === 'stopped') return;
+    this.#unchecked ??= new Set(rows.epochs.keys());
+    for (const [shard, epoch] of rows.epochs) {
+      if (this.#busy.has(shard) || this.#resting.has(shard)) continue;
+      const standing = shards.standingIn(shard);
+      if (standing === 'voting') this.#review(shard, epoch);
+      else if (standing === 'copying') this.#copy(shard);
+      else if (rows.votes.has(shard)) this.#leave(shard, epoch);
+      else if (this.#unchecked.delete(shard)) this.#clear(shard);
+    }
+  }
+
+  #review(shard: ShardId, epoch: Epoch): void {
+    const { self, ring, shards } = this.#dependencies;
+    const owners = shards
+      .ownersOf(shard)
+      .map((node) => ({ node, disk: this.#diskOf(node), isRemoved: ring.isRemoved(node) }));
+    const acceptors = nextAcceptors(epoch, owners);
+    if (acceptors === undefined) return void this.#overdue.delete(shard);
+    const rounds = this.#overdue.get(shard) ?? 0;
+    this.#overdue.set(shard, rounds);
+    // The later acceptors give the first ones time.
+    const isTurn = rounds >= shards.inReach(epoch).indexOf(self);
+    if (!isTurn || this.#count('proposing') >= PROPOSALS_MAX) return;
+    const bytes = forms.encodeAs(forms.epoch, successorOf(epoch, acceptors));
+    const seen = { version: 0, hasValue: false };
+    this.#ask(shard, 'proposing', { type: 'put', value: { bytes, isTyped: false }, seen }, () =>
+      this.#end(shard, shards.epochOf(shard) !== epoch),
+    );
+  }
+
+  #copy(shard: ShardId): void {
+    if (this.#count('copying') >= COPIES_MAX) return;
+    this.#busy.set(shard, 'copying');
+    this.#overdue.delete(shard);
+    new ShardCopy(this.#dependencies, shard, (isCopied) => {
+      if (isCopied) this.#copied(shard);
+      else this.#unchecked?.add(shard);
+      this.#end(shard, isCopied);
+    }).start();
+  }
+
+  /** A read in the new epoch succeeds only if a majority has copied the rows. */
+  #leave(shard: ShardId, epoch: Epoch): void {
+    const { shards } = this.#dependencies;
+    if (this.#count('leaving') >= PROPOSALS_MAX) return;
+    this.#overdue.delete(shard);
+    this.#ask(shard, 'leaving', { type: 'get' }, (isDecided) => {
+      if (isDecided && shards.epochOf(shard) === epoch) this.#clear(shard);
+      else this.#end(shard, false);
+    });
+  }
+
+  #clear(shard: ShardId): void {
+    this.#busy.set(shard, 'leaving');
+    clearShard(this.#dependencies, shard, () => this.#end(shard, true));
+  }
+
+  #ask(
+    shard: ShardId,
+    what: 'proposing' | 'leaving',
+    command: Parameters<StrongRequests['firstTry']>[1],
+    then: (isDecided: boolean) => void,
+  ): void {
+    const { requests, shards } = this.#dependencies;
+    this.#busy.set(shard, what);
+    const asked = requests.firstTry({ shard, key: SUCCESSOR }, command);
+    const epoch = shards.epochOf(shard)!.number;
+    requests.ask({ ...asked, epoch }, REQUEST_MS, ({ type }) => then(type === 'decided'));
+  }
+
+  #end(shard: ShardId, hasSucceeded: boolean): void {
+    this.#busy.delete(shard);
+    if (!hasSucceeded) this.#resting.add(shard);
+    this.wake();
+  }
+
+  #count(what: string): number {
+    let count = 0;
+    for (const each of this.#busy.values()) if (each === what) count += 1;
+    return count;
+  }
+
+  /** Undefined while it is not known, or the node is out of reach. */
+  #diskOf(node: NodeId): string | undefined {
+    const { calls, shards } = this.#dependencies;
+    if (!shards.isInReach(node)) return undefined;
+    const known = this.#disks.get(node);
+    if (known !== undefined) return known === 'asked' ? undefined : known;
+    this.#disks.set(node, 'asked');
+    calls.ask(node, { type: 'survey' }, (answer) => {
+      if (this.#disks.get(node) !== 'asked') return;
+      if (answer.type !== 'survey') return void this.#disks.delete(node);
+      this.#disks.set(node, answer.disk);
+      this.wake();
+    });
+    return undefined;
+  }
+}

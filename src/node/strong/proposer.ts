@@ -1,0 +1,372 @@
+/** This node as a proposer: a queue for each key, and one round at a time for it (RULES S3). */
+import { consensusMachine } from '../../../actors/consensus.ts';
+import type { ConsensusPorts, Missing, RoundEnd } from '../../../actors/consensus.ts';
+import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
+import { joinFloors } from '../../core/strong/acceptor.ts';
+import type { Objection } from '../../core/strong/acceptor.ts';
+import { compareBallots, majorityOf } from '../../core/strong/ballots.ts';
+import type { Ballot, Stamp } from '../../core/strong/ballots.ts';
+import { applyCommands, isRead } from '../../core/strong/commands.ts';
+import type { Applied, Queued, Terms } from '../../core/strong/commands.ts';
+import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
+import { highestOf, isAgreed } from '../../core/strong/tally.ts';
+import { causeOf } from '../../ports/watch.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import { decodeRegister, encodeRegister } from '../../wire/strong-forms.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
+import type {
+  AcceptorAnswer,
+  AcceptorQuestion,
+  InShard,
+  Promised,
+  StrongReply,
+} from '../../wire/strong-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { limitsOf } from '../config/datatype-limits.ts';
+import type { Nursery } from '../coordinator/nursery.ts';
+import { defaultsOf } from '../coordinator/prefix-defaults.ts';
+import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
+import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { ReapRounds } from '../replica/reap-rounds.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import type { AcceptorService } from './acceptor-service.ts';
+import type { Published } from './published.ts';
+import type { Shards } from './shards.ts';
+import type { StrongStore } from './strong-store.ts';
+
+export type ProposerDependencies = Pick<
+  NodeBasics,
+  'self' | 'config' | 'clock' | 'random' | 'send' | 'state'
+> & {
+  readonly start: StartId;
+  readonly nursery: Nursery;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly rounds: Pick<ReapRounds, 'ofRequest'>;
+  readonly store: Pick<RecordStore, 'refusalOf'>;
+  readonly prefixDefaults: PrefixDefaults;
+  readonly scripts: ScriptEngine | undefined;
+  readonly strongKeys: StrongKeys;
+  readonly rows: StrongStore;
+  readonly shards: Shards;
+  readonly acceptor: AcceptorService;
+  readonly published: Published;
+};
+
+/** A command, and the request whose machine waits for it. */
+export type Submitted = Omit<Queued, 'wasProposed'> & {
+  readonly request: RequestId;
+  readonly submission: number;
+  /** The only epoch in which it may be applied, if it names one. */
+  readonly epoch: number | undefined;
+  wasProposed: boolean;
+};
+
+export type ProposerCounts = Readonly<Record<'rounds' | 'failed' | 'commands', number>>;
+
+type Queue = InShard & { waiting: Submitted[]; failures: number };
+
+/** This node's ballot in one epoch of a shard. */
+type Term = Ballot & { readonly epoch: number };
+
+type Round = {
+  readonly request: RequestId;
+  readonly queue: Queue;
+  readonly epoch: Epoch;
+  readonly term: Term;
+  readonly acceptors: readonly NodeId[];
+  members: readonly Submitted[];
+  applied?: Applied;
+  /** Once something was sent to be accepted. */
+  stamp?: Stamp;
+};
+
+/** The commands of a round all fit the list of recent writes (S5). */
+const MEMBERS_MAX = 128;
+const ROUND_MS_MAX = 2000;
+/** After a failed round the proposer waits up to this long, doubled for each failure before, ms. */
+const BACKOFF_MS = { first: 8, most: 250 } as const;
+/** The objections that another round would meet again. */
+const LASTING: ReadonlySet<Missing['why']> = new Set(['other-disk', 'doubtful', 'full']);
+
+const OTHER_EPOCH = failed('NOT_READY', 'the proposer knows another epoch');
+
+export class Proposer {
+  readonly #dependencies: ProposerDependencies;
+  readonly #isAwaited: (request: RequestId) => boolean;
+  /** The keys that have a round under way, or wait to try again. */
+  readonly #queues = new Map<string, Queue>();
+  readonly #terms = new Map<ShardId, Term>();
+  /** The highest number of a ballot that this node has used or heard of. */
+  #highest = 0;
+  #sequence = 0;
+  readonly #rounds = new Set<RequestId>();
+  readonly #counts = { rounds: 0, failed: 0, commands: 0 };
+
+  constructor(dependencies: ProposerDependencies, isAwaited: (request: RequestId) => boolean) {
+    this.#dependencies = dependencies;
+    this.#isAwaited = isAwaited;
+  }
+
+  get counts(): ProposerCounts {
+    return this.#counts;
+  }
+
+  /** The rounds under way. */
+  get rounds(): ReadonlySet<RequestId> {
+    return this.#rounds;
+  }
+
+  add({ shard, key }: InShard, submitted: Submitted): void {
+    const held = this.#queues.get(`${shard}\0${key}`);
+    if (held !== undefined) return void held.waiting.push(submitted);
+    const queue = { shard, key, waiting: [submitted], failures: 0 };
+    this.#queues.set(`${shard}\0${key}`, queue);
+    this.#next(queue);
+  }
+
+  /** Asks one acceptor, which may be this node. Returns this node's objection, if it has one. */
+  ask(node: NodeId, question: AcceptorQuestion): Objection | undefined {
+    const { self, acceptor, send } = this.#dependencies;
+    if (node === self) return acceptor.ask(question, (answer) => this.answered(self, answer));
+    send(node, question);
+    return undefined;
+  }
+
+  /** Hands an acceptor's answer to the machine that has asked. */
+  answered(node: NodeId, answer: AcceptorAnswer): void {
+    const { nursery, shards } = this.#dependencies;
+    const { request } = answer;
+    switch (answer.type) {
+      case 'strong.seen': {
+        const { stamp, state } = answer;
+        return nursery.deliver(request, { type: 'acceptor.seen', node, stamp, state });
+      }
+      case 'strong.promised': {
+        const { stamp, value, floor } = answer;
+        return nursery.deliver(request, { type: 'acceptor.promised', node, stamp, value, floor });
+      }
+      case 'strong.accepted':
+        return nursery.deliver(request, { type: 'acceptor.accepted', node });
+      case 'strong.objected': {
+        const { shard, objection, promised } = answer;
+        this.#highest = Math.max(this.#highest, promised);
+        if (objection === 'behind') shards.tell(node, shard);
+        // Even if a majority is left: this acceptor would take no proposal under the old ballot.
+        if (promised > (this.#terms.get(shard)?.number ?? Infinity)) this.#terms.delete(shard);
+        return nursery.deliver(request, { type: 'acceptor.objected', node, objection });
+      }
+    }
+  }
+
+  #next(queue: Queue): void {
+    const { shard, key } = queue;
+    const known = this.#dependencies.shards.epochOf(shard)?.number ?? 0;
+    const isOutdated = ({ epoch = known }: Submitted): boolean => epoch !== known;
+    this.#refuseAll(queue.waiting.filter(isOutdated), OTHER_EPOCH);
+    queue.waiting = queue.waiting.filter(({ request }) => this.#isAwaited(request));
+    const refusal = queue.waiting.length === 0 ? undefined : this.#refusal(shard);
+    if (queue.waiting.length > 0 && refusal === undefined) return this.#begin(queue);
+    this.#queues.delete(`${shard}\0${key}`);
+    if (refusal !== undefined) this.#refuseAll(queue.waiting, refusal);
+  }
+
+  #refusal(shard: ShardId): StrongReply | undefined {
+    const { nursery, shards, state, store } = this.#dependencies;
+    const standing = shards.standingIn(shard);
+    const isStopping = state() === 'draining' || state() === 'stopped';
+    if (standing !== 'voting' || isStopping || store.refusalOf('delete') !== undefined) {
+      return { type: 'declined', wasProposed: false, isLost: standing === 'other-disk' };
+    }
+    const epoch = shards.epochOf(shard)!;
+    const inReach = shards.inReach(epoch);
+    if (inReach.length < majorityOf(epoch.acceptors.length)) return noMajority(epoch, inReach);
+    return nursery.isFull ? overloaded(nursery.alive) : undefined;
+  }
+
+  #begin(queue: Queue): void {
+    const { self, acceptor, nursery, shards } = this.#dependencies;
+    const { shard, key } = queue;
+    const epoch = shards.epochOf(shard)!;
+    const own = acceptor.rowOf(shard, key);
+    const term = this.#termOf(shard, epoch.number);
+    const isPrepared =
+      own?.isDoubtful === false &&
+      own.stamp.epoch === term.epoch &&
+      compareBallots(own.stamp, term) === 0;
+    const request = nursery.nextRequest();
+    const members = queue.waiting.splice(0, MEMBERS_MAX);
+    const acceptors = shards.inReach(epoch);
+    const round: Round = { request, queue, epoch, term, acceptors, members };
+    const ports: ConsensusPorts = {
+      prepare: () => this.#prepare(round),
+      apply: (promises) => this.#apply(round, promises, own?.value),
+      accept: () => this.#accept(round),
+      reply: (_, end) => nursery.answer(request, end, () => this.#end(round, end)),
+    };
+    const input = {
+      request,
+      key,
+      epoch: epoch.number,
+      ballot: term,
+      acceptors,
+      majority: majorityOf(epoch.acceptors.length),
+      isPrepared,
+      timeoutMs: ROUND_MS_MAX,
+      ports,
+    };
+    const onCrash = (): void => {
+      this.#rounds.delete(request);
+      this.#terms.delete(shard);
+      this.#refuseAll(round.members, crashed('unknown'));
+      this.#next(queue);
+    };
+    this.#rounds.add(request);
+    const story = causeOf(self, request);
+    const started = { type: 'batch.started', story, requests: members.length } as const;
+    const requests = members.map((member) => member.request);
+    for (const member of requests) nursery.deliver(member, started);
+    nursery.bear(request, { logic: consensusMachine, input, members: requests, onCrash });
+  }
+
+  #termOf(shard: ShardId, epoch: number): Term {
+    const { rows, start } = this.#dependencies;
+    const { promised } = rows.votes.get(shard)!;
+    const held = this.#terms.get(shard);
+    if (held?.epoch === epoch && compareBallots(held, promised) >= 0) return held;
+    this.#highest = Math.max(this.#highest, promised.number) + 1;
+    const term = { epoch, number: this.#highest, proposer: start };
+    this.#terms.set(shard, term);
+    return term;
+  }
+
+  #prepare({ request, queue: { shard, key }, term, acceptors }: Round): void {
+    const { epoch } = term;
+    const question = { type: 'strong.prepare', request, shard, key, epoch, ballot: term } as const;
+    for (const node of acceptors) this.ask(node, question);
+  }
+
+  #apply(round: Round, promises: readonly Promised[], own: Uint8Array | undefined): void {
+    const { nursery } = this.#dependencies;
+    // A request that has been answered, by its timeout, must not be applied any later.
+    round.members = round.members.filter(({ request }) => this.#isAwaited(request));
+    const before = decodeRegister(promises.length === 0 ? own! : highestOf(promises).value);
+    round.applied = applyCommands(before, round.members, this.#termsOf(round.queue, promises));
+    const isSettled = promises.length === 0 || isAgreed(promises, round.term.epoch);
+    const isSame = round.applied.register === before && isSettled;
+    nursery.deliver(round.request, { type: isSame ? 'register.unchanged' : 'register.changed' });
+  }
+
+  #termsOf({ shard, key }: InShard, promises: readonly Promised[]): Terms {
+    const { clocks, config, prefixDefaults, rows, scripts, strongKeys } = this.#dependencies;
+    const own = rows.votes.get(shard)?.floor;
+    const floors = [...promises.map(({ floor }) => floor), ...(own === undefined ? [] : [own])];
+    const { version, forgotten } = floors.reduce(joinFloors);
+    return {
+      nowMs: Math.floor(clocks.nowMs()),
+      floor: { version: Math.max(version, strongKeys.prefixes.versionFloor), forgotten },
+      limits: limitsOf(config),
+      defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
+      environment: { key, scripts },
+    };
+  }
+
+  #accept(round: Round): void {
+    const { request, queue, term, acceptors, applied } = round;
+    const { shard, key } = queue;
+    const { epoch, number, proposer } = term;
+    const stamp = (round.stamp = { epoch, number, proposer, sequence: ++this.#sequence });
+    const value = encodeRegister(applied!.register);
+    const question = { type: 'strong.accept', request, shard, key, epoch, stamp, value } as const;
+    for (const member of round.members) member.wasProposed ||= !isRead(member.command);
+    for (const node of acceptors) {
+      // This node's row must be the last proposal of its ballot, or the next round builds on another.
+      if (this.ask(node, question) !== undefined) this.#giveUp(shard, term);
+    }
+  }
+
+  #giveUp(shard: ShardId, term: Term): void {
+    if (this.#terms.get(shard) === term) this.#terms.delete(shard);
+  }
+
+  #end(round: Round, end: RoundEnd): void {
+    const { queue, members, applied } = round;
+    this.#rounds.delete(round.request);
+    this.#counts.rounds += 1;
+    if (end.type === 'no majority') return this.#fail(round, end.missing);
+    this.#counts.commands += members.length;
+    this.#publish(round);
+    members.forEach((member, at) =>
+      this.#answer(member, { type: 'decided', outcome: applied!.outcomes[at]!, acks: end.acks }),
+    );
+    queue.failures = 0;
+    this.#next(queue);
+  }
+
+  #publish({ request, queue: { shard, key }, epoch, acceptors, applied, stamp }: Round): void {
+    if (stamp === undefined) return;
+    const { self, acceptor, published, rounds, send } = this.#dependencies;
+    const round = rounds.ofRequest(request);
+    const learn = { type: 'strong.learn', shard, key, stamp, round } as const;
+    for (const node of acceptors) if (node !== self) send(node, learn);
+    acceptor.learn(learn, stamp, round);
+    const { state } = applied!.register;
+    if (key !== SUCCESSOR && state.version > 0)
+      published.spread(key, state, epoch.acceptors, round);
+  }
+
+  #fail(
+    { queue, epoch, term, acceptors, members, stamp }: Round,
+    missing: readonly Missing[],
+  ): void {
+    const { clock, random } = this.#dependencies;
+    this.#counts.failed += 1;
+    if (stamp !== undefined || missing.some(({ why }) => why === 'preempted')) {
+      this.#giveUp(queue.shard, term);
+    }
+    const lasting = missing.filter(({ why }) => LASTING.has(why));
+    const left = acceptors.filter((each) => lasting.every(({ node }) => node !== each));
+    if (left.length < majorityOf(epoch.acceptors.length)) {
+      this.#refuseAll(members, noMajority(epoch, left, lasting));
+    } else queue.waiting.unshift(...members);
+    const mostMs = Math.min(BACKOFF_MS.first * 2 ** queue.failures++, BACKOFF_MS.most);
+    clock.setTimeout(() => this.#next(queue), random.fraction() * mostMs);
+  }
+
+  #refuseAll(members: readonly Submitted[], reply: StrongReply): void {
+    for (const member of members) {
+      if (!member.wasProposed || reply.type === 'decided') this.#answer(member, reply);
+      else if (reply.type === 'declined') this.#answer(member, { ...reply, wasProposed: true });
+      else this.#answer(member, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
+    }
+  }
+
+  #answer({ request, submission }: Submitted, reply: StrongReply): void {
+    this.#dependencies.nursery.deliver(request, { type: 'strong.answered', submission, reply });
+  }
+}
+
+const REASONS: Partial<Record<Missing['why'], string>> = {
+  'other-disk': 'has lost its disk',
+  doubtful: 'has a damaged row',
+  full: 'has a full disk',
+};
+
+/** `left`: the acceptors that could vote. */
+export const noMajority = (
+  { acceptors }: Epoch,
+  left: readonly NodeId[],
+  objections: readonly Missing[] = [],
+): FailedReply => {
+  const wanted = majorityOf(acceptors.length);
+  const missing = acceptors.map(({ node }) => node).filter((node) => !left.includes(node));
+  const reasons = missing.map((node) => {
+    const why = objections.find((each) => each.node === node)?.why ?? 'lost';
+    return `${node} ${REASONS[why] ?? 'cannot be reached'}`;
+  });
+  const message = `a strong key needs a majority of its acceptors, ${wanted} of ${acceptors.length}: ${reasons.join(', ')}`;
+  const details = { outcome: 'refused', strong: true, wanted, got: left.length, missing };
+  return failed('QUORUM_NOT_MET', message, details);
+};

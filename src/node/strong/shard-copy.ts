@@ -1,0 +1,247 @@
+/** Copies the rows of a shard for a new epoch, and hands out the pages of such a copy (RULES S6, S8). */
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import {
+  DAMAGED_ROW,
+  NO_FLOOR,
+  firstVotes,
+  joinFloors,
+  withCopied,
+} from '../../core/strong/acceptor.ts';
+import type { Floor, Row } from '../../core/strong/acceptor.ts';
+import { isAmong, partitionOfShard } from '../../core/strong/epochs.ts';
+import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
+import { EMPTY_REGISTER, publishedIn } from '../../core/strong/register.ts';
+import { areEnoughSources } from '../../core/strong/tally.ts';
+import { encodeRegister, stateIn } from '../../wire/strong-forms.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
+import type { Call, CallAnswer, KeyedRow } from '../../wire/strong-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { Completeness } from '../replica/completeness.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { keyOfRingKey } from '../storage/stored.ts';
+import type { Calls } from './calls.ts';
+import type { Shards } from './shards.ts';
+import type { StrongStore } from './strong-store.ts';
+
+export type CopyDependencies = Pick<NodeBasics, 'self' | 'clock' | 'state'> & {
+  readonly ring: RingView;
+  readonly strongKeys: StrongKeys;
+  readonly store: Pick<RecordStore, 'recordsFrom' | 'refusalOf'>;
+  readonly completeness: Pick<Completeness, 'isComplete'>;
+  readonly rows: StrongStore;
+  readonly shards: Shards;
+  readonly calls: Calls;
+};
+
+type Page = Extract<CallAnswer, { readonly type: 'page' }>;
+
+/** What one source had: the epoch of its rows, and the keys for which it abstains. */
+type Copied = { readonly epoch: number; readonly doubtful: ReadonlySet<Key> };
+
+const PAGE_ROWS = 1000;
+
+/** The source's side. It first learns the new epoch, and so is durably sealed before it answers. */
+export const servePage = (
+  { rows, shards }: Pick<CopyDependencies, 'rows' | 'shards'>,
+  { shard, epoch, after }: Extract<Call, { readonly type: 'page' }>,
+  answer: (answer: CallAnswer) => void,
+): void => {
+  shards.adopt([{ shard, epoch }]);
+  const [{ disk }, votes] = [rows, rows.votes.get(shard)];
+  rows.whenAllDurable(() => {
+    // Its rows may be on their way out.
+    if (rows.disk !== disk || rows.votes.get(shard)?.epoch !== votes?.epoch) {
+      return answer({ type: 'not now' });
+    }
+    const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS);
+    const found = stored.flatMap(({ key, row }): readonly KeyedRow[] =>
+      key === undefined || key === SUCCESSOR
+        ? []
+        : [{ key, row: row === 'damaged' ? DAMAGED_ROW : row }],
+    );
+    const { epoch: of = 0, floor = NO_FLOOR } = rows.votes.get(shard) ?? {};
+    answer({ type: 'page', disk, epoch: of, floor, rows: found, next: stored.at(-1)?.name });
+  });
+};
+
+/** Deletes all rows of a shard, its votes first. */
+export const clearShard = (
+  { clock, rows, state }: Pick<CopyDependencies, 'clock' | 'rows' | 'state'>,
+  shard: ShardId,
+  done: () => void,
+): void => {
+  rows.setVotes(shard, undefined);
+  const step = (): void =>
+    rows.whenAllDurable(() => {
+      if (state() === 'draining' || state() === 'stopped') return;
+      const stored = rows.page(shard, undefined, PAGE_ROWS);
+      for (const each of stored) rows.remove(shard, each);
+      if (stored.length === 0) done();
+      else clock.setTimeout(step, 0);
+    });
+  step();
+};
+
+/** One attempt. Nothing of it counts before its end, so a failed one simply begins again. */
+export class ShardCopy {
+  readonly #dependencies: CopyDependencies;
+  readonly #shard: ShardId;
+  readonly #epoch: Epoch;
+  readonly #done: (isCopied: boolean) => void;
+  readonly #copied: Copied[] = [];
+  #floor: Floor = NO_FLOOR;
+
+  constructor(dependencies: CopyDependencies, shard: ShardId, done: (isCopied: boolean) => void) {
+    this.#dependencies = dependencies;
+    this.#shard = shard;
+    this.#epoch = dependencies.shards.epochOf(shard)!;
+    this.#done = done;
+  }
+
+  start(): void {
+    const { self, rows } = this.#dependencies;
+    const { number, acceptors, sources, isRecovery } = this.#epoch;
+    const own = rows.votes.get(this.#shard)?.epoch;
+    const isSource = isAmong(sources, { node: self, disk: rows.disk });
+    const keepsRows = isSource && own !== undefined && (isRecovery || own === number - 1);
+    const named = [...sources, ...(isRecovery ? [] : acceptors)].map(({ node }) => node);
+    const others = number === 1 ? [] : [...new Set(named)].filter((node) => node !== self);
+    if (keepsRows) this.#fromNext([self, ...others]);
+    else clearShard(this.#dependencies, this.#shard, () => this.#fromNext(others));
+  }
+
+  get #isWanted(): boolean {
+    const { shards } = this.#dependencies;
+    return shards.standingIn(this.#shard, this.#epoch.number) === 'copying';
+  }
+
+  #fromNext([source, ...others]: readonly NodeId[]): void {
+    if (!this.#isWanted) return this.#done(false);
+    const { number, isRecovery } = this.#epoch;
+    const isEnough = number === 1 || (!isRecovery && this.#suffice(this.#copied));
+    if (isEnough && (source === undefined || this.#doubtfulKeys().length === 0)) {
+      return this.#finish(this.#doubtfulKeys());
+    }
+    if (source !== undefined) {
+      return this.#pull(source, undefined, undefined, new Set(), (isCopied) =>
+        isCopied || !isRecovery ? this.#fromNext(others) : this.#done(false),
+      );
+    }
+    if (isRecovery) this.#adoptPublished(undefined);
+    else this.#done(false);
+  }
+
+  #suffice(copied: readonly Copied[]): boolean {
+    return areEnoughSources(
+      this.#epoch,
+      copied.map(({ epoch }) => epoch),
+    );
+  }
+
+  /** The keys for which too few sources had a sound row. */
+  #doubtfulKeys(): readonly Key[] {
+    const keys = new Set(this.#copied.flatMap(({ doubtful }) => [...doubtful]));
+    return [...keys].filter(
+      (key) => !this.#suffice(this.#copied.filter(({ doubtful }) => !doubtful.has(key))),
+    );
+  }
+
+  /** `first`: the epoch of the source's first page, for which the whole copy counts. */
+  #pull(
+    source: NodeId,
+    after: Uint8Array | undefined,
+    first: number | undefined,
+    doubtful: Set<Key>,
+    then: (isCopied: boolean) => void,
+  ): void {
+    const { calls, store } = this.#dependencies;
+    const call = { type: 'page', shard: this.#shard, epoch: this.#epoch, after } as const;
+    calls.ask(source, call, (page) => {
+      if (!this.#isWanted || store.refusalOf('delete') !== undefined) return this.#done(false);
+      if (page.type !== 'page' || !this.#counts(source, page)) return then(false);
+      this.#floor = joinFloors(this.#floor, page.floor);
+      for (const { key, row } of page.rows) {
+        if (row.isDoubtful) doubtful.add(key);
+        this.#take(key, row, source);
+      }
+      const epoch = first ?? page.epoch;
+      if (page.next !== undefined) return this.#pull(source, page.next, epoch, doubtful, then);
+      this.#copied.push({ epoch, doubtful });
+      then(true);
+    });
+  }
+
+  #counts(node: NodeId, { disk, epoch }: Page): boolean {
+    const { number, acceptors, sources, isRecovery } = this.#epoch;
+    if (isRecovery) return true;
+    if (epoch === number) return isAmong(acceptors, { node, disk });
+    return epoch === number - 1 && isAmong(sources, { node, disk });
+  }
+
+  #take(key: Key, copied: Row, source: NodeId): void {
+    const { self, rows } = this.#dependencies;
+    const stored = rows.rowOf(this.#shard, key);
+    const own = stored === 'damaged' ? DAMAGED_ROW : stored;
+    if (!this.#epoch.isRecovery) {
+      const row = withCopied(own, copied);
+      if (row !== own) rows.put(this.#shard, key, row);
+      return;
+    }
+    const row = copied.value.length === 0 ? undefined : this.#byVersion(copied);
+    // This node is its own first source, which gives its rows the same kind of stamp.
+    const kept = source === self ? row : row === undefined ? own : withCopied(own, row);
+    if (kept !== own) rows.put(this.#shard, key, kept);
+  }
+
+  /** S8: stamps of lost epochs cannot be compared with records, so the version decides. */
+  #byVersion({ stamp, value }: Row): Row {
+    const { number } = this.#epoch;
+    if (stamp.epoch >= number - 1) return { stamp, value, isDoubtful: false };
+    const sequence = stateIn(value).version;
+    return {
+      stamp: { epoch: number - 1, number: 0, proposer: '', sequence },
+      value,
+      isDoubtful: false,
+    };
+  }
+
+  /** S8: this node's records may have agreed states that no surviving row has. */
+  #adoptPublished(after: Uint8Array | undefined): void {
+    const { clock, completeness, ring, rows, state, store, strongKeys } = this.#dependencies;
+    const partition = partitionOfShard(this.#shard);
+    const isRefilling = ring.isOwner(partition) && !completeness.isComplete(partition);
+    if (!this.#isWanted || isRefilling || state() !== 'serving') return this.#done(false);
+    const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS);
+    for (const { ringKey, record } of entries) {
+      const key = keyOfRingKey(ringKey);
+      const published = record === 'corrupt' ? undefined : publishedIn(record);
+      if (published === undefined || strongKeys.shardOf(key) !== this.#shard) continue;
+      const value = encodeRegister({ state: published, recent: EMPTY_REGISTER.recent });
+      const stored = rows.rowOf(this.#shard, key);
+      const own = stored === 'damaged' ? undefined : stored;
+      const row = withCopied(own, this.#byVersion({ ...DAMAGED_ROW, value }));
+      if (row !== own) rows.put(this.#shard, key, row);
+    }
+    if (next === undefined) this.#finish([]);
+    else clock.setTimeout(() => this.#adoptPublished(next), 0);
+  }
+
+  #finish(doubtful: readonly Key[]): void {
+    const { rows } = this.#dependencies;
+    for (const key of doubtful) {
+      const row = rows.rowOf(this.#shard, key);
+      rows.put(
+        this.#shard,
+        key,
+        typeof row === 'object' ? { ...row, isDoubtful: true } : DAMAGED_ROW,
+      );
+    }
+    // Each epoch agrees on its own successor.
+    if (rows.rowOf(this.#shard, SUCCESSOR) !== undefined)
+      rows.put(this.#shard, SUCCESSOR, undefined);
+    rows.setVotes(this.#shard, firstVotes(this.#epoch.number, this.#floor));
+    this.#done(true);
+  }
+}

@@ -1,0 +1,126 @@
+/** Strong keys: this node as their acceptor and proposer, and the upkeep of their epochs (RULES S). */
+import { handling } from '../capability/capability.ts';
+import type { Capability } from '../capability/capability.ts';
+import { one, total } from '../telemetry/metric-kinds.ts';
+import { majorityOf } from '../../core/strong/ballots.ts';
+import { strongCommands } from './strong-commands.ts';
+import type { StrongDependencies, StrongParts } from './strong-parts.ts';
+
+export const strongKeysCapability = (
+  dependencies: StrongDependencies & { readonly strong: StrongParts },
+): Capability => {
+  const { self, admission, nursery, peers, state, strong, strongKeys } = dependencies;
+  const { acceptor, calls, changes, firstEpochs, requests, rows, searches, shards } = strong;
+  const isRunning = (): boolean =>
+    strongKeys.prefixes.declared.length > 0 && state() !== 'draining' && state() !== 'stopped';
+  const unavailable = (): number =>
+    [...rows.epochs.values()].filter(
+      (epoch) => shards.inReach(epoch).length < majorityOf(epoch.acceptors.length),
+    ).length;
+  const agreeOnFirstEpochs = (): void => {
+    if (isRunning()) firstEpochs.step();
+  };
+  return {
+    messages: {
+      ...handling(['strong.read', 'strong.prepare', 'strong.accept'], (from, question, reply) => {
+        admission.served();
+        if (acceptor.ask(question, reply) === 'sealed') shards.tell(from, question.shard);
+      }),
+      ...handling(
+        ['strong.seen', 'strong.promised', 'strong.accepted', 'strong.objected'],
+        (from, answer) => {
+          const isOther = answer.type === 'strong.objected' && answer.objection === 'other-disk';
+          if (isOther) changes.forgetDiskOf(from);
+          requests.proposer.answered(from, answer);
+        },
+      ),
+      'strong.learn': (_, message) => acceptor.learn(message, message.stamp, message.round),
+      'strong.reap': (_, message) => acceptor.reap(message, message.stamp),
+      'strong.request': (from, message, reply) => {
+        const { request, submission, shard } = message;
+        requests.forwarded(from, message, (answer) => {
+          if (answer.type === 'declined') shards.tell(from, shard);
+          reply({ type: 'strong.reply', request, submission, reply: answer });
+        });
+      },
+      'strong.reply': (_, { request, submission, reply }) =>
+        nursery.deliver(request, { type: 'strong.answered', submission, reply }),
+      ...handling(['strong.digest', 'strong.epochs'], (_, message, reply) =>
+        shards.hear(message, reply),
+      ),
+      'strong.renamed': (from) => changes.forgetDiskOf(from),
+      'strong.call': (_, { request, call }, reply) =>
+        strong.serve(call, (answer) => reply({ type: 'strong.called', request, answer })),
+      'strong.called': (from, { request, answer }) => calls.answered(from, request, answer),
+    },
+    commands: strongCommands({ ...dependencies, ...strong }),
+    on: {
+      housekeeping: () => {
+        if (state() === 'serving') strong.declarations.withdrawOrphans();
+        if (!isRunning()) return;
+        shards.gossip();
+        firstEpochs.tidy();
+        firstEpochs.step();
+        changes.round();
+        strong.sweep.round();
+      },
+      ringChanged: () => {
+        searches.tidy();
+        agreeOnFirstEpochs();
+        if (isRunning()) changes.wake();
+      },
+      healthChanged: () => {
+        agreeOnFirstEpochs();
+        requests.giveUpOnDown();
+      },
+      peerLost: (node) => {
+        strongKeys.heard(node);
+        changes.forgetDiskOf(node);
+        calls.lost(node);
+      },
+      recordChanged: (key) => {
+        searches.changed(key);
+        strong.published.changed(key);
+      },
+      diskDistrusted: () => {
+        if (!rows.rename()) return;
+        changes.forgetDiskOf(self);
+        peers.broadcast({ type: 'strong.renamed' });
+      },
+      stopping: () => calls.close(),
+    },
+    notes: () => {
+      const [{ obstacle }, shardsDown] = [firstEpochs, unavailable()];
+      return [
+        obstacle !== undefined && `strong keys have no acceptors yet: ${obstacle}`,
+        shardsDown > 0 &&
+          `the strong keys of ${shardsDown} partitions have no majority in reach: see \`coterie strong\``,
+      ];
+    },
+    metrics: () => {
+      const { rounds, failed, commands } = requests.proposer.counts;
+      return [
+        total(
+          'coterie_strong_rounds_total',
+          'Rounds of consensus on strong keys that this node has proposed.',
+          rounds,
+        ),
+        total(
+          'coterie_strong_rounds_failed_total',
+          'Those rounds that got no majority, or were preempted by another proposer.',
+          failed,
+        ),
+        total(
+          'coterie_strong_commands_total',
+          'Requests that were answered by the agreed ones among those rounds.',
+          commands,
+        ),
+        one(
+          'coterie_strong_shards_unavailable',
+          'Partitions whose strong keys have no majority of acceptors in reach of this node.',
+          unavailable(),
+        ),
+      ];
+    },
+  };
+};

@@ -1,0 +1,189 @@
+/** Turns the gets, puts and operations of clients into commands for strong keys, and back. */
+import { CoterieError } from '../../core/base/errors.ts';
+import { showKey } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { shownOf, stateOf } from '../../core/datatypes/record-state.ts';
+import { typedValueOf } from '../../core/datatypes/typed-writes.ts';
+import { hasTyped, newestOf } from '../../core/record/record.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import { isRead } from '../../core/strong/commands.ts';
+import type { Outcome, Seen, StrongCommand } from '../../core/strong/commands.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
+import {
+  contextOfVersion,
+  recordOfState,
+  valueOfSibling,
+  versionIn,
+} from '../../core/strong/register.ts';
+import type { StrongValue } from '../../core/strong/register.ts';
+import type {
+  AppliedReply,
+  GetRequest,
+  OperateRequest,
+  PutRequest,
+  ValueReply,
+} from '../../wire/client-messages.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { defaultsOf, resolved } from '../coordinator/prefix-defaults.ts';
+import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
+import { expiryRefusal, failed, sizeRefusal, valueRefusal } from '../coordinator/refusals.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { timeRefusal, typeRefusal } from '../replica/mint-refusals.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { StrongRequests } from './strong-requests.ts';
+
+export type ClientsDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock'> & {
+  readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
+  readonly replica: Pick<Replica, 'contextOfPut' | 'sealed'>;
+  readonly prefixDefaults: PrefixDefaults;
+  readonly requests: StrongRequests;
+};
+
+const ABSENT: Seen = { version: 0, hasValue: false };
+
+export class StrongClients {
+  readonly #dependencies: ClientsDependencies;
+
+  constructor(dependencies: ClientsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  get(shard: ShardId, get: GetRequest, answer: (reply: ValueReply | FailedReply) => void): void {
+    const { self, replica, requests } = this.#dependencies;
+    const { key, timeoutMs, typed } = get;
+    requests.ask(requests.firstTry({ shard, key }, { type: 'get' }), timeoutMs, (reply) => {
+      if (reply.type === 'failed') return answer(reply);
+      const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
+      const { version, value } = state;
+      // At time 0, since only a round lets a value expire.
+      const { values, content } = shownOf(recordOfState(state), 'last-write-wins', 0);
+      if (content !== undefined && content.type !== 'counter' && typed !== true) {
+        const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
+        return answer(failed('WRONG_TYPE', message, { found: content.type }));
+      }
+      const shown: ValueReply = {
+        type: 'value',
+        state: value !== undefined ? 'found' : version > 0 ? 'deleted' : 'never-seen',
+        values,
+        context: replica.sealed(key, contextOfVersion(version, value !== undefined)),
+        node: self,
+        version,
+      };
+      answer(content === undefined ? shown : { ...shown, content });
+    });
+  }
+
+  put(
+    shard: ShardId,
+    asked: PutRequest,
+    answer: (reply: AppliedReply | FailedReply) => void,
+  ): void {
+    const { clock, clocks, config, prefixDefaults, replica, requests } = this.#dependencies;
+    const { key, putId: id, writtenAt: issuedAt, attempt, timeoutMs } = asked;
+    const put = resolved(asked, { ...defaultsOf(prefixDefaults, key), w: 1, dw: 1 }, 1);
+    const seen = this.#seenBy(asked, put);
+    if (seen instanceof CoterieError) return answer(failedReply(seen));
+    const untimely = timeRefusal(put, clocks, clock.wallMs(), config.replica);
+    const refusal =
+      valueRefusal(put, config.valueBytesMax) ??
+      expiryRefusal(put) ??
+      scopeRefusal(asked) ??
+      (untimely && failedReply(untimely.error));
+    if (refusal !== undefined) return answer(refusal);
+    const { value: bytes, expiresAt } = put;
+    const value = bytes === 'tombstone' ? undefined : { bytes, isTyped: false, expiresAt };
+    const command: StrongCommand = { type: 'put', value, seen };
+    requests.ask(
+      { shard, key, command, id, issuedAt, isRetry: attempt > 1 },
+      timeoutMs,
+      (reply) => {
+        if (reply.type === 'failed') return answer(reply);
+        const { outcome, acks } = reply;
+        if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked.onlyIf));
+        const { version } = outcome;
+        const context = replica.sealed(key, contextOfVersion(version, value !== undefined));
+        answer({ type: 'applied', acks, durable: acks, context, version });
+      },
+    );
+  }
+
+  /** A value that the context has not seen can neither stay beside the put nor be lost to it. */
+  #seenBy(asked: PutRequest, put: ReturnType<typeof resolved>): Seen | CoterieError | undefined {
+    const context = this.#dependencies.replica.contextOfPut(put);
+    if (context instanceof CoterieError) return context;
+    if (asked.onlyIf === 'absent') return ABSENT;
+    const isBlind = asked.contexts.length === 0 || asked.mode === 'last-write-wins';
+    if (isBlind && asked.onlyIf === undefined) return undefined;
+    const version = versionIn(context);
+    return { version, hasValue: version > 0 && context.shown.length > 0 };
+  }
+
+  operate(shard: ShardId, asked: OperateRequest, answer: (reply: OperationReply) => void): void {
+    const { self, config, requests } = this.#dependencies;
+    const { key, commands, stopsAtError, putId, writtenAt, attempt = 1, timeoutMs } = asked;
+    const first = requests.firstTry({ shard, key }, { type: 'operate', commands, stopsAtError });
+    const refusal =
+      sizeRefusal(asked, config) ?? (isRead(first.command) ? undefined : scopeRefusal(asked));
+    if (refusal !== undefined) return answer(refusal);
+    const hasId = putId !== undefined && writtenAt !== undefined;
+    if (attempt > 1 && !hasId) return answer(failureOf(key, { type: 'forgotten' }));
+    const tried = hasId
+      ? { ...first, id: putId, issuedAt: writtenAt, isRetry: attempt > 1 }
+      : first;
+    requests.ask(tried, timeoutMs, (reply) => {
+      if (reply.type === 'failed') return answer(reply);
+      const { outcome } = reply;
+      if (outcome.type !== 'operated') return answer(failureOf(key, outcome));
+      answer({ type: 'operated', results: outcome.results, node: self, degraded: false });
+    });
+  }
+
+  /** Writes what a backup holds of `key`, unless the key has a value. */
+  restore(
+    shard: ShardId,
+    key: Key,
+    record: RecordOfKey,
+    done: (failure?: FailedReply) => void,
+  ): void {
+    const { clocks, config, requests } = this.#dependencies;
+    const value = valueOfRecord(record, clocks.nowMs());
+    if (value === undefined || (value.expiresAt ?? Infinity) <= clocks.nowMs()) return done();
+    const asked = requests.firstTry({ shard, key }, { type: 'put', value, seen: ABSENT });
+    requests.ask(asked, config.requestTimeoutMs, (reply) => {
+      if (reply.type === 'failed') done(reply);
+      else done(reply.outcome.type === 'forgotten' ? failureOf(key, reply.outcome) : undefined);
+    });
+  }
+}
+
+/** A record from before its prefix was strong may have siblings: then the newest counts (A8). */
+const valueOfRecord = (record: RecordOfKey, nowMs: number): StrongValue | undefined => {
+  if (hasTyped(record) && record.siblings.length > 1) {
+    const { value, expiresAt } = typedValueOf(stateOf(record, nowMs));
+    return { bytes: value as Uint8Array, isTyped: true, expiresAt };
+  }
+  const [newest] = newestOf(record.siblings);
+  return newest && valueOfSibling(newest);
+};
+
+const scopeRefusal = ({ scope }: Pick<PutRequest, 'scope'>): FailedReply | undefined =>
+  scope === 'all'
+    ? failed('BAD_ARGUMENT', "a strong key is written in its home site: leave out scope 'all'")
+    : undefined;
+
+/** `agreed`: no try of this write has applied, and none will. */
+const failureOf = (key: Key, outcome: Outcome, onlyIf?: PutRequest['onlyIf']): FailedReply => {
+  if (outcome.type === 'wrong type') {
+    const reply = failedReply(typeRefusal(key, outcome.found).error);
+    return { ...reply, details: { ...reply.details, agreed: true } };
+  }
+  if (outcome.type === 'condition not met') {
+    const found = onlyIf === 'absent' ? 'has a value already' : 'has changed since it was read';
+    return failed('CONDITION_NOT_MET', `${showKey(key)} ${found}`, { agreed: true });
+  }
+  const message = `${showKey(key)} no longer knows whether, or with what result, this write was applied`;
+  return failed('RETRY_TOO_OLD', message);
+};

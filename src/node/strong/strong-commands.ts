@@ -1,0 +1,184 @@
+/** The admin commands behind `coterie strong` (RULES S1, S8). */
+import { CoterieError } from '../../core/base/errors.ts';
+import { bytesOfKey } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { isRowKey } from '../../core/base/row-keys.ts';
+import { DATATYPES, STRONG } from '../../core/ring/features.ts';
+import { nameOfSite } from '../../core/ring/sites.ts';
+import { majorityOf } from '../../core/strong/ballots.ts';
+import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
+import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
+import { raisedFloor } from '../../core/strong/prefixes.ts';
+import { badArgument, keyOfItem } from '../../wire/fields.ts';
+import { uintArgument } from '../capability/admin-commands.ts';
+import type { AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Declarations, DeclarationsDependencies } from './declarations.ts';
+import type { FirstEpochs } from './first-epochs.ts';
+import type { Shards } from './shards.ts';
+import type { StrongStore } from './strong-store.ts';
+
+export type CommandsDependencies = DeclarationsDependencies & {
+  readonly features: Pick<ClusterFeatures, 'whenEnabled'>;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly rows: StrongStore;
+  readonly shards: Shards;
+  readonly declarations: Declarations;
+  readonly firstEpochs: FirstEpochs;
+};
+
+/** The disk of each node that has answered. */
+type Disks = ReadonlyMap<NodeId, string>;
+
+/** `lost`: removed, or with another disk. `down`: no answer. `left`: able to vote. */
+type Census = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
+
+/** A recovery skips so many epochs or more, to outrank any that the lost acceptors have agreed. */
+const RECOVERY_GAP = 2 ** 16;
+
+export const strongCommands = (dependencies: CommandsDependencies): AdminCommands => {
+  const { self, declarations, features, firstEpochs, map, rows, strongKeys } = dependencies;
+  return {
+    'strong.status': (_, answer) =>
+      withDisks(dependencies, (disks) => {
+        const { declared, open } = strongKeys.prefixes;
+        const prefixes = [...declared, ...open].map(({ prefix, home }, at) => ({
+          prefix: bytesOfKey(prefix),
+          site: nameOfSite(home),
+          state: at < declared.length ? 'strong' : 'proposed',
+        }));
+        const withoutMajority = [...rows.epochs].flatMap(([shard, epoch]) => {
+          const { lost, down, left } = censusOf(dependencies, epoch, disks);
+          return hasMajority(epoch, left) ? [] : [{ ...placeOf(shard), lost, down }];
+        });
+        const { obstacle } = firstEpochs;
+        const waiting = obstacle === undefined ? {} : { noAcceptorsYet: obstacle };
+        answer({ node: self, prefixes, shards: rows.epochs.size, withoutMajority, ...waiting });
+      }),
+    'strong.add': (args, answer, timeoutMs) => {
+      const prefix = keyOfItem(args['prefix'], 'the argument prefix');
+      if (isRowKey(prefix)) throw badArgument('the argument prefix', 'bytes', args['prefix']);
+      const sites = map.ring.sites().map(({ site }) => site);
+      const home = sites.find(({ name }) => name === (args['site'] ?? name))?.id;
+      if (home === undefined) {
+        const names = sites.map(({ name }) => name).join(', ');
+        throw badArgument('the argument site', `one of ${names}`, args['site']);
+      }
+      // Without a site, a prefix that is strong already keeps the one that it has.
+      const known = strongKeys.prefixes.declared.find((each) => each.prefix === prefix);
+      const wanted = { prefix, home: args['site'] == null ? (known?.home ?? home) : home };
+      const add = (refusal?: CoterieError): void => {
+        try {
+          const step = refusal ?? declarations.add(wanted);
+          const isEarly =
+            'state' in step && step.state === 'strong' && firstEpochs.lacks(wanted.home);
+          answer(isEarly ? { state: 'checking', progress: 1 } : step);
+        } catch (error) {
+          if (!(error instanceof CoterieError)) throw error;
+          answer(error);
+        }
+      };
+      features.whenEnabled(DATATYPES, timeoutMs, (refusal) =>
+        refusal === undefined ? features.whenEnabled(STRONG, timeoutMs, add) : add(refusal),
+      );
+    },
+    'strong.floor': (args, answer) => {
+      const known = uintArgument(args, 'version') ?? 0;
+      if (strongKeys.prefixes.declared.length === 0) return answer({ node: self, version: 0 });
+      raiseFloor(dependencies, known, (version) => answer({ node: self, version }));
+    },
+    'strong.recover': recover(dependencies),
+  };
+};
+
+const recover =
+  (dependencies: CommandsDependencies): AdminCommand =>
+  (args, answer) => {
+    const { random, rows, shards, strongKeys, trace } = dependencies;
+    const key = args['key'] == null ? undefined : keyOfItem(args['key'], 'the argument key');
+    const named = key && strongKeys.shardOf(key);
+    if (key !== undefined && named === undefined) {
+      throw badArgument('the argument key', 'a strong key', args['key']);
+    }
+    withDisks(dependencies, (disks) => {
+      const stuck = [...rows.epochs]
+        .map(([shard, epoch]) => ({ shard, epoch, ...censusOf(dependencies, epoch, disks) }))
+        .filter(({ shard, epoch, left }) => shard === named || !hasMajority(epoch, left));
+      const isLost = ({ shard, epoch, left, down }: (typeof stuck)[number]): boolean =>
+        shard === named || !hasMajority(epoch, [...left, ...down]);
+      const forced = stuck.filter(isLost).flatMap((each) => {
+        const acceptors = withTheirDisks(shards.ownersOf(each.shard), disks);
+        // An acceptor that is only down may have the latest rows, and a recovery needs new ones.
+        return each.down.length > 0 || acceptors.length === 0 ? [] : [{ ...each, acceptors }];
+      });
+      const plan = {
+        shards: forced.map(({ shard, lost, left }) => ({ ...placeOf(shard), lost, left })),
+        waitingFor: [...new Set(stuck.flatMap(({ down }) => down))],
+      };
+      if (args['confirmed'] !== true || forced.length === 0)
+        return answer({ ...plan, recovered: false });
+      raiseFloor(dependencies, 0, () => {
+        trace.log('warn', 'strong.recovered', { shards: forced.length });
+        const epochs = forced.map(({ shard, epoch, acceptors }) => {
+          const held = [...epoch.acceptors, ...epoch.sources].map(({ node }) => node);
+          const number = epoch.number + RECOVERY_GAP + random.integer(RECOVERY_GAP);
+          const sources = withTheirDisks([...new Set(held)], disks);
+          return { shard, epoch: { number, acceptors, sources, isRecovery: true } };
+        });
+        shards.announce(epochs);
+        rows.whenAllDurable(() => answer({ ...plan, recovered: true }));
+      });
+    });
+  };
+
+const raiseFloor = (
+  { clocks, issue, map, strongKeys }: CommandsDependencies,
+  known: number,
+  done: (version: number) => void,
+): void => {
+  const highest = Math.max(known, strongKeys.prefixes.versionFloor);
+  const version = raisedFloor(highest, Math.floor(clocks.nowMs()));
+  issue(map.nextEvent({ type: 'strong-floor', version }), () => done(version));
+};
+
+const withDisks = (
+  { self, calls, map, rows }: CommandsDependencies,
+  then: (disks: Disks) => void,
+): void => {
+  const named = [...rows.epochs.values()].flatMap(({ acceptors, sources }) =>
+    [...acceptors, ...sources].map(({ node }) => node),
+  );
+  if (named.length === 0) return then(new Map());
+  calls.askAll(
+    [...new Set([self, ...map.ring.nodes(), ...named])],
+    { type: 'survey' },
+    (answers) => {
+      const disks = new Map<NodeId, string>();
+      for (const [node, answer] of answers)
+        if (answer.type === 'survey') disks.set(node, answer.disk);
+      then(disks);
+    },
+  );
+};
+
+const censusOf = ({ map }: CommandsDependencies, { acceptors }: Epoch, disks: Disks): Census => {
+  const census = { lost: [] as NodeId[], down: [] as NodeId[], left: [] as NodeId[] };
+  for (const { node, disk } of acceptors) {
+    const told = disks.get(node);
+    const isDown = told === undefined && !map.ring.isRemoved(node);
+    census[told === disk ? 'left' : isDown ? 'down' : 'lost'].push(node);
+  }
+  return census;
+};
+
+const withTheirDisks = (nodes: readonly NodeId[], disks: Disks): readonly Acceptor[] =>
+  nodes.flatMap((node) => (disks.has(node) ? [{ node, disk: disks.get(node)! }] : []));
+
+const hasMajority = ({ acceptors }: Epoch, nodes: readonly NodeId[]): boolean =>
+  nodes.length >= majorityOf(acceptors.length);
+
+const placeOf = (shard: ShardId): { readonly partition: number; readonly site: string } => ({
+  partition: partitionOfShard(shard),
+  site: nameOfSite(homeOfShard(shard)),
+});

@@ -1,0 +1,267 @@
+/** Strong keys in a simulated cluster, one fault at a time (RULES S). */
+import * as assert from 'node:assert/strict';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { rowKey } from '../../src/core/base/row-keys.ts';
+import { suite } from '../suite.ts';
+import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
+
+const stories = suite('strong keys');
+
+const KEY = keyOfText('k');
+const bytesOf = (text) => new TextEncoder().encode(text);
+const INCR = {
+  type: 'operate',
+  key: KEY,
+  commands: [{ name: 'incr', args: [] }],
+  stopsAtError: false,
+  timeoutMs: 3000,
+};
+
+const strong = (options = {}) => {
+  const founded = [{ prefix: KEY, home: options.sites?.[0] ?? 'default' }];
+  const made = clusterOf({ seed: 1, nodes: 3, strong: founded, ...options });
+  const { world, ask } = made;
+  const admin = (at, command, args = {}) => {
+    const reply = ask(at, { type: 'admin', command, args, timeoutMs: 5000 }, 2500);
+    return reply.type === 'failed' ? reply : reply.result;
+  };
+  const owners = world.hosts[0].node.ringView.ownersOf(KEY).map((id) => world.hostOf(id));
+  return {
+    ...made,
+    admin,
+    owners,
+    at: (host) => world.hosts.indexOf(host),
+    put: (at, text, change) => made.put(at, text, change, 3100),
+    get: (at, key = 'k') => made.get(at, 2, key, 3100),
+    read: (at) => ask(at, { type: 'get', key: KEY, strict: false, timeoutMs: 3000 }, 3100),
+    cutOff: (host) => {
+      for (const other of world.hosts) {
+        world.network.cut(host.name, other.name);
+        world.network.cut(other.name, host.name);
+      }
+    },
+    /** Restarts `host` with its disk changed by `change`. */
+    restart: (host, change) => {
+      world.crash(host);
+      change(host.disk);
+      world.start(host);
+    },
+    rowsAt: (host) => host.disk.platter.range('strong', { from: Uint8Array.of(1), limit: 99 }),
+  };
+};
+
+const add = ({ admin }, at, prefix) => {
+  let answer = { state: 'checking' };
+  for (let asked = 0; answer.state === 'checking' && asked < 10; asked++) {
+    answer = admin(at, 'strong.add', { prefix: bytesOf(prefix) });
+  }
+  return answer;
+};
+
+stories('of five nodes that race for a key one wins, and blind puts leave no siblings', () => {
+  const { world, putOf, get, put } = strong({ nodes: 5 });
+  const codes = [];
+  for (const [at, host] of world.hosts.entries()) {
+    world.ask(host, putOf(at, `by ${at}`, { onlyIf: 'absent' }), (it) => (codes[at] = codeOf(it)));
+  }
+  world.clock.advance(1000);
+  assert.deepEqual(codes.toSorted(), [...Array(4).fill('CONDITION_NOT_MET'), 'applied']);
+  const { texts, context } = get(4);
+  assert.deepEqual(texts, [`by ${codes.indexOf('applied')}`]);
+  put(0, 'a');
+  put(1, 'b');
+  assert.deepEqual(get(2).texts, ['b']);
+  assert.equal(codeOf(put(3, 'stale', { contexts: [context] })), 'CONDITION_NOT_MET');
+  assert.equal(codeOf(put(3, 'fresh', { contexts: [get(0).context] })), 'applied');
+});
+
+stories('increments through all nodes get one number each', () => {
+  const { world, get } = strong();
+  const numbers = [];
+  for (let each = 0; each < 300; each++) {
+    world.ask(world.hosts[each % 3], INCR, ({ results }) => numbers.push(Number(results[0])));
+  }
+  world.clock.advance(1000);
+  assert.equal(new Set(numbers).size, 300);
+  assert.deepEqual(get(1).texts, ['300']);
+});
+
+stories('a retry learns its first result, and a refused retry bars its late first try', () => {
+  const { ask, putOf, put, get } = strong();
+  const first = putOf(0, 'mine', { onlyIf: 'absent' });
+  const { version } = ask(0, first, 100);
+  const late = putOf(0, 'late', { onlyIf: 'absent' });
+  assert.equal(ask(1, { ...late, attempt: 2 }, 100).details.agreed, true);
+  put(1, '', { value: 'tombstone' });
+  assert.equal(ask(2, { ...first, attempt: 2 }, 100).version, version);
+  assert.equal(codeOf(ask(2, late, 100)), 'CONDITION_NOT_MET');
+  for (let each = 0; each < 4; each++) put(1, '', { value: 'tombstone' });
+  assert.equal(ask(2, { ...first, attempt: 3 }, 100).code, 'RETRY_TOO_OLD');
+  assert.deepEqual(get(0).texts, []);
+});
+
+stories('a minority refuses and says why, while the majority and plain keys go on', () => {
+  const { world, owners, at, put, get, read, cutOff } = strong();
+  put(0, 'before');
+  cutOff(owners[0]);
+  assert.equal(codeOf(put(at(owners[1]), 'during')), 'applied');
+  world.clock.advance(3000);
+  const { code, message, details } = put(at(owners[0]), 'alone');
+  assert.deepEqual([code, details.outcome], ['QUORUM_NOT_MET', 'refused']);
+  assert.match(message, /needs a majority of its acceptors, 2 of 3/);
+  assert.equal(codeOf(read(at(owners[0]))), 'QUORUM_NOT_MET');
+  assert.equal(codeOf(put(at(owners[0]), 'x', { key: keyOfText('plain'), w: 1 })), 'applied');
+  world.network.heal();
+  world.clock.advance(5000);
+  assert.deepEqual(get(at(owners[0])).texts, ['during']);
+});
+
+stories('an expired value stays gone for a node whose clock is behind', () => {
+  const { world, put, get } = strong();
+  put(0, 'lease', { expiresAt: world.hosts[0].clock.wallMs() + 5000 });
+  world.clock.advance(3000);
+  assert.deepEqual(get(0).texts, []);
+  for (const host of world.hosts) host.clock.skewMs -= 60_000;
+  assert.deepEqual(get(1).texts, []);
+});
+
+stories('a range shows agreed rows, also those whose proposer died before it told anybody', () => {
+  const { world, ask, put, putOf, owners, at } = strong();
+  const range = { from: '', reverse: false };
+  const sorts = () =>
+    ask(at(owners[1]), {
+      type: 'range',
+      group: KEY,
+      range,
+      limit: 9,
+      strict: false,
+      degraded: false,
+      timeoutMs: 3000,
+    }).rows.map(({ sort }) => sort);
+  put(0, 'v', { key: rowKey(KEY, 'a') });
+  assert.deepEqual(sorts(), ['a']);
+  owners[0].disk.faults.commitMs = owners[2].disk.faults.commitMs = [500, 500];
+  world.ask(owners[0], putOf(0, 'v', { key: rowKey(KEY, 'b') }), () => undefined);
+  world.clock.advance(100);
+  world.crash(owners[0]);
+  world.clock.advance(8000);
+  assert.deepEqual(sorts(), ['a', 'b']);
+});
+
+stories('the keys follow their partitions to other nodes, and the old ones leave empty', () => {
+  const { world, put, get, rowsAt } = strong({ nodes: 6, founders: 3 });
+  const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
+  for (const key of keys) put(0, key, { key: keyOfText(key) });
+  for (const { id } of world.hosts.slice(3)) {
+    world.hosts[0].node.changeMembership({ type: 'join', node: id, zone: 'default', weight: 1 });
+  }
+  const founders = world.hosts.slice(0, 3);
+  for (const { id } of founders) world.hosts[0].node.changeMembership({ type: 'leave', node: id });
+  until(world, 'the leaving', () => founders.every(({ node }) => node.state === 'left'), 300_000);
+  world.clock.advance(2000);
+  for (const host of founders) {
+    assert.deepEqual(rowsAt(host), []);
+    world.killForGood(host);
+  }
+  for (const key of keys) assert.deepEqual(get(4, key).texts, [key]);
+});
+
+const LOSSES = {
+  wiped: () => (disk) => disk.wipe(),
+  copied: ({ disk }) => disk.snapshot().bind(undefined, 'copied'),
+  'rolled back and started with --restored': (host) => {
+    const putBack = host.disk.snapshot();
+    return () => [putBack('in-place'), (host.isRestored = true)];
+  },
+  'whose row is damaged': () => (disk) => disk.damage('strong', (name) => name.length > 1),
+  'whose row is lost': () => (disk) => disk.damage('strong', (name) => name.length > 1, 'lose'),
+  'whose votes are damaged': () => (disk) => disk.damage('strong', (name) => name.length === 1),
+};
+
+for (const [what, prepare] of Object.entries(LOSSES)) {
+  stories(`a disk ${what} makes no majority with one that missed a write`, () => {
+    const { world, owners, at, put, get, read, cutOff, restart } = strong();
+    const [holder, loser, behind] = owners;
+    put(0, 'old');
+    const lose = prepare(loser);
+    cutOff(behind);
+    assert.equal(codeOf(put(at(holder), 'new')), 'applied');
+    world.crash(holder);
+    restart(loser, lose);
+    world.network.heal();
+    world.clock.advance(10_000);
+    assert.equal(codeOf(read(at(behind))), 'QUORUM_NOT_MET');
+    world.start(holder);
+    world.clock.advance(15_000);
+    world.crash(holder);
+    assert.deepEqual(get(at(behind)).texts, ['new']);
+  });
+}
+
+stories('a deleted key is reaped, and its next version is higher all the same', () => {
+  const { world, put, rowsAt } = strong({ config: REAPING });
+  put(0, 'held');
+  const { version } = put(0, '', { value: 'tombstone' });
+  const isEmpty = (host) => rowsAt(host).length === 0 && !host.node.recordOf(KEY);
+  until(world, 'the reaping', () => world.hosts.every(isEmpty), 120_000);
+  assert.ok(put(1, 'again', { onlyIf: 'absent' }).version > version);
+});
+
+stories('with a majority lost the keys wait for an operator, and tokens go on growing', () => {
+  const { world, owners, at, put, get, read, admin, restart } = strong();
+  const { version } = put(0, 'kept');
+  for (const host of owners.slice(0, 2)) restart(host, (disk) => disk.wipe());
+  world.clock.advance(20_000);
+  assert.match(read(at(owners[2])).message, /has lost its disk/);
+  assert.equal(admin(0, 'strong.status').withoutMajority.length, 8);
+  const plan = admin(0, 'strong.recover');
+  assert.deepEqual([plan.recovered, plan.shards[0].left], [false, [owners[2].id]]);
+  assert.equal(codeOf(read(0)), 'QUORUM_NOT_MET');
+  assert.equal(admin(0, 'strong.recover', { confirmed: true }).recovered, true);
+  assert.deepEqual(get(1).texts, ['kept']);
+  assert.ok(put(1, 'next').version > version + 2 ** 31);
+});
+
+stories('when the home site is lost, a recovery takes the published states', () => {
+  const sites = ['eu', 'eu', 'eu', 'us', 'us', 'us'];
+  const { world, put, get, read, admin } = strong({ nodes: 6, sites, siteDelayMs: 40 });
+  assert.equal(codeOf(put(4, 'from afar')), 'applied');
+  world.destroySite('eu');
+  world.clock.advance(5000);
+  assert.equal(codeOf(read(4)), 'QUORUM_NOT_MET');
+  assert.equal(admin(3, 'strong.recover', { confirmed: true }).waitingFor.length, 3);
+  world.hosts[3].node.changeMembership({ type: 'remove-site', site: 'eu' });
+  world.clock.advance(3000);
+  assert.equal(admin(3, 'strong.recover', { confirmed: true }).recovered, true);
+  assert.deepEqual(get(5).texts, ['from afar']);
+});
+
+stories('a prefix becomes strong only if it is empty and all members answer', () => {
+  const made = strong({ strong: [] });
+  const { world, put, get } = made;
+  put(0, 'plain');
+  assert.match(add(made, 1, 'k').message, /holds a value there/);
+  assert.equal(codeOf(put(0, '', { value: 'tombstone', contexts: [get(0).context] })), 'applied');
+  world.crash(world.hosts[2]);
+  assert.match(add(made, 1, 'k').message, /n3 cannot be reached/);
+  assert.equal(get(0).version, undefined);
+  world.start(world.hosts[2]);
+  world.clock.advance(3000);
+  assert.deepEqual(add(made, 1, 'k'), { state: 'strong' });
+  assert.equal(put(2, 'strong').version, 1);
+  assert.match(add(made, 0, 'k2').message, /cannot overlap/);
+});
+
+stories('a proposal whose issuer restarts is withdrawn, and plain writes go on', () => {
+  const { world, ask, put, restart } = strong({ strong: [] });
+  const args = { prefix: bytesOf('k') };
+  ask(1, { type: 'admin', command: 'strong.add', args, timeoutMs: 5000 }, 60);
+  world.crash(world.hosts[1]);
+  assert.match(put(0, 'v').message, /being made strong/);
+  restart(world.hosts[1], () => undefined);
+  world.clock.advance(5000);
+  const { type, version } = put(0, 'v');
+  assert.deepEqual([type, version], ['applied', undefined]);
+});
+
+stories.run();
