@@ -2,6 +2,7 @@
 import { coterie } from './coterie.ts';
 import type { CoterieClient } from './coterie.ts';
 import { etcd } from './etcd.ts';
+import * as strong from './strong-cases.ts';
 import type { System } from './system.ts';
 import { valkey } from './valkey.ts';
 import { WatchedKeys } from './watchers.ts';
@@ -123,6 +124,33 @@ export const CASES: readonly Case[] = [
     guarantee: 'what the primary alone has',
     run: async ({ primary }, { key }) => expect((await primary.getBuffer(key)) !== null, 'a value'),
   }),
+  caseOf(coterie, 'compare-and-set', {
+    guarantee: 'on two disks, and linearizable',
+    prepare: strong.writeStrongKeys,
+    run: (client, { key, value }) => strong.compareAndSet(client, key, value),
+  }),
+  caseOf(etcd, 'compare-and-set', {
+    guarantee: 'on two disks, and linearizable',
+    prepare: strong.readRevisions,
+    run: (client, { key, value }) => strong.compareAndSetInEtcd(client, key, value),
+  }),
+  caseOf(coterie, 'strong read', {
+    guarantee: 'linearizable',
+    prepare: strong.writeStrongKeys,
+    run: async ({ db }, { key }) =>
+      expect((await db.get(strong.STRONG_PREFIX + key)).state === 'found', 'a value'),
+  }),
+  caseOf(coterie, 'strong increment', {
+    guarantee: 'of one key; on two disks, and linearizable',
+    prepare: ({ db }) => strong.declareStrong(db),
+    run: strong.increment,
+    check: strong.checkTotal,
+  }),
+  caseOf(etcd, 'increment', {
+    guarantee: 'of one key; on two disks, and linearizable',
+    run: strong.incrementInEtcd,
+    check: strong.checkTotalInEtcd,
+  }),
   caseOf(coterie, 'watch', {
     guarantee: 'with a watcher at another node; timed from the ack',
     run: (client, request) =>
@@ -149,6 +177,10 @@ export const LOADED_RATIOS: readonly (readonly [string, string, 'rate' | 'server
   ['coterie GET, Redis port', 'coterie get', 'server CPU'],
   ['coterie SET', 'coterie put, last write wins', 'server CPU'],
   ['coterie SET, a connection each', 'Valkey SET, WAITAOF 1 1', 'rate'],
+  ['coterie compare-and-set', 'etcd compare-and-set', 'rate'],
+  ['coterie strong read', 'etcd get', 'rate'],
+  ['coterie strong read', 'coterie get', 'server CPU'],
+  ['coterie strong increment', 'etcd increment', 'rate'],
 ];
 
 /** The cases that a word names exactly, or else those that contain it. Throws RangeError for none. */

@@ -6,6 +6,7 @@ import { writeJson } from '../support/table.ts';
 import { CASES, casesNamed } from './cases.ts';
 import { compare } from './compare.ts';
 import { counterSize } from './counter-size.ts';
+import { proposerPause } from './proposer-pause.ts';
 import { counterSizeText, ratiosOf, reportOf } from './report.ts';
 
 type Options = {
@@ -17,6 +18,7 @@ type Options = {
   readonly keys: number;
   readonly valueBytes: number;
   readonly counterSize?: boolean;
+  readonly proposerPause?: boolean;
   readonly json?: string;
 };
 
@@ -37,6 +39,7 @@ const options = wakefulCommand('npm run bench:peers --')
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
   .option('--counter-size', 'instead, measure a counter after 100,000 clients and 100 restarts')
+  .option('--proposer-pause', 'instead, measure the pause of a strong key whose proposer is killed')
   .option('--json <file>', 'also write the results there')
   .addHelpText('after', `\nCases:\n${CASES.map((c) => `  ${c.name}: ${c.guarantee}`).join('\n')}`)
   .parse()
@@ -48,8 +51,16 @@ const measureCounter = async (): Promise<void> => {
   if (options.json !== undefined) writeJson(options.json, size);
 };
 
+const measurePause = async (): Promise<void> => {
+  const pause = await proposerPause();
+  const { kills, longestMs, failed } = pause;
+  console.log(`${kills} kills: the longest put took ${longestMs.toFixed(0)} ms, ${failed} failed`);
+  if (options.json !== undefined) writeJson(options.json, pause);
+};
+
 const main = async (): Promise<void> => {
   if (options.counterSize === true) return measureCounter();
+  if (options.proposerPause === true) return measurePause();
   const { only, rounds, seconds, warm, keys, valueBytes, json } = options;
   const wanted = only === undefined ? CASES : casesNamed(only);
   for (const advice of new Set(wanted.map(({ system }) => system.missing()))) {
