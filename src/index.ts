@@ -50,6 +50,7 @@ import { openRedis, redisAddressOf } from './server/redis.ts';
 import type { RedisListener } from './server/redis.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
+import { withHomeSite } from './server/strong-prefixes.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
@@ -106,6 +107,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
   try {
     storage = openStorage(options.dataDir);
     const { id, founders } = claimDataDirectory(storage, claim);
+    const strong = founders && withHomeSite(claim.strong, options.strongSite, founders);
     const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>
       incidents.add('logLinesDropped'),
     );
@@ -173,7 +175,8 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
           ? undefined
           : accessBy(() => credentials.tokens(), { clock: systemClock, digest: nodeDigest }),
       prefixDefaults,
-      founding: founders && { clusterName, n, partitions, founders, siteN: options.siteN },
+      founding: founders && { clusterName, n, partitions, founders, siteN: options.siteN, strong },
+      isRestored: options.restored === true,
       failed: (reason, end) => {
         // With `onFailure` the process goes on, and has the files open until it calls `stop`.
         if (options.onFailure === undefined) unlock();

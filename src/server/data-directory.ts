@@ -2,7 +2,7 @@
 import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { systemRandom } from '../adapters/system-random.ts';
 import { hexOf, nodeId } from '../core/base/ids.ts';
-import type { NodeId } from '../core/base/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 import { foldHistory } from '../core/ring/history-fold.ts';
 import { parseFounders } from '../core/ring/members.ts';
 import type { Founder, History } from '../core/ring/members.ts';
@@ -11,6 +11,7 @@ import type { NodeOptions } from './node-options.ts';
 import { formatFault, loadBook, loadIdentity } from '../node/storage/book-store.ts';
 import type { Storage } from '../ports/storage.ts';
 import { readStored } from './storage.ts';
+import { checkStrongIn, parseStrongPrefixes } from './strong-prefixes.ts';
 
 /** What a node is told about itself. */
 export type Claim = {
@@ -22,6 +23,7 @@ export type Claim = {
   readonly site: string | undefined;
   /** The sites that --site-n names. */
   readonly sitesWithN: readonly string[];
+  readonly strong: readonly Key[];
   /** Of a node that founds a cluster alone. */
   readonly zone: string;
   readonly weight: number;
@@ -35,7 +37,16 @@ export type Claim = {
 export const claimOf = (
   options: Pick<
     NodeOptions,
-    'dataDir' | 'id' | 'bootstrap' | 'seeds' | 'site' | 'siteN' | 'zone' | 'weight' | 'clusterName'
+    | 'dataDir'
+    | 'id'
+    | 'bootstrap'
+    | 'seeds'
+    | 'site'
+    | 'siteN'
+    | 'zone'
+    | 'weight'
+    | 'clusterName'
+    | 'strong'
   >,
 ): Claim => {
   const id = options.id === undefined ? undefined : nodeId(options.id);
@@ -62,7 +73,8 @@ export const claimOf = (
     );
   }
   const sitesWithN = Object.keys(siteN);
-  return { dataDir, id, founders, seeds, site, sitesWithN, zone, weight, clusterName };
+  const strong = parseStrongPrefixes(options.strong ?? []);
+  return { dataDir, id, founders, seeds, site, sitesWithN, zone, weight, clusterName, strong };
 };
 
 /** Refuses two slips that would found sites which nobody meant, and which cannot be renamed. */
@@ -96,7 +108,18 @@ const isListed = (founders: readonly Founder[] | undefined, id: NodeId): boolean
  */
 export const claimDataDirectory = (
   storage: Storage,
-  { dataDir, id: wanted, founders, seeds, site, sitesWithN, zone, weight, clusterName }: Claim,
+  {
+    dataDir,
+    id: wanted,
+    founders,
+    seeds,
+    site,
+    sitesWithN,
+    zone,
+    weight,
+    clusterName,
+    strong,
+  }: Claim,
 ): { readonly id: NodeId; readonly founders: readonly Founder[] | undefined } => {
   const earlier = readStored(dataDir, () => loadIdentity(storage));
   const id = wanted ?? nodeId(earlier?.id ?? randomId());
@@ -117,6 +140,7 @@ export const claimDataDirectory = (
       `${found}: a node keeps its site, so leave --site out or start a new node`,
     );
   }
+  checkStrongIn(history, strong);
   // All nodes may be started with the same list: those not on it join later.
   if (history.length > 0 || !isListed(founders, id)) return { id, founders: undefined };
   if (founders === undefined && seeds.length > 0) return { id, founders };

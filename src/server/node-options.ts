@@ -56,6 +56,15 @@ export type NodeOptions = {
   readonly siteN?: Readonly<Record<string, number>> | undefined;
   /** Partitions of the ring, a power of two, fixed when the cluster is founded (default 256). */
   readonly partitions?: number | undefined;
+  /**
+   * The prefixes whose keys are linearizable (src/docs/strong.md) when the cluster is founded, the
+   * same on each founder. A member does not start with one that is not strong in its cluster.
+   */
+  readonly strong?: readonly string[] | undefined;
+  /** The home site of `strong`; required if the founders are in several sites. */
+  readonly strongSite?: string | undefined;
+  /** `dataDir` was put back to an earlier state, as by a volume snapshot. For one start only. */
+  readonly restored?: boolean | undefined;
   /** Default: `info`. */
   readonly logLevel?: LogLevel | 'silent' | undefined;
   /** Where log lines go; default: stderr. */
@@ -115,6 +124,9 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   n: 'any',
   siteN: 'any',
   partitions: 'any',
+  strong: 'texts',
+  strongSite: 'text',
+  restored: 'any',
   logLevel: LOG_LEVELS,
   logTo: 'any',
   logKeys: OPTIONS.logKeys.choices,

@@ -26,6 +26,9 @@ const SETTING_OF = {
   siteN: 'siteN',
   partitions: 'partitions',
   weight: 'weight',
+  strong: 'strong',
+  strongSite: 'strongSite',
+  restored: 'restored',
 } as const satisfies Partial<Record<keyof NodeOptions, string>>;
 
 /** `given` with each value in its one spelling. Throws RangeError that names the option. */

@@ -61,7 +61,8 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       writer.map(
         Number(reply.node !== undefined) +
           Number(reply.degraded === true) +
-          Number(reply.content !== undefined),
+          Number(reply.content !== undefined) +
+          Number(reply.version !== undefined),
       );
       if (reply.node !== undefined) {
         writer.ascii('node');
@@ -75,7 +76,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
         writer.ascii('content');
         writer.item(encodeCbor(itemOfContent(reply.content)));
       }
-      return;
+      return writeVersion(writer, reply.version);
     case 'applied':
       writer.array(6);
       writer.uint(OPS.applied);
@@ -85,8 +86,8 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
         for (const node of nodes) writer.ascii(node);
       }
       writer.bytes(reply.context);
-      writer.map(0);
-      return;
+      writer.map(Number(reply.version !== undefined));
+      return writeVersion(writer, reply.version);
     case 'rows':
       return writeRows(writer, id, reply);
     case 'changes':
@@ -102,6 +103,12 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
     default:
       writer.item(encodeCbor(fieldsOf(id, reply)));
   }
+};
+
+const writeVersion = (writer: CborWriter, version: number | undefined): void => {
+  if (version === undefined) return;
+  writer.ascii('version');
+  writer.uint(version);
 };
 
 const fieldsOf = (
@@ -137,7 +144,11 @@ const fieldsOf = (
       const members = nodes.map((node) => [node.id, node.address, node.health]);
       const owners = ownersAsBytes(reply.owners, n);
       const prefixes = reply.prefixes.map((prefix) => bytesOfKey(prefix));
-      const options = { ...(reply.r === undefined ? {} : { r: reply.r }), prefixes };
+      const options = {
+        ...(reply.r === undefined ? {} : { r: reply.r }),
+        prefixes,
+        ...(reply.strong && { strong: reply.strong.map((prefix) => bytesOfKey(prefix)) }),
+      };
       return [OPS['ring-is'], id, ringVersion, partitions, n, members, owners, options];
     }
     case 'replica-is': {
@@ -239,9 +250,26 @@ const ringOf = (fields: Fields): RingReply => {
   const ringVersion = uintAt(fields, 2, 'the ring version');
   const options = optionsAt(fields, 7);
   const r = uintOf(options['r']);
-  const prefixes = bytesListAt([options['prefixes'] ?? []], 0, 'the prefixes').map(checkedKey);
-  const ring = { ringVersion, partitions, n, nodes, owners, prefixes };
+  const [prefixes, strong] = [prefixesOf(options['prefixes']), prefixesOf(options['strong'])];
+  const ring = {
+    ringVersion,
+    partitions,
+    n,
+    nodes,
+    owners,
+    prefixes,
+    ...(strong.length > 0 && { strong }),
+  };
   return { type: 'ring-is', ...ring, ...(r === undefined ? {} : { r }) };
+};
+
+const prefixesOf = (item: unknown): RingReply['prefixes'] =>
+  bytesListAt([item ?? []], 0, 'the prefixes').map(checkedKey);
+
+/** The version of a strong key, in the options of VALUE or APPLIED. */
+const versionIn = (fields: Fields): { readonly version: number } | undefined => {
+  const version = uintOf(optionsAt(fields, 5)['version']);
+  return version === undefined ? undefined : { version };
 };
 
 const partOf = (fields: Fields): PartReply => {
@@ -290,11 +318,18 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
         ...(isNodeId(node) ? { node } : {}),
         ...(degraded === true ? { degraded } : {}),
         ...contentIn(content),
+        ...versionIn(fields),
       };
     }
     case OPS.applied: {
       const context = bytesAt(fields, 4, 'the context');
-      return { type: 'applied', acks: nodesAt(fields, 2), durable: nodesAt(fields, 3), context };
+      return {
+        type: 'applied',
+        acks: nodesAt(fields, 2),
+        durable: nodesAt(fields, 3),
+        context,
+        ...versionIn(fields),
+      };
     }
     case OPS['status-is']:
       return { type: 'status-is', status: mapAt(fields, 2, 'the status') };

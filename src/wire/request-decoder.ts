@@ -222,7 +222,17 @@ const operateOf = (fields: Fields, limits: RequestLimits): OperateRequest => {
     dw: quorumIn(options, 'dw'),
     scope: scopeIn(options),
     timeoutMs: timeoutOf(options, limits),
+    ...operationIdIn(options),
   };
+};
+
+const operationIdIn = ({
+  id,
+}: Options): Pick<OperateRequest, 'putId' | 'writtenAt' | 'attempt'> => {
+  if (id === undefined) return {};
+  if (!Array.isArray(id)) throw badArgument('the option id', '[put id, time, attempt]', id);
+  const writtenAt = uintAt(id, 1, 'the time of writing');
+  return { putId: putIdAt(id, 0), writtenAt, attempt: attemptAt(id, 2) };
 };
 
 /** The third field, a list of 1 to 128 items; an error names the invalid item. */

@@ -74,6 +74,8 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'operate': {
       setOptions(options, request);
       if (request.stopsAtError) options['stopsAtError'] = true;
+      const { putId, writtenAt = 0, attempt = 1 } = request;
+      if (putId !== undefined) options['id'] = [bytesOfHex(putId), BigInt(writtenAt), attempt];
       const commands = request.commands.map(({ name, args }) => [name, ...args]);
       return encodeCbor([OPS.operate, id, itemOfKey(request.key), commands, options]);
     }

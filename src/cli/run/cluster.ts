@@ -8,6 +8,7 @@ import type { Status } from '../../index.ts';
 import { LOG_LEVELS } from '../../node/config/options.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn, oneOf } from '../shared/flag-values.ts';
+import { collect } from '../shared/settings.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
 import { siteOfEachNode } from './site-sizes.ts';
@@ -19,6 +20,8 @@ type ClusterFlags = {
   /** The site of each node. */
   readonly sites?: readonly string[];
   readonly siteDelay?: number;
+  readonly strong?: readonly string[];
+  readonly strongSite?: string;
   readonly data: string;
   readonly port: number;
   readonly json?: boolean;
@@ -43,6 +46,8 @@ export const addClusterCommand = (program: Command): void => {
         .conflicts('nodes'),
     )
     .option('--site-delay <duration>', 'delay between sites, one way', durationIn('ms'))
+    .option('--strong <prefixes>', 'key prefixes that are linearizable: lock:,user:', collect)
+    .option('--strong-site <site>', 'their home site (default: the first of --sites)')
     .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
@@ -78,6 +83,8 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     founders: flags.nodes,
     sites,
     siteDelayMs: Math.round(siteDelay),
+    strong: flags.strong ?? [],
+    strongSite: flags.strongSite ?? (flags.strong && sites[0]),
     data: flags.data,
     port: flags.port,
     logLevel: flags.logLevel,

@@ -21,6 +21,9 @@ export type LocalClusterOptions = {
   readonly sites: readonly string[];
   /** One way, between nodes of different sites. */
   readonly siteDelayMs: number;
+  /** The strong prefixes of a new cluster, and their home site. */
+  readonly strong: readonly string[];
+  readonly strongSite: string | undefined;
   readonly data: string;
   /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher, Redis ports 200. */
   readonly port: number;
@@ -145,6 +148,9 @@ export class LocalCluster {
     const ids = this.#seats.slice(0, founders).map((each) => each.id);
     const listed = ids.map((each, i) => (sites.length === 0 ? each : `${sites[i]}/${each}`));
     if (ids.includes(id)) args.push('--bootstrap', listed.join(','));
+    const { strong, strongSite } = this.#options;
+    for (const prefixes of strong) args.push('--strong', prefixes);
+    if (strongSite !== undefined) args.push('--strong-site', strongSite);
     if (siteDelayMs > 0) args.push('--links-site-delay-ms', String(siteDelayMs));
     for (const each of this.#seats) if (each !== seat) args.push('--seed', each.url);
     if (faults === 'allowed') args.push('--allow-faults');

@@ -81,6 +81,9 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     n: numbers['n'],
     siteN: parseSiteN(texts['siteN']),
     partitions: numbers['partitions'],
+    strong: lists['strong'],
+    strongSite: texts['strongSite'],
+    restored: values.get('restored') === true,
     hosts: lists['hosts']!.length === 0 ? undefined : lists['hosts'],
   };
 };

@@ -71,7 +71,8 @@ const jsonOf = (path: string): unknown => {
   }
 };
 
-const collect = (value: string, earlier: readonly string[] | undefined): readonly string[] => [
-  ...(earlier ?? []),
-  ...value.split(','),
-];
+/** Reads a flag that takes a list with commas, and may be given more than once. */
+export const collect = (
+  value: string,
+  earlier: readonly string[] | undefined,
+): readonly string[] => [...(earlier ?? []), ...value.split(',')];

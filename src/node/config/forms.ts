@@ -38,6 +38,14 @@ const PLACE_OR_OFF: Form = {
   },
 };
 
+const SITE: Form = {
+  expected: `the name of a site (${SITE_NAME_SHAPE})`,
+  read: (raw) => {
+    const name = typeof raw === 'string' ? raw.trim() : raw;
+    return isSiteName(name) ? name : undefined;
+  },
+};
+
 /** By the name of the setting. */
 export const FORMS: Readonly<Record<string, Form>> = {
   listen: { expected: 'host:port with a port up to 65535', read: place },
@@ -54,13 +62,8 @@ export const FORMS: Readonly<Record<string, Form>> = {
     expected: 'a list of [site/]id[@zone][*weight]',
     read: (raw) => parseList(raw)?.join(',') || undefined,
   },
-  site: {
-    expected: `the name of a site (${SITE_NAME_SHAPE})`,
-    read: (raw) => {
-      const name = typeof raw === 'string' ? raw.trim() : raw;
-      return isSiteName(name) ? name : undefined;
-    },
-  },
+  site: SITE,
+  strongSite: SITE,
   siteN: {
     expected: 'a list such as eu=3,us=2, with each site once and N from 1 to 16',
     read: (raw) => {

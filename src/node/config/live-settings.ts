@@ -38,6 +38,8 @@ export const OF_THE_CLUSTER: Readonly<Record<string, string>> = {
   partitions: AT_FOUNDING,
   cluster: AT_FOUNDING,
   bootstrap: AT_FOUNDING,
+  strong: 'is changed by coterie strong add',
+  strongSite: AT_FOUNDING,
 };
 
 export class LiveSettings {

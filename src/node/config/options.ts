@@ -84,6 +84,15 @@ export const OPTIONS = {
     1,
     65_536,
   ),
+  strong: list(
+    'Key prefixes of a new cluster whose keys are linearizable: lock:,user:. Give each first node the same list. Add others later with `coterie strong add`.',
+  ),
+  strongSite: text(
+    'Home site of the strong prefixes of a new cluster. Required if the cluster has several sites.',
+  ),
+  restored: flag(
+    'The data directory was put back to an earlier state, as by a volume snapshot. The node then trusts none of it until it has caught up. For one start only.',
+  ),
   cluster: text('Name of the cluster. It tells apart clusters that have the same bootstrap list.'),
   'tls.cert': path('TLS certificate (PEM) for the listen address. Requires tls.key.'),
   'tls.key': path('Private key (PEM) of tls.cert.'),
