@@ -246,7 +246,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
 
 /** A client in this process has no other node to ask, so once this one stops it need not retry. */
 const handlerOf = (node: Node): Node['handler'] => ({
-  welcome: () => node.handler.welcome(),
+  ...node.handler,
   handle: (request, reply) =>
     node.handler.handle(request, (answer) => {
       const isLast = node.state === 'draining' || node.state === 'stopped';

@@ -40,6 +40,7 @@ const directTransport = (handler: ClientHandler): Transport => {
       return { cancel: () => void underWay.delete(ended) };
     },
     problem: () => undefined,
+    isStrong: (key) => handler.isStrong?.(key) === true,
     close: () => {
       state = 'closed';
       const left = [...underWay];

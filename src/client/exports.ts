@@ -11,6 +11,7 @@ export type {
   HandleOptions,
   KeyInput,
   KeyPart,
+  LeaseOptions,
   Merge,
   OperateOptions,
   OperationOptions,
@@ -31,6 +32,7 @@ export type { CounterFace, MapFace, MapState, SetFace } from './datatypes/causal
 export type { ClientEvent } from './transport/events.ts';
 export type { CounterHandle, MapHandle, SetHandle } from './api/handles.ts';
 export type { CommandInput, Operated, Result } from './api/operate.ts';
+export type { Lease } from './api/lease.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';

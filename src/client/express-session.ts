@@ -12,12 +12,7 @@
 import { CoterieError } from '../core/base/errors.ts';
 import type { Client } from './api/client.ts';
 import { json } from './datatypes/codecs.ts';
-import {
-  CLOCK_SKEW_MS_MAX,
-  ORDERED_WRITES,
-  READ_NEWEST,
-  lastWriteMs,
-} from './api/ordered-writes.ts';
+import { CLOCK_SKEW_MS_MAX, orderedWritesOf, READ_NEWEST, lastWriteMs } from './ordered-writes.ts';
 
 /** The part of express-session used here. */
 export type SessionModule<S extends object = object> = { readonly Store: abstract new () => S };
@@ -84,7 +79,7 @@ const storeOn = ({
       const copy = JSON.parse(JSON.stringify(session)) as SessionData;
       const valueAt = (savedAtMs: number) => codec.encode({ savedAtMs, session: copy });
       const write = { type: 'put', valueAt, ttlMs: this.#lifeMs(session) } as const;
-      settled(this.#client[ORDERED_WRITES].write(this.#prefix + sid, write), done);
+      settled(orderedWritesOf(this.#client).write(this.#prefix + sid, write), done);
     }
 
     /** Extends the stored session after a request that changed nothing. */
@@ -93,7 +88,7 @@ const storeOn = ({
     }
 
     destroy(sid: string, done?: (error?: unknown) => void): void {
-      settled(this.#client[ORDERED_WRITES].write(this.#prefix + sid, { type: 'delete' }), done);
+      settled(orderedWritesOf(this.#client).write(this.#prefix + sid, { type: 'delete' }), done);
     }
 
     #lifeMs({ cookie }: SessionData): number {

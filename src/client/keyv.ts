@@ -11,7 +11,7 @@ import { textIn } from '../core/base/bytes.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { Client } from './api/client.ts';
 import { KeyvKeys } from './keyv-keys.ts';
-import { ORDERED_WRITES, READ_NEWEST } from './api/ordered-writes.ts';
+import { orderedWritesOf, READ_NEWEST } from './ordered-writes.ts';
 
 export type KeyvCoterieOptions = {
   /**
@@ -99,7 +99,7 @@ export class KeyvCoterie {
   async set(key: string, value: string, ttl?: number): Promise<void> {
     const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.ceil(ttl));
     const write = { type: 'put', valueAt: () => value, ttlMs } as const;
-    await this.#client[ORDERED_WRITES].write(this.#keys.stored(key), write);
+    await orderedWritesOf(this.#client).write(this.#keys.stored(key), write);
   }
 
   /** Returns whether there was something to delete. */
@@ -153,7 +153,7 @@ export class KeyvCoterie {
   }
 
   #delete(storedKey: string): Promise<boolean> {
-    return this.#client[ORDERED_WRITES].write(storedKey, { type: 'delete-if-found' });
+    return orderedWritesOf(this.#client).write(storedKey, { type: 'delete-if-found' });
   }
 
   async *#batches(prefix: string): AsyncGenerator<string[], void, void> {

@@ -1,4 +1,5 @@
 /** Wires what clients talk to: the handler of their requests, metering around it, and the port. */
+import type { Key } from '../core/base/ids.ts';
 import { causeOf } from '../ports/watch.ts';
 import type { AdminRequest, ClientHandler, HandledReply } from '../wire/client-messages.ts';
 import type { NodeParts } from './node-parts.ts';
@@ -51,5 +52,6 @@ export const composeClients = (parts: NodeParts, components: Components): Client
   });
   const turnedAway = meters.turnedAway.bind(meters);
   const port = new ClientPort({ clock, config, handler, trace, admit, turnedAway });
-  return { handler, port };
+  const isStrong = (key: Key): boolean => components.strongKeys.shardOf(key) !== undefined;
+  return { handler: { ...handler, isStrong }, port };
 };

@@ -109,6 +109,8 @@ export type PutRequest = Omit<PutCommand, 'mode' | 'expiresAt'> & {
   readonly type: 'put';
   readonly mode?: PutCommand['mode'] | undefined;
   readonly expiresAt?: number | 'never' | undefined;
+  /** A strong key takes this in place of `expiresAt`, so that the client's clock does not count. */
+  readonly ttlMs?: number | undefined;
   readonly traceparent?: string | undefined;
 };
 export type StatusRequest = { readonly type: 'status' };
@@ -217,6 +219,8 @@ export type WelcomeReply = {
   readonly site?: string;
   /** Only together with `site`: this node takes no gets and puts now. */
   readonly refusing?: true;
+  /** The strong prefixes; absent if there is none. */
+  readonly strong?: readonly Key[];
   /** The time, ms since the epoch; absent unless most nodes agree on it. */
   readonly nowMs?: number | undefined;
 };
@@ -342,7 +346,7 @@ export type FinalReply =
 export type HandledReply = FinalReply | PartReply;
 export type Push =
   | { readonly type: 'going-away' }
-  | ({ readonly type: 'ring-changed' } & Pick<WelcomeReply, 'ringVersion' | 'addresses'>)
+  | ({ readonly type: 'ring-changed' } & Pick<WelcomeReply, 'ringVersion' | 'addresses' | 'strong'>)
   /** A message of so many bytes follows. A page does not see it until the last of them is there. */
   | { readonly type: 'coming'; readonly bytes: number };
 export type ServerReply = WelcomeReply | HandledReply | { readonly type: 'pong' } | Push;
@@ -350,6 +354,8 @@ export type ServerReply = WelcomeReply | HandledReply | { readonly type: 'pong' 
 /** Serves clients, over a connection or in the same process. */
 export type ClientHandler = {
   welcome(): Omit<WelcomeReply, 'type' | 'version'>;
+  /** For clients in this process, which get no WELCOME. */
+  isStrong?(key: Key): boolean;
   /**
    * Replies once, perhaps within this call; to a request for many with a part for each, then
    * `done`. Nothing stops a request that has begun: who no longer wants the reply ignores it, and

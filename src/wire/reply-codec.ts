@@ -124,6 +124,7 @@ const fieldsOf = (
         ...(nowMs === undefined ? {} : { now: BigInt(nowMs) }),
         ...(site !== undefined && { site }),
         ...(refusing && { refusing }),
+        ...strongOption(reply),
       };
       return [OPS.welcome, id, version, node, cluster, limits, ringVersion, options];
     }
@@ -147,7 +148,7 @@ const fieldsOf = (
       const options = {
         ...(reply.r === undefined ? {} : { r: reply.r }),
         prefixes,
-        ...(reply.strong && { strong: reply.strong.map((prefix) => bytesOfKey(prefix)) }),
+        ...strongOption(reply),
       };
       return [OPS['ring-is'], id, ringVersion, partitions, n, members, owners, options];
     }
@@ -160,7 +161,12 @@ const fieldsOf = (
       return [OPS.operated, id, results.map(itemOfResult), { node, ...(degraded && { degraded }) }];
     }
     case 'ring-changed':
-      return [OPS['ring-changed'], id, reply.ringVersion, { addresses: reply.addresses }];
+      return [
+        OPS['ring-changed'],
+        id,
+        reply.ringVersion,
+        { addresses: reply.addresses, ...strongOption(reply) },
+      ];
     case 'coming':
       return [OPS.coming, id, reply.bytes, {}];
     case 'pong':
@@ -170,6 +176,9 @@ const fieldsOf = (
       return unreachable(reply);
   }
 };
+
+const strongOption = ({ strong }: Pick<RingReply, 'strong'>): object | undefined =>
+  strong && { strong: strong.map((prefix) => bytesOfKey(prefix)) };
 
 /** Leaves out undefined fields: JSON and other languages have no such value. */
 const withoutGaps = (item: unknown): unknown => {
@@ -250,21 +259,18 @@ const ringOf = (fields: Fields): RingReply => {
   const ringVersion = uintAt(fields, 2, 'the ring version');
   const options = optionsAt(fields, 7);
   const r = uintOf(options['r']);
-  const [prefixes, strong] = [prefixesOf(options['prefixes']), prefixesOf(options['strong'])];
-  const ring = {
-    ringVersion,
-    partitions,
-    n,
-    nodes,
-    owners,
-    prefixes,
-    ...(strong.length > 0 && { strong }),
-  };
+  const prefixes = prefixesOf(options['prefixes']);
+  const ring = { ringVersion, partitions, n, nodes, owners, prefixes, ...strongAt(fields, 7) };
   return { type: 'ring-is', ...ring, ...(r === undefined ? {} : { r }) };
 };
 
 const prefixesOf = (item: unknown): RingReply['prefixes'] =>
   bytesListAt([item ?? []], 0, 'the prefixes').map(checkedKey);
+
+const strongAt = (fields: Fields, index: number): Pick<RingReply, 'strong'> => {
+  const strong = prefixesOf(optionsAt(fields, index)['strong']);
+  return strong.length > 0 ? { strong } : {};
+};
 
 /** The version of a strong key, in the options of VALUE or APPLIED. */
 const versionIn = (fields: Fields): { readonly version: number } | undefined => {
@@ -397,10 +403,11 @@ const limitsOf = (map: Readonly<Record<string, unknown>>): Readonly<Record<strin
     ),
   );
 
-/** The ring version, and the nodes' addresses in the options after it. */
+/** The ring version, and the addresses and strong prefixes in the options after it. */
 const whereaboutsAt = (fields: Fields, index: number) => ({
   ringVersion: uintAt(fields, index, 'the ring version'),
   addresses: textsOf(optionsAt(fields, index + 1)['addresses']),
+  ...strongAt(fields, index + 1),
 });
 
 const textsOf = (item: unknown): readonly string[] =>

@@ -324,6 +324,7 @@ const putOf = (fields: Fields, at: number, limits: RequestLimits): PutRequest =>
   if (onlyIf !== undefined) put.onlyIf = onlyIf;
   const expiresAt = expiryIn(options);
   if (expiresAt !== undefined) put.expiresAt = expiresAt;
+  if (options['ttl'] !== undefined) put.ttlMs = uintAt([options['ttl']], 0, 'the option ttl');
   const w = quorumIn(options, 'w');
   if (w !== undefined) put.w = w;
   const dw = quorumIn(options, 'dw');

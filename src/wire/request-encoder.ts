@@ -139,6 +139,7 @@ const writePut = (writer: CborWriter, request: PutRequest): void => {
   if (request.expiresAt !== undefined) {
     options['expires'] = request.expiresAt === 'never' ? 0 : BigInt(request.expiresAt);
   }
+  if (request.ttlMs !== undefined) options['ttl'] = BigInt(request.ttlMs);
   writeKey(writer, request.key);
   if (request.value === 'tombstone') writer.item(encodeCbor(null));
   else writer.bytes(request.value);

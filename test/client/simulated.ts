@@ -6,27 +6,30 @@ import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
 import { clusterOf as worldOf } from '../sim/cluster.ts';
 
-const clusterOf = (nodes: number, prefixDefaults) => {
-  const { world } = worldOf({ seed: 1, nodes, writeLog: HASTY_LOG, prefixDefaults });
+const clusterOf = (nodes: number, prefixDefaults, strong) => {
+  const { world } = worldOf({ seed: 1, nodes, writeLog: HASTY_LOG, prefixDefaults, strong });
   let clients = 0;
   /** A client of the node `at` whose clock is `skewMs` ahead, and the puts that it sends. */
   const connect = (at: number, skewMs = 0, options = {}) => {
     const host = world.hosts[at]!;
     const clock = new LifeClock(world.clock, skewMs);
     const puts: PutRequest[] = [];
+    /** A test may replace `send`, to lose or delay requests and answers. */
+    const link = { send: (request, reply) => world.ask(host, request, reply) };
     const handler: ClientHandler = {
       welcome: (...hello) => host.node!.handler.welcome(...hello),
       handle: (request, reply) => {
         if (request.type === 'put') puts.push(request);
-        world.ask(host, request, reply);
+        link.send(request, reply);
       },
+      isStrong: (key) => host.node?.handler.isStrong(key),
     };
     const client = clientOver(
       handler,
       { clock, random: world.random(`client ${++clients}`) },
       options,
     );
-    return { client, clock, puts };
+    return { client, clock, puts, link };
   };
   const after = (ms: number) => new Promise<void>((done) => world.clock.schedule(done, ms));
   /** Kills all owners of `key` but one, waits until it knows, and returns its index. */
@@ -47,8 +50,9 @@ export const simulated = async (
   story: (cluster: Simulated) => Promise<void>,
   nodes = 3,
   prefixDefaults = [],
+  strong = [],
 ): Promise<void> => {
-  const made = clusterOf(nodes, prefixDefaults);
+  const made = clusterOf(nodes, prefixDefaults, strong);
   const state = { isOver: false };
   const told = story(made).finally(() => (state.isOver = true));
   told.catch(() => undefined);
@@ -58,4 +62,18 @@ export const simulated = async (
     await nextTurn();
   }
   await told;
+};
+
+/** The same with three nodes, and the strong prefix `s:`. */
+export const simulatedStrong = (story: (cluster: Simulated) => Promise<void>): Promise<void> =>
+  simulated(story, 3, [], [{ prefix: 's:', home: 'default' }]);
+
+/** Loses the answer to the next request of `type` that a client sends over `link`. */
+export const loseAnswer = (link, type, code = 'TIMEOUT') => {
+  const { send } = link;
+  link.send = (request, reply) => {
+    if (request.type !== type) return send(request, reply);
+    link.send = send;
+    send(request, () => reply({ type: 'failed', code, message: 'lost', details: {} }));
+  };
 };

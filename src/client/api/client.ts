@@ -34,6 +34,7 @@ import type {
   DeleteRangeOptions,
   GetOptions,
   HandleOptions,
+  LeaseOptions,
   Merge,
   OperateOptions,
   OperationOptions,
@@ -53,7 +54,10 @@ import {
   checkOperateOptions,
   checkOperationOptions,
 } from './option-checks.ts';
-import { ORDERED_WRITES, OrderedWrites } from './ordered-writes.ts';
+import { INTERNALS } from './internals.ts';
+import type { Internals } from './internals.ts';
+import { acquireLease } from './lease.ts';
+import type { Lease } from './lease.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
@@ -82,8 +86,7 @@ export class Client {
   readonly #writer: Writer;
   readonly #updater: Updater;
   readonly #ranges: Ranges;
-  /** For the stores of Keyv and express-session. */
-  readonly [ORDERED_WRITES]: OrderedWrites;
+  readonly [INTERNALS]: Internals;
 
   /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
   constructor(transport: Transport, parts: ClientParts, options: ClientOptions = {}) {
@@ -91,7 +94,7 @@ export class Client {
     this.#executor = new Executor(transport, parts, options);
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
-    this[ORDERED_WRITES] = new OrderedWrites(this.#executor, this.#reader, this.#writer);
+    this[INTERNALS] = { executor: this.#executor, reader: this.#reader, writer: this.#writer };
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
   }
@@ -166,6 +169,9 @@ export class Client {
    * gets all siblings and merges them itself. What others write meanwhile stays as a sibling.
    * `change` runs again only if nothing was written. With the library's mergers, except
    * `lastWriteWins`, it goes through while the key's owners are down, and then says `degraded`.
+   *
+   * On a strong key it starts over if another wrote first. Each try then has the client's default
+   * deadline; only a `timeoutMs` given here limits all of them together.
    */
   update<State, Face, Made>(
     key: KeyInput,
@@ -195,8 +201,19 @@ export class Client {
   }
 
   /**
-   * Adds `by` to the counter at `key`, and resolves to the new total: a bigint if `by` is one. Like
-   * every change of a typed key it is not retried once its outcome is unknown, so it never counts twice.
+   * Waits for the lock `key`, which must be strong, and renews it until it is released. No two
+   * holders overlap while the nodes' clocks differ by less than a quarter of `ttlMs`.
+   *
+   *   await using lease = await db.lease('lock:report', { ttlMs: 10_000 });
+   *   await writeReport({ signal: lease.signal, fence: lease.token });
+   */
+  async lease(key: KeyInput, options: LeaseOptions): Promise<Lease> {
+    return acquireLease(this[INTERNALS], keyOf(key), options);
+  }
+
+  /**
+   * Adds `by` to the counter at `key`, and resolves to the new total: a bigint if `by` is one. It
+   * never counts twice: once its outcome is unknown, it is retried only if the key is strong.
    */
   async increment<By extends number | bigint = number>(
     key: KeyInput,

@@ -6,6 +6,7 @@
  *     └────────────────────── close('now') ───────────────────────────────────────▲
  */
 import { CoterieError } from '../../core/base/errors.ts';
+import type { Key } from '../../core/base/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import { checkedTimeoutMs } from '../../wire/fields.ts';
@@ -15,6 +16,7 @@ import { runOperation } from '../transport/operation.ts';
 import type { Answered, OperationPlan } from '../transport/operation.ts';
 import { checkOperationOptions } from './option-checks.ts';
 import type { ClientOptions, OperationOptions } from './options.ts';
+import { Stamps } from './stamps.ts';
 import { RetryBudget } from '../transport/restraint.ts';
 import type { Transport } from '../transport/transport.ts';
 
@@ -38,16 +40,21 @@ export type RunMore = Pick<OperationPlan, 'part' | 'earlier' | 'tries' | 'isUnre
 const TIMEOUT_MS = 5000;
 /** About 3 s with doubling, jittered pauses: longer than it takes to notice a failed node. */
 const RETRIES_MAX = 10;
+/** Under a second: enough to ask other nodes, in case the first is the one that is cut off. */
+const STRONG_RETRIES_MAX = 4;
 const DRAIN_MS = 2000;
 
 export class Executor {
   readonly clock: Clock;
   readonly random: Random;
   readonly events: Events;
+  /** Dates the writes. */
+  readonly stamps: Stamps;
   readonly #transport: Transport;
   readonly #timeoutMs: number;
   readonly #retriesMax: number;
   readonly #quorumRetriesMax: number;
+  readonly #strongRetriesMax: number;
   readonly #drainMs: number;
   readonly #scope: ClientOptions['scope'];
   readonly #budget: RetryBudget;
@@ -63,14 +70,28 @@ export class Executor {
     this.clock = parts.clock;
     this.random = parts.random;
     this.events = parts.events ?? new Events();
+    this.stamps = new Stamps(parts.clock);
+    this.events.on((event) => {
+      if (event.type === 'connected') this.stamps.heard(event.nowMs);
+    });
     this.#transport = transport;
     this.#timeoutMs = checkedTimeoutMs(options.timeoutMs ?? TIMEOUT_MS);
     this.#retriesMax = options.retriesMax ?? RETRIES_MAX;
     this.#quorumRetriesMax = options.quorumRetriesMax ?? this.#retriesMax;
+    this.#strongRetriesMax = options.quorumRetriesMax ?? options.retriesMax ?? STRONG_RETRIES_MAX;
     this.#drainMs = options.drainMs ?? DRAIN_MS;
     this.#scope = options.scope;
     this.#budget = new RetryBudget(parts.clock.monotonicMs());
     this.#heed = parts.heed;
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** By what the nodes have told so far: false for every key until one has answered. */
+  isStrong(key: Key): boolean {
+    return this.#transport.isStrong?.(key) === true;
   }
 
   /** Checks and copies the options of an operation that begins now. */
@@ -122,6 +143,7 @@ export class Executor {
       deadlineMs,
       retriesMax: more.tries === 'one' ? 0 : this.#retriesMax,
       quorumRetriesMax: more.tries === 'one' ? 0 : this.#quorumRetriesMax,
+      strongRetriesMax: this.#strongRetriesMax,
       signal,
       ...more,
     };

@@ -1,10 +1,12 @@
-/** Sends operations on typed keys. No node would recognise a repeat, so a write is sent only once. */
+/** Sends operations on typed keys. Only a strong key recognises a repeat: others get a write once. */
 import { CoterieError } from '../../core/base/errors.ts';
+import { hexOf, putId } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { OperateRequest } from '../../wire/client-messages.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { commandsOf } from '../../wire/operation-codec.ts';
-import type { Executor } from './executor.ts';
+import type { BuildRequest, Executor } from './executor.ts';
 import { bytesOf } from './inputs.ts';
 import type { ValueInput } from './inputs.ts';
 import type { OperateOptions } from './options.ts';
@@ -37,7 +39,17 @@ export const operate = async (
     const { r, w, dw, scope } = timed;
     const request = { type: 'operate', key, commands, stopsAtError, r, w, dw, scope } as const;
     const more = { key, isUnrepeatable: !isRead };
-    return executor.run((timeoutMs) => ({ timeoutMs, ...request }), timed, more);
+    let id: Pick<OperateRequest, 'putId' | 'writtenAt'> | undefined;
+    const build: BuildRequest = (timeoutMs, attempt) => {
+      if (!isRead && executor.isStrong(key)) {
+        id ??= {
+          putId: putId(hexOf(executor.random.bytes(8))),
+          writtenAt: executor.stamps.nowMs(),
+        };
+      }
+      return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
+    };
+    return executor.run(build, timed, more);
   });
   const { results, node, degraded } = expected(reply, 'operated');
   return { results, node, degraded };

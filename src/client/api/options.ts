@@ -47,9 +47,9 @@ export type PutOptions = OperationOptions &
     readonly writtenAtMs?: number | undefined;
     /** Lifetime of the value once sent, ms; `Infinity`: for ever, whatever the key's prefix says. */
     readonly ttlMs?: number | undefined;
-    /** Refuse (CONDITION_NOT_MET) if there is a value. No lock: two may succeed, as siblings. */
+    /** Refuse (CONDITION_NOT_MET) if there is a value. Two may succeed, unless the key is strong. */
     readonly ifAbsent?: boolean | undefined;
-    /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. No lock either. */
+    /** Refuse (CONDITION_NOT_MET) if there is something `context` has not seen. Likewise. */
     readonly ifContext?: boolean | undefined;
   };
 export type WriteOptions = PutOptions & {
@@ -105,6 +105,14 @@ export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /** Each change starts `ttlMs` anew. */
   readonly renew?: boolean | undefined;
 };
+export type LeaseOptions = {
+  /** How long the lock outlasts a holder that has stopped renewing it, 100 ms to a day. */
+  readonly ttlMs: number;
+  /** How long to wait while another holds it, ms; 0 tries once. Default: for ever. */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the wait. It has no effect on a lease that is held. */
+  readonly signal?: AbortSignal | undefined;
+};
 /** Merges two or more siblings, in no particular order, into one value. */
 export type Merge = (siblings: readonly Uint8Array[]) => ValueInput;
 /** Makes the next value. */
@@ -120,6 +128,8 @@ export type Applied = {
   readonly context: Uint8Array;
   /** Present if an `update` read from fewer than R owners: it removed only what it could see. */
   readonly degraded?: true;
+  /** Only of a strong key: its version with this write. */
+  readonly version?: number;
 };
 
 export type ClientOptions = {
@@ -135,7 +145,7 @@ export type ClientOptions = {
   readonly retriesMax?: number | undefined;
   /**
    * The same for a quorum refused because too few nodes can be reached; default `retriesMax`. Use 0
-   * or 1 where a person waits for the answer.
+   * or 1 where a person waits for the answer. Without either, a strong key gets 4.
    */
   readonly quorumRetriesMax?: number | undefined;
   /**

@@ -18,7 +18,7 @@ import { runMany } from './many.ts';
 import { checkOneSite, checkOperationOptions } from './option-checks.ts';
 import type { DeleteRangeOptions, RangeOptions } from './options.ts';
 import type { Reader } from './reader.ts';
-import { expected } from './requests.ts';
+import { expected, isConflict } from './requests.ts';
 import { Values } from './values.ts';
 import type { Writer } from './writer.ts';
 
@@ -101,7 +101,8 @@ export class Ranges {
         const plan = planOfPuts(puts, this.#writer, timed);
         for await (const { error } of runMany(plan, this.#executor, timed)) {
           if (error === undefined) deleted += 1;
-          else errors.push(error);
+          // A strong row that was written meanwhile stays, as a sibling would.
+          else if (!isConflict(error)) errors.push(error);
         }
         if (errors.length > 0) throw errors.find(isUnknown) ?? errors[0]!;
       }

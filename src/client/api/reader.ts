@@ -55,10 +55,12 @@ export class Reader {
   }
 
   /** Whether a read may be returned; if so, the session remembers it. */
-  notice(key: Key, { context, values, content }: Values): 'fresh' | 'stale' {
+  notice(key: Key, { context, values, content, version }: Values): 'fresh' | 'stale' {
     const nowMs = this.#executor.clock.monotonicMs();
     const shown = content === undefined ? values.length : 1;
-    if (this.#session?.isStale(key, context, shown, nowMs) === true) return 'stale';
+    // A get of a strong key is never behind.
+    if (version === undefined && this.#session?.isStale(key, context, shown, nowMs) === true)
+      return 'stale';
     this.#session?.saw(key, context, shown, nowMs);
     return 'fresh';
   }

@@ -38,6 +38,13 @@ export const expected = <T extends Answered['type']>(
   throw new CoterieError('INTERNAL', `the node answered with ${reply.type}`);
 };
 
+/** Whether a write was refused, and is nowhere, since the key is not as its writer had read it. */
+export const isConflict = (error: unknown): boolean => {
+  // Not `instanceof`: an adapter may have a client from the bundle for pages.
+  const { code, outcome } = (error ?? {}) as Partial<CoterieError>;
+  return code === 'CONDITION_NOT_MET' && outcome === 'refused';
+};
+
 /** Undefined leaves it to the defaults of the key's prefix. */
 export const modeOf = (lastWriteWins: boolean | undefined): GetRequest['mode'] =>
   lastWriteWins === undefined ? undefined : lastWriteWins ? 'last-write-wins' : 'causal';
@@ -53,7 +60,7 @@ export const timesOf = ({ writtenAtMs, ttlMs }: PutOptions, nowMs: number) => {
     return { writtenAt, expiresAt: ttlMs && ('never' as const) };
   }
   if (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX) {
-    return { writtenAt, expiresAt: nowMs + ttlMs };
+    return { writtenAt, expiresAt: nowMs + ttlMs, ttlMs };
   }
   throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
 };

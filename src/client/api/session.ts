@@ -12,6 +12,7 @@ import type { Key, PutId } from '../../core/base/ids.ts';
 import { BLIND, RECORD_LIMITS, joinContexts } from '../../core/record/record.ts';
 import type { CausalContext } from '../../core/record/record.ts';
 import { hasSeen, oldestSeen } from '../../core/record/seen-puts.ts';
+import { versionIn } from '../../core/strong/register.ts';
 import type { PutRequest } from '../../wire/client-messages.ts';
 import { unbundled } from '../transport/context-bundle.ts';
 import { Newest } from '../datatypes/newest.ts';
@@ -22,6 +23,8 @@ type Sight = {
   /** No later than the newest of them, on the clock of the dots. */
   readonly time: number;
   readonly shows: 'values' | 'nothing';
+  /** Of a strong key, all of whose states have one put id; otherwise 0. */
+  readonly version: number;
   readonly atMs: number;
 };
 
@@ -38,7 +41,7 @@ export class Session {
     const time = vector.reduce((latest, dot) => Math.max(latest, dot.time), 0);
     const puts = shown.filter((put) => !hasSeen(seen, put));
     const shows = values > 0 ? 'values' : 'nothing';
-    this.#sights.set(key, { puts, time, shows, atMs: nowMs });
+    this.#sights.set(key, { puts, time, shows, version: versionIn({ vector }), atMs: nowMs });
   }
 
   /** Records an applied write of this client, with the `context` that the node answered. */
@@ -47,14 +50,20 @@ export class Session {
     context: Uint8Array,
     nowMs: number,
   ): void {
-    const { shown, seen } = causalOf(context);
+    const { vector, shown, seen } = causalOf(context);
     const before = this.#sightOf(key, nowMs);
     const beside = (before?.puts ?? []).filter(
       (put) => !hasSeen(seen, put) && !shown.includes(put),
     );
     const showed = beside.length > 0 && before?.shows === 'values';
     const shows = value !== 'tombstone' || showed ? 'values' : 'nothing';
-    this.#sights.set(key, { puts: [...beside, ...shown], time: writtenAt, shows, atMs: nowMs });
+    this.#sights.set(key, {
+      puts: [...beside, ...shown],
+      time: writtenAt,
+      shows,
+      version: versionIn({ vector }),
+      atMs: nowMs,
+    });
   }
 
   /** Whether an answer lacks something this client has seen or written. */
@@ -62,7 +71,8 @@ export class Session {
     const sight = this.#sightOf(key, nowMs);
     // No value then and none now is no step back, even if the tombstone has been reaped.
     if (sight === undefined || (sight.shows === 'nothing' && values === 0)) return false;
-    const { shown, seen } = causalOf(context);
+    const { vector, shown, seen } = causalOf(context);
+    if (versionIn({ vector }) < sight.version) return true;
     const forgets = seen.count >= RECORD_LIMITS.seenPutsMax && oldestSeen(seen) > sight.time;
     return sight.puts.some((put) => !shown.includes(put) && !hasSeen(seen, put) && !forgets);
   }

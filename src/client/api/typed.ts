@@ -20,6 +20,8 @@ export type TypedValues<T> = {
   readonly context: Uint8Array;
   /** Present if fewer than R owners answered. */
   readonly degraded?: true;
+  /** Only of a strong key. It grows with each change, also after a delete. */
+  readonly version?: number;
 };
 
 /** A row of a group, with its siblings decoded. */
@@ -73,7 +75,12 @@ export class TypedClient<T> {
   }
 
   #typed(read: Values): TypedValues<T> {
-    const typed = { values: read.decoded(this.#codec), context: read.context };
+    const { context, version } = read;
+    const typed = {
+      values: read.decoded(this.#codec),
+      context,
+      ...(version !== undefined && { version }),
+    };
     return read.degraded ? { ...typed, degraded: true } : typed;
   }
 
@@ -95,8 +102,13 @@ export class TypedClient<T> {
     change: (siblings: readonly T[]) => T | Promise<T>,
     options: UpdateOptions = {},
   ): Promise<Applied> {
-    const made = async (siblings: readonly Uint8Array[]): Promise<Uint8Array> =>
-      this.#codec.encode(await change(siblings.map((each) => this.#codec.decode(each))));
+    const encode = (value: T): Uint8Array => this.#codec.encode(value);
+    const made = (siblings: readonly Uint8Array[]): Uint8Array | Promise<Uint8Array> => {
+      const next = change(siblings.map((each) => this.#codec.decode(each)));
+      // Only an update whose change is async gives up its turn meanwhile.
+      const isAsync = typeof (next as Partial<Promise<T>> | undefined)?.then === 'function';
+      return isAsync ? Promise.resolve(next).then(encode) : encode(next as T);
+    };
     return this.#client.update(key, made, options);
   }
 }

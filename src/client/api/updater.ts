@@ -8,6 +8,9 @@
  *
  * Those of one key take turns, a few at a time: each of many at once would leave a sibling, and each
  * would have to merge those of all others.
+ *
+ * The write of a strong key is a compare-and-set. Its updates go one at a time, and one that loses
+ * against another client starts over, however often.
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf } from '../../core/base/ids.ts';
@@ -22,6 +25,7 @@ import type { Applied, Merge, UpdateOptions } from './options.ts';
 import { ownWriters } from '../datatypes/own-writers.ts';
 import { pause } from './pause.ts';
 import type { Reader } from './reader.ts';
+import { isConflict } from './requests.ts';
 import type { Writer } from './writer.ts';
 
 export type Update = {
@@ -39,6 +43,8 @@ type Turn = Pick<Update, 'key' | 'options'>;
 const AT_ONCE = 8;
 /** Only a refused write starts another round. */
 const ROUNDS_MAX = 10;
+/** Longer pauses than those of this round would let newer updates of a strong key always go first. */
+const STRONG_BACKOFF_ROUND = 4;
 
 /** The updates of one key: how many are under way, and what lets the others begin. */
 type Line = { underWay: number; readonly waiting: Set<() => void> };
@@ -63,7 +69,9 @@ export class Updater {
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
     return this.#inTurn(turn, async () => {
-      const { context } = await this.#reader.readFirst(key, { ...options, typed: true });
+      const read = await this.#reader.readFirst(key, { ...options, typed: true });
+      // A strong key is deleted whatever it holds by then.
+      const context = read.version === undefined || options.ifContext ? read.context : undefined;
       return this.#writer.write(key, 'tombstone', { ...options, context });
     });
   }
@@ -74,9 +82,19 @@ export class Updater {
     const { clock, random } = this.#executor;
     for (let round = 1; ; round++) {
       await this.#enter(turn);
+      // Contention alone does not use up the default deadline: each try gets all of it.
+      if (this.#executor.isStrong(key) && options.timeoutMs === undefined) {
+        Object.assign(options, { deadlineMs: this.#executor.timed({}).deadlineMs });
+      }
       try {
         return await once();
       } catch (error) {
+        if (this.#executor.isStrong(key) && isConflict(error))
+          round = Math.min(round, STRONG_BACKOFF_ROUND);
+        // Without a majority, those that wait must not fail one after the other.
+        if (error instanceof CoterieError && error.details['strong']) {
+          for (const begin of this.#lineOf(key).waiting) begin();
+        }
         if (round >= ROUNDS_MAX || !mayHelp(error, options)) throw error;
       } finally {
         this.#leave(key);
@@ -91,7 +109,8 @@ export class Updater {
     // To merge siblings is to keep them, also where the key's prefix says that the last write wins.
     const all = { ...options, lastWriteWins: options.lastWriteWins ?? (merge && false) };
     const downTo = mayDegrade(update) ? 'no-owner' : undefined;
-    const { values, context, degraded } = await this.#reader.readFirst(key, all, downTo);
+    const { values, context, degraded, version } = await this.#reader.readFirst(key, all, downTo);
+    if (version !== undefined) all.lastWriteWins = false;
     const taken = new Map<string, number>();
     let value: Uint8Array | undefined;
     try {
@@ -150,7 +169,7 @@ export class Updater {
   /** Waits for a turn. One that comes too late is taken as well: then no time is left to read. */
   async #enter(turn: Turn): Promise<void> {
     const { underWay, waiting } = this.#lineOf(turn.key);
-    if (underWay >= AT_ONCE) await this.#untilLate(turn, waiting);
+    if (underWay >= this.#atOnce(turn.key)) await this.#untilLate(turn, waiting);
     this.#lineOf(turn.key).underWay += 1;
   }
 
@@ -158,8 +177,12 @@ export class Updater {
     const line = this.#lineOf(key);
     line.underWay -= 1;
     const [next] = line.waiting;
-    if (next !== undefined && line.underWay < AT_ONCE) next();
+    if (next !== undefined && line.underWay < this.#atOnce(key)) next();
     else if (line.underWay === 0) this.#lines.delete(key);
+  }
+
+  #atOnce(key: Key): number {
+    return this.#executor.isStrong(key) ? 1 : AT_ONCE;
   }
 
   #lineOf(key: Key): Line {

@@ -26,12 +26,15 @@ export class Values {
   readonly node: string | undefined;
   /** Fewer than R owners answered, so this may lack writes that were applied earlier. */
   readonly degraded: boolean;
+  /** Only of a strong key. It grows with each change, also after a delete. */
+  declare readonly version?: number;
 
-  constructor({ state, values, content, context, node, degraded }: ValueReply) {
+  constructor({ state, values, content, context, node, degraded, version }: ValueReply) {
     this.state = state;
     this.values = values;
     if (content !== undefined) this.content = content;
     this.context = context;
+    if (version !== undefined) this.version = version;
     this.node = node;
     this.degraded = degraded === true;
   }

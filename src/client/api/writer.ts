@@ -10,7 +10,7 @@ import type { Applied, PutOptions, WriteOptions } from './options.ts';
 import { expected, modeOf, timesOf } from './requests.ts';
 import type { NewPut } from './requests.ts';
 import type { Session } from './session.ts';
-import { Stamps } from './stamps.ts';
+import type { Stamps } from './stamps.ts';
 
 export class Writer {
   readonly #executor: Executor;
@@ -22,10 +22,7 @@ export class Writer {
   constructor(executor: Executor, session: Session | undefined) {
     this.#executor = executor;
     this.#session = session;
-    this.#stamps = new Stamps(executor.clock);
-    executor.events.on((event) => {
-      if (event.type === 'connected') this.#stamps.heard(event.nowMs);
-    });
+    this.#stamps = executor.stamps;
   }
 
   nowMs(): number {
@@ -83,6 +80,8 @@ export class Writer {
     for (const [each, options] of this.#untimed) {
       const { atMs, rank } = this.#stamps.next(each.key);
       Object.assign(each, timesOf(options, atMs));
+      // A strong key needs the true time to recognise a repeat (S5), and orders no write by it.
+      if (this.#executor.isStrong(each.key)) Object.assign(each, { writtenAt: atMs });
       if (rank === 0) continue;
       const ranked = rank.toString(16).padStart(4, '0') + each.putId.slice(4);
       Object.assign(each, { putId: ranked });
@@ -105,8 +104,14 @@ export class Writer {
 
   /** The result of a put. The session remembers it, so that later reads include it. */
   applied(put: NewPut, reply: Answered): Applied {
-    const { acks, durable, context } = expected(reply, 'applied');
+    const { acks, durable, context, version } = expected(reply, 'applied');
     this.#session?.wrote(put, context, this.#executor.clock.monotonicMs());
-    return { outcome: 'applied', acks, durable, context };
+    return {
+      outcome: 'applied',
+      acks,
+      durable,
+      context,
+      ...(version !== undefined && { version }),
+    };
   }
 }

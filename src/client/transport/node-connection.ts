@@ -57,8 +57,8 @@ export type ConnectionParts = ConnectionOptions & {
   /** The node that must answer, if any one will not do. */
   readonly node?: string | undefined;
   readonly ready: (welcome: WelcomeReply) => void;
-  /** Gets the nodes' new addresses. */
-  readonly moved?: (addresses: readonly string[]) => void;
+  /** Gets the nodes' new addresses, and the strong prefixes. */
+  readonly moved?: (addresses: readonly string[], strong: WelcomeReply['strong']) => void;
   /** The node may still answer what it has, but takes no more. */
   readonly leaving: () => void;
   /** Called once, last but for the `lost` answers; `code` is the socket's, if it closed. */
@@ -227,7 +227,7 @@ export class NodeConnection {
         const { type, ringVersion, addresses } = reply;
         // It may be in a cluster now, and only a new WELCOME tells in which.
         if (this.#isJoining) return this.leave();
-        this.#parts.moved?.(addresses);
+        this.#parts.moved?.(addresses, reply.strong);
         return this.#parts.events?.emit({ type, ringVersion });
       }
       case 'pong':

@@ -11,6 +11,7 @@
  * A retry repeats the put id and the time of writing, so it never makes a sibling (A7). After one
  * try of unknown outcome the operation ends applied or unknown, never refused. While a try is still
  * open, the failure of another ends nothing. What has no put id is retried only after a refusal.
+ * Only a strong key can refuse all tries at once, and then says `agreed` (S5).
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorDetails } from '../../core/base/errors.ts';
@@ -40,9 +41,11 @@ export type OperationPlan = {
   readonly retriesMax: number;
   /** The same for a quorum refused because too few nodes can be reached. */
   readonly quorumRetriesMax: number;
+  /** The same for a strong key that has no majority; default: `quorumRetriesMax`. */
+  readonly strongRetriesMax?: number;
   /** Never retry after a try that was sent has ended, even by a broken connection. */
   readonly tries?: 'one';
-  /** No node would recognise a repeat: never retry after a try of unknown outcome. */
+  /** Never retry after a try of unknown outcome, unless it had a put id. */
   readonly isUnrepeatable?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** How a try before this operation failed. */
@@ -134,6 +137,8 @@ class Operation {
   #failures = 0;
   /** Whether a retry was taken from the budget. */
   #budgeted = false;
+  /** Whether the last try had a put id. */
+  #hasId = false;
   #last: CoterieError | undefined;
   /** The newest failure after which the write may have happened. */
   #unknown: CoterieError | undefined;
@@ -202,7 +207,8 @@ class Operation {
     const isFirst = this.#unknown === undefined && !this.#isAwaited;
     one.isSent = true;
     const request = this.#plan.build(Math.max(1, timeoutMs), isFirst ? 1 : Math.max(2, this.#sent));
-    if (FOR_ANY_NODE.includes(request.type)) this.#awaitSilence();
+    this.#hasId = 'putId' in request;
+    if (this.#hasId || FOR_ANY_NODE.includes(request.type)) this.#awaitSilence();
     return request;
   }
 
@@ -240,6 +246,7 @@ class Operation {
       return this.#resolve(ending.reply);
     }
     const error = errorOf(one, ending);
+    if (error?.details['agreed'] === true) return this.#fail(error);
     if (error !== undefined) this.#last = error;
     if (error?.outcome === 'unknown') this.#unknown = error;
     if (this.#isAwaited) {
@@ -251,7 +258,8 @@ class Operation {
       return;
     }
     this.#endTries('unwanted');
-    if (this.#plan.isUnrepeatable && this.#unknown) return this.#fail(this.#unknown);
+    if (this.#plan.isUnrepeatable && !this.#hasId && this.#unknown)
+      return this.#fail(this.#unknown);
     if (ending.type === 'full') return this.#crowded(ending.waiting);
     if (ending.type === 'replied') return this.#failed(error!);
     if (error !== undefined && this.#plan.tries === 'one') return this.#fail(error);
@@ -265,11 +273,16 @@ class Operation {
     // A newer node may use codes unknown here, so its own `retryable` goes first.
     const { retryable = error.retryable, retryAfterMs } = details;
     const refusedQuorum = code === 'QUORUM_NOT_MET' && error.outcome === 'refused';
-    const { retriesMax, quorumRetriesMax } = this.#plan;
+    const { retriesMax, quorumRetriesMax, strongRetriesMax = quorumRetriesMax } = this.#plan;
+    const most = !refusedQuorum
+      ? retriesMax
+      : details['strong']
+        ? strongRetriesMax
+        : quorumRetriesMax;
     // A node that says when to come back is asked until the deadline, however often.
     const isAskedBack = typeof retryAfterMs === 'number' && retriesMax > 0;
     if (!isAskedBack) this.#failures += 1;
-    if (retryable !== true || this.#failures > (refusedQuorum ? quorumRetriesMax : retriesMax)) {
+    if (retryable !== true || this.#failures > most) {
       return this.#fail(this.#withEarlier(error));
     }
     this.#parts.events.emit({ type: 'retrying', attempt: this.#sent, code });
@@ -290,6 +303,7 @@ class Operation {
         return this.#try();
       }
       this.#parts.events.emit({ type: 'retry-held-back', attempt: this.#sent });
+      if (this.#last?.details['strong'] && !this.#unknown) return this.#fail(this.#last);
       this.#rest(0, retry, Infinity);
     }, pauseMs);
   }

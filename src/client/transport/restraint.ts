@@ -41,9 +41,12 @@ export class Breakers<Name> {
    * Counts a failure of a node, which is at `address`. Once the breaker has tripped, each failure
    * doubles the pause. Failures during a pause come from earlier requests and say nothing new.
    */
-  failed(node: Name, address: string): void {
+  failed(node: Name, address: string, tripsAtOnce = false): void {
     if (this.isOpen(node)) return;
-    const failures = (this.#breakers.get(node)?.failures ?? 0) + 1;
+    const failures = Math.max(
+      (this.#breakers.get(node)?.failures ?? 0) + 1,
+      tripsAtOnce ? TRIPS_AT : 0,
+    );
     const forMs =
       failures < TRIPS_AT ? 0 : Math.min(OPEN_MS_MAX, OPEN_MS * 2 ** (failures - TRIPS_AT));
     const openUntilMs = forMs === 0 ? -Infinity : this.#clock.monotonicMs() + forMs;

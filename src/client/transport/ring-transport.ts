@@ -2,8 +2,9 @@
  * A transport that knows the owners of a key (paper § 6.4). It keeps the ring and connections to
  * the nodes, and sends puts to the owner that answered the last read of the key, or to any other.
  * Gets go to an owner, which coordinates them; or this transport coordinates them itself and reads
- * from R owners, with a budgeted hedge. An operation on a typed key goes to the first owner in reach,
- * which applies it. Everything else goes through one node, over the socket transport.
+ * from R owners, with a budgeted hedge. An operation on a typed key and a put of a strong key go to
+ * the first owner in reach, which applies them. Everything else goes through one node, over the
+ * socket transport.
  *
  * In a large cluster it connects to an owner when a key needs one, and closes what it does not use.
  *
@@ -124,7 +125,7 @@ export class RingTransport implements Transport {
     // The request may have to wait there, so it is not built yet: it counts as sent once it is.
     const buildHere = (): HandledRequest => {
       const request = build();
-      if (request.type === 'operate') this.#connectToFirstOwner(request.key);
+      if (this.#isForFirstOwner(request)) this.#connectToFirstOwner(key!);
       return request;
     };
     if (owners.length === 0) return this.#servers.request(buildHere, ended, part, key, silent);
@@ -138,6 +139,10 @@ export class RingTransport implements Transport {
 
   problem(): string | undefined {
     return this.#servers.problem();
+  }
+
+  isStrong(key: Key): boolean {
+    return this.#servers.isStrong(key);
   }
 
   close(): void {
@@ -195,8 +200,11 @@ export class RingTransport implements Transport {
   ): Call {
     const { key, type } = request;
     // Puts go where the key was last read; reads of a key spread over its owners.
-    const best =
-      type === 'put' ? this.#fastest.get(key) : type === 'operate' ? owners[0] : undefined;
+    const best = this.#isForFirstOwner(request)
+      ? owners[0]
+      : type === 'put'
+        ? this.#fastest.get(key)
+        : undefined;
     const chosen = best !== undefined && owners.includes(best) ? best : this.#rotated(owners)[0]!;
     const { address } = this.#peers.get(chosen)!;
     const open = this.#opened(ended);
@@ -219,6 +227,10 @@ export class RingTransport implements Transport {
       },
       asked: () => [chosen],
     };
+  }
+
+  #isForFirstOwner(request: HandledRequest): boolean {
+    return request.type === 'operate' || (request.type === 'put' && this.isStrong(request.key));
   }
 
   #opened(ended: Open['ended']): Open {
@@ -247,7 +259,9 @@ export class RingTransport implements Transport {
         peer.meanMs += (tookMs - peer.meanMs) / 8;
         const verdict = verdictOn(answer.reply);
         if (verdict === 'served') this.#breakers.served(node);
-        if (verdict === 'failed') this.#breakers.failed(node, peer.address);
+        // A strong request without a majority has few retries, so the next goes to another node.
+        else if (answer.reply.type === 'failed')
+          this.#breakers.failed(node, peer.address, verdict === 'degraded');
       }
       answered(answer);
     });

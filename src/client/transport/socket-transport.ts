@@ -83,6 +83,8 @@ export class SocketTransport implements Transport {
   #last: string | undefined;
   /** The address that welcomed last. */
   #home: string | undefined;
+  /** The strong prefixes, as a node told them last. */
+  #strong: WelcomeReply['strong'];
   #failures = 0;
   /** Dials in a row that led to no other node than the current one. */
   #vainMoves = 0;
@@ -150,6 +152,10 @@ export class SocketTransport implements Transport {
 
   problem(): string | undefined {
     return this.#problem;
+  }
+
+  isStrong(key: Key): boolean {
+    return this.#strong?.some((prefix) => key.startsWith(prefix)) === true;
   }
 
   close(): void {
@@ -303,6 +309,7 @@ export class SocketTransport implements Transport {
         this.#releaseSpeculative();
         before?.leave();
         this.#vainMoves = 0;
+        this.#strong = welcome.strong;
         this.#home = address;
         for (const slower of this.#dialled) slower.close();
         this.#failures = 0;
@@ -313,7 +320,10 @@ export class SocketTransport implements Transport {
         this.#options.events?.emit({ type: 'connected', address, node, ...inSite, nowMs });
         this.#sendWaiting();
       },
-      moved: (addresses) => this.#sites.learn(greeting, addresses),
+      moved: (addresses, strong) => {
+        this.#strong = strong;
+        this.#sites.learn(greeting, addresses);
+      },
       leaving: () => {
         if (this.#current !== connection) return;
         this.#current = undefined;
@@ -391,10 +401,12 @@ type Verdict = 'served' | 'degraded' | 'failed';
 
 /**
  * Whether an answer shows that the node serves. QUORUM_NOT_MET does not, nor does a degraded
- * answer: the node may be the one that is cut off. A quorum that only other sites lack does.
+ * answer: the node may be the one that is cut off. A quorum that only other sites lack does. A
+ * node without a majority for a strong key counts as degraded, since it still serves other keys.
  */
 export const verdictOn = (reply: FinalReply): Verdict => {
   if ('degraded' in reply && reply.degraded === true) return 'degraded';
   if (reply.type !== 'failed' || 'sites' in reply.details) return 'served';
+  if ('strong' in reply.details) return 'degraded';
   return /^(INTERNAL|TIMEOUT|QUORUM_NOT_MET)$/.test(reply.code) ? 'failed' : 'served';
 };

@@ -35,5 +35,7 @@ export type Transport = {
   ): Call;
   /** Why nothing can be sent, in words; undefined if requests only wait for their turn. */
   problem(): string | undefined;
+  /** By what the nodes have told so far: false for every key until one has answered. */
+  isStrong?(key: Key): boolean;
   close(): void;
 };

@@ -78,7 +78,7 @@ export type ClientHandlerParts = {
 
 export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
   welcome: () => {
-    const { ringVersion } = parts.ring();
+    const { ringVersion, strong } = parts.ring();
     const refusal = stateRefusal(parts.state()) ?? parts.siteRefusal();
     return {
       node: parts.self,
@@ -93,6 +93,7 @@ export const clientHandler = (parts: ClientHandlerParts): ClientHandler => ({
         watchesMax: parts.config.watches.perConnectionMax,
       },
       ringVersion,
+      ...(strong && { strong }),
       ...parts.siteWelcome(refusal !== undefined),
       nowMs: parts.clocks.agreedMs(),
     };

@@ -112,8 +112,8 @@ export class ClientPort {
   }
 
   announceRing(ringVersion: number): void {
-    const { addresses } = this.#parts.handler.welcome();
-    this.#push({ type: 'ring-changed', ringVersion, addresses });
+    const { addresses, strong } = this.#parts.handler.welcome();
+    this.#push({ type: 'ring-changed', ringVersion, addresses, ...(strong && { strong }) });
   }
 
   /** Closes connections whose token is no longer valid, also idle ones, and ends forbidden watches. */

@@ -82,8 +82,10 @@ export class StrongClients {
     answer: (reply: AppliedReply | FailedReply) => void,
   ): void {
     const { clock, clocks, config, prefixDefaults, replica, requests } = this.#dependencies;
-    const { key, putId: id, writtenAt: issuedAt, attempt, timeoutMs } = asked;
-    const put = resolved(asked, { ...defaultsOf(prefixDefaults, key), w: 1, dw: 1 }, 1);
+    const { key, putId: id, writtenAt: issuedAt, attempt, timeoutMs, ttlMs } = asked;
+    const dated =
+      ttlMs === undefined ? asked : { ...asked, expiresAt: Math.ceil(clocks.nowMs()) + ttlMs };
+    const put = resolved(dated, { ...defaultsOf(prefixDefaults, key), w: 1, dw: 1 }, 1);
     const seen = this.#seenBy(asked, put);
     if (seen instanceof CoterieError) return answer(failedReply(seen));
     const untimely = timeRefusal(put, clocks, clock.wallMs(), config.replica);
@@ -102,7 +104,7 @@ export class StrongClients {
       (reply) => {
         if (reply.type === 'failed') return answer(reply);
         const { outcome, acks } = reply;
-        if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked.onlyIf));
+        if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked));
         const { version } = outcome;
         const context = replica.sealed(key, contextOfVersion(version, value !== undefined));
         answer({ type: 'applied', acks, durable: acks, context, version });
@@ -174,15 +176,17 @@ const scopeRefusal = ({ scope }: Pick<PutRequest, 'scope'>): FailedReply | undef
     ? failed('BAD_ARGUMENT', "a strong key is written in its home site: leave out scope 'all'")
     : undefined;
 
-/** `agreed`: no try of this write has applied, and none will. */
-const failureOf = (key: Key, outcome: Outcome, onlyIf?: PutRequest['onlyIf']): FailedReply => {
+/** `agreed`: no try of this write has applied, and none will. Only a retry can tell that (S5). */
+const failureOf = (key: Key, outcome: Outcome, put?: PutRequest): FailedReply => {
+  const agreed = (put?.attempt ?? 1) > 1 ? { agreed: true } : {};
   if (outcome.type === 'wrong type') {
     const reply = failedReply(typeRefusal(key, outcome.found).error);
-    return { ...reply, details: { ...reply.details, agreed: true } };
+    return { ...reply, details: { ...reply.details, ...agreed } };
   }
   if (outcome.type === 'condition not met') {
-    const found = onlyIf === 'absent' ? 'has a value already' : 'has changed since it was read';
-    return failed('CONDITION_NOT_MET', `${showKey(key)} ${found}`, { agreed: true });
+    const found =
+      put?.onlyIf === 'absent' ? 'has a value already' : 'has changed since it was read';
+    return failed('CONDITION_NOT_MET', `${showKey(key)} ${found}`, agreed);
   }
   const message = `${showKey(key)} no longer knows whether, or with what result, this write was applied`;
   return failed('RETRY_TOO_OLD', message);

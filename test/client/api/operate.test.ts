@@ -49,6 +49,28 @@ operate('a change is sent again after a refusal, and a read after a lost connect
   assert.equal(askedFor(made, 'operate').length, 4);
 });
 
+operate(
+  'a change of a strong key goes to another node after silence, with the same id',
+  async () => {
+    const made = world();
+    const reading = made.client.get('first');
+    await made.clock.advance(0);
+    const addresses = ['ws://a:1', 'ws://b:1'];
+    made.dialled[0].say(0, { type: 'ring-changed', ringVersion: 2, addresses, strong: ['s:'] });
+    answer(made.dialled[0], value('x'));
+    await reading;
+    const adding = made.client.increment('s:hits');
+    await made.clock.advance(1500);
+    const [first, second] = made.dialled.map(
+      ({ heard }) => heard.find(({ request }) => request.type === 'operate').request,
+    );
+    assert.deepEqual([second.putId, second.writtenAt], [first.putId, first.writtenAt]);
+    assert.deepEqual([first.attempt, second.attempt], [1, 2]);
+    answer(made.dialled[1], operated(1n));
+    assert.equal(await adding, 1);
+  },
+);
+
 /** A client of a, which has been told that b, c and a own every key, in that order. */
 const knowingRing = async (gets) => {
   const md5 = () => new Uint8Array(16);
@@ -81,6 +103,18 @@ operate('operations go to the first owner, also where every node is an owner', a
   void made.client.increment('hits');
   assert.deepEqual(askedFor(made, 'operate'), ['a', 'a', 'b', 'b', 'b']);
 });
+
+operate(
+  'a put of a strong key goes to the first owner, and elsewhere if that has no majority',
+  async () => {
+    const made = await knowingRing('client');
+    made.dialled[0].say(0, { type: 'ring-changed', ringVersion: 1, addresses: [], strong: ['s:'] });
+    void made.client.put('s:k', 'v');
+    answer(lastAsked(made, 'put'), failed('QUORUM_NOT_MET', { outcome: 'refused', strong: true }));
+    await made.clock.advance(100);
+    assert.deepEqual(askedFor(made, 'put'), ['b', 'c']);
+  },
+);
 
 operate('a client that reads the replicas itself leaves a typed key to a node', async () => {
   const made = await knowingRing('client');

@@ -6,18 +6,19 @@
  * The writes of one client to one key take effect in the order of the calls. Those that are called
  * while others are under way wait for them, and then share one read.
  */
-import { peekContext } from '../../core/record/context.ts';
-import type { Key } from '../../core/base/ids.ts';
-import { unbundled } from '../transport/context-bundle.ts';
-import type { Executor, Timed } from './executor.ts';
-import { bytesToSend, keyOf } from './inputs.ts';
-import type { ValueInput } from './inputs.ts';
-import type { Reader } from './reader.ts';
-import type { Values } from './values.ts';
-import type { Writer } from './writer.ts';
-
-/** The property of a client that holds its `OrderedWrites`. It is no part of the public API. */
-export const ORDERED_WRITES: unique symbol = Symbol.for('coterie.orderedWrites');
+import { peekContext } from '../core/record/context.ts';
+import type { Key } from '../core/base/ids.ts';
+import { unbundled } from './transport/context-bundle.ts';
+import type { Client } from './api/client.ts';
+import type { Executor, Timed } from './api/executor.ts';
+import { bytesToSend, keyOf } from './api/inputs.ts';
+import type { ValueInput } from './api/inputs.ts';
+import { INTERNALS } from './api/internals.ts';
+import type { Internals } from './api/internals.ts';
+import type { Reader } from './api/reader.ts';
+import { isConflict } from './api/requests.ts';
+import type { Values } from './api/values.ts';
+import type { Writer } from './api/writer.ts';
 
 /** The options of every read of such a store. A degraded read could undo a logout. */
 export const READ_NEWEST = { lastWriteWins: true, degraded: false } as const;
@@ -40,7 +41,7 @@ export type OrderedWrite =
 type Waiting = {
   readonly write: OrderedWrite;
   readonly timed: Timed;
-  readonly resolve: (found: Promise<boolean>) => void;
+  readonly resolve: (found: boolean | Promise<boolean>) => void;
   readonly reject: (error: unknown) => void;
 };
 
@@ -54,6 +55,15 @@ export const lastWriteMs = ({ context }: Values, nowMs: number): number => {
   return latestMs > nowMs + CLOCK_SKEW_MS_MAX ? 0 : latestMs;
 };
 
+const byClient = new WeakMap<Client, OrderedWrites>();
+
+/** All stores of one client share them. */
+export const orderedWritesOf = (client: Client): OrderedWrites => {
+  const writes = byClient.get(client) ?? new OrderedWrites(client[INTERNALS]);
+  byClient.set(client, writes);
+  return writes;
+};
+
 export class OrderedWrites {
   readonly #executor: Executor;
   readonly #reader: Reader;
@@ -61,7 +71,7 @@ export class OrderedWrites {
   /** The writes that wait, for each key that has writes under way. */
   readonly #queues = new Map<Key, Waiting[]>();
 
-  constructor(executor: Executor, reader: Reader, writer: Writer) {
+  constructor({ executor, reader, writer }: Internals) {
     this.#executor = executor;
     this.#reader = reader;
     this.#writer = writer;
@@ -89,12 +99,33 @@ export class OrderedWrites {
       try {
         const options = { ...batch.at(-1)!.timed, ...READ_NEWEST, typed: true };
         const read = await this.#reader.readFirst(key, options);
-        await this.#writeAfter(read, key, batch);
+        if (read.version === undefined) await this.#writeAfter(read, key, batch);
+        else await this.#writeStrong(read, key, batch);
       } catch (error) {
-        for (const { reject } of batch) reject(error);
+        if (isConflict(error)) queue.unshift(...batch);
+        else for (const { reject } of batch) reject(error);
       }
     }
     this.#queues.delete(key);
+  }
+
+  /**
+   * A strong key takes writes as they arrive, whatever their dates. So only the last is sent, and
+   * all take effect at that moment.
+   */
+  async #writeStrong(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {
+    const { write, timed } = batch.at(-1)!;
+    // Its result depends on the read: of two that delete one value, only one has found it.
+    const context = batch[0]!.write.type === 'delete-if-found' ? read.context : undefined;
+    let isFound = read.state === 'found';
+    if (write.type === 'put') {
+      const value = bytesToSend(write.valueAt(this.#writer.nowMs()));
+      await this.#writer.write(key, value, { ...timed, context, ttlMs: write.ttlMs });
+    } else if (isFound) await this.#writer.write(key, 'tombstone', { ...timed, context });
+    for (const each of batch) {
+      each.resolve(isFound);
+      isFound = each.write.type === 'put';
+    }
   }
 
   async #writeAfter(read: Values, key: Key, batch: readonly Waiting[]): Promise<void> {

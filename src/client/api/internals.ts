@@ -1,0 +1,13 @@
+/** The parts of a client on which leases and the stores of Keyv and express-session are built. */
+import type { Executor } from './executor.ts';
+import type { Reader } from './reader.ts';
+import type { Writer } from './writer.ts';
+
+/** The property of a client that holds them. It is no part of the public API. */
+export const INTERNALS: unique symbol = Symbol.for('coterie.internals');
+
+export type Internals = {
+  readonly executor: Executor;
+  readonly reader: Reader;
+  readonly writer: Writer;
+};

@@ -1,0 +1,159 @@
+/**
+ * A lock on a strong key. The key holds a random name of its holder, and expires by the nodes' clocks.
+ *
+ *   waiting ──the key is absent, and our write wins──▶ held ──release()──▶ released
+ *                                            renewing ◀─┘ └─ another value, or no renewal in time ─▶ lost
+ *
+ * The holder trusts a write for three quarters of `ttlMs` from before it was sent, on its monotonic
+ * clock. The last quarter is the margin for the error of the nodes' clocks.
+ */
+/// <reference lib="esnext.disposable" preserve="true" />
+import { CoterieError } from '../../core/base/errors.ts';
+import { byteString, bytesOfString, hexOf } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { Timer } from '../../ports/clock.ts';
+import { TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
+import { jitteredMs } from '../transport/operation.ts';
+import type { Internals } from './internals.ts';
+import { checkLeaseOptions } from './option-checks.ts';
+import type { LeaseOptions, OperationOptions } from './options.ts';
+import { pause } from './pause.ts';
+import { isConflict } from './requests.ts';
+
+export type Lease = {
+  /** A fencing token: it is greater than that of every earlier holder of this key. */
+  readonly token: number;
+  /** Aborts when the lease may be lost or is released. Its reason is a CoterieError. */
+  readonly signal: AbortSignal;
+  /** Frees the lock. Never rejects: false means that it was lost already, or is left to expire. */
+  release(): Promise<boolean>;
+  [Symbol.asyncDispose](): Promise<void>;
+};
+
+/** The shares of `ttlMs` after which a write is renewed, and no longer trusted. */
+const RENEWED_AFTER = 1 / 4;
+const TRUSTED_FOR = 3 / 4;
+/** A waiter pauses between two looks as a request does after so many failures: up to 200 ms. */
+const WAIT_BACKOFF = 3;
+
+/** An applied write of the holder, and until when it is trusted, on the monotonic clock. */
+type Written = { readonly version: number; readonly untilMs: number };
+
+/** Resolves to undefined, and writes nothing, if the key is not this holder's to write. */
+type Write = (
+  step: 'acquire' | 'renew' | 'release',
+  options: OperationOptions,
+) => Promise<Written | undefined>;
+
+/** Waits for the lock. Rejects with CoterieError. */
+export const acquireLease = async (
+  internals: Internals,
+  key: Key,
+  options: LeaseOptions,
+): Promise<Lease> => {
+  // Null, since the check passes over an option that is undefined.
+  checkLeaseOptions({ ...options, ttlMs: options?.ttlMs ?? null });
+  const { ttlMs, timeoutMs = Infinity, signal } = options;
+  const { clock, random } = internals.executor;
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const write = writeOfNewHolder(internals, key, ttlMs);
+  for (;;) {
+    const written = await write('acquire', { signal });
+    const nowMs = clock.monotonicMs();
+    if (written !== undefined) {
+      if (nowMs < written.untilMs) return hold(internals, write, written, ttlMs);
+      throw new CoterieError('TIMEOUT', 'taking the lease used up its ttlMs');
+    }
+    if (nowMs >= deadlineMs) {
+      throw new CoterieError('TIMEOUT', 'the lease has another holder', {
+        outcome: 'refused',
+        held: true,
+      });
+    }
+    await pause(clock, Math.min(jitteredMs(random, WAIT_BACKOFF), deadlineMs - nowMs), signal);
+  }
+};
+
+/** Each write reads first, since an earlier one of unknown outcome may have changed the version. */
+const writeOfNewHolder = (
+  { executor, reader, writer }: Internals,
+  key: Key,
+  ttlMs: number,
+): Write => {
+  const name = hexOf(executor.random.bytes(16));
+  return (step, options) =>
+    executor.whole({ ...options, scope: 'site' as const }, async (timed) => {
+      for (;;) {
+        const { version, values, context } = await reader.readFirst(key, timed);
+        if (version === undefined) {
+          throw new CoterieError(
+            'BAD_ARGUMENT',
+            'a lease needs a strong key: see `coterie strong add`',
+          );
+        }
+        if (values[0] ? byteString(values[0]) !== name : step !== 'acquire') return undefined;
+        const untilMs = executor.clock.monotonicMs() + ttlMs * TRUSTED_FOR;
+        const value = step === 'release' ? 'tombstone' : bytesOfString(name);
+        try {
+          // Without the signal: a cancelled write could leave the lock taken, and held by nobody.
+          const applied = await writer.write(key, value, {
+            ...timed,
+            signal: undefined,
+            context,
+            ttlMs,
+          });
+          return { version: applied.version!, untilMs };
+        } catch (error) {
+          if (!isConflict(error)) throw error;
+        }
+      }
+    });
+};
+
+/** Renews the lease until it is released or may be lost. */
+const hold = ({ executor }: Internals, write: Write, first: Written, ttlMs: number): Lease => {
+  const { clock, random } = executor;
+  const controller = new AbortController();
+  const { signal } = controller;
+  let expiry: Timer | undefined;
+  let released: Promise<boolean> | undefined;
+  const end = (code: CoterieError['code'], message: string): void => {
+    clock.clearTimeout(expiry!);
+    stopListening();
+    controller.abort(new CoterieError(code, message));
+  };
+  const closed = (): void => end('CANCELLED', 'the client was closed');
+  const stopListening = executor.onClose(closed);
+  const trust = ({ untilMs }: Written): Promise<void> => {
+    const leftMs = untilMs - clock.monotonicMs();
+    if (expiry !== undefined) clock.clearTimeout(expiry);
+    expiry = clock.setTimeout(() => end('TIMEOUT', 'the lease was not renewed in time'), leftMs);
+    return pause(clock, leftMs - ttlMs * (TRUSTED_FOR - RENEWED_AFTER), signal);
+  };
+  const renew = async (): Promise<void> => {
+    // With this deadline a silent node is passed over while there is still time.
+    const timeoutMs = Math.min(Math.ceil(ttlMs / 2), TIMEOUT_MS_MAX);
+    await trust(first);
+    while (!signal.aborted) {
+      try {
+        const written = await write('renew', { timeoutMs, signal });
+        if (written === undefined) end('CONDITION_NOT_MET', 'the lease was lost');
+        else if (!signal.aborted) await trust(written);
+      } catch {
+        await pause(clock, jitteredMs(random, WAIT_BACKOFF), signal);
+      }
+    }
+  };
+  const release = (): Promise<boolean> => {
+    end('CANCELLED', 'the lease was released');
+    return (released ??= write('release', {}).then(Boolean, () => false));
+  };
+  void renew();
+  if (!executor.isOpen) closed();
+  return {
+    token: first.version,
+    signal,
+    release,
+    [Symbol.asyncDispose]: async () => void (await release()),
+  };
+};

@@ -1,0 +1,129 @@
+/** Leases, through real clients of a simulated cluster. */
+import * as assert from 'node:assert/strict';
+import { suite } from '../../suite.ts';
+import { loseAnswer, simulatedStrong } from '../simulated.ts';
+
+const leases = suite('leases');
+const story = (name, tell) => leases(name, () => simulatedStrong(tell));
+
+const KEY = 's:lock';
+const ttlMs = 2000;
+
+story('holders take turns, each with a greater token', async ({ connect, after }) => {
+  const tokens = [];
+  let holders = 0;
+  const work = async (_, i) => {
+    const lease = await connect(i % 3).client.lease(KEY, { ttlMs });
+    tokens.push(lease.token);
+    assert.equal(++holders, 1);
+    await after(i === 0 ? 3 * ttlMs : 20);
+    holders -= 1;
+    assert.equal(lease.signal.aborted, false);
+    await lease[Symbol.asyncDispose]();
+    assert.equal(lease.signal.reason.code, 'CANCELLED');
+    assert.equal(await lease.release(), true);
+  };
+  await Promise.all(Array.from({ length: 9 }, work));
+  assert.ok(
+    tokens.every((token, i) => token > (tokens[i - 1] ?? 0)),
+    String(tokens),
+  );
+});
+
+story(
+  'a holder that is cut off is told first, even if its clock is behind',
+  async ({ world, connect }) => {
+    const { client, link } = connect(0, -1500);
+    const first = await client.lease(KEY, { ttlMs });
+    const { send } = link;
+    link.send = () => undefined;
+    let toldAtMs = Infinity;
+    first.signal.addEventListener('abort', () => (toldAtMs = world.clock.nowMs));
+    const second = await connect(1).client.lease(KEY, { ttlMs });
+    assert.ok(world.clock.nowMs - toldAtMs >= ttlMs / 4);
+    assert.equal(first.signal.reason.code, 'TIMEOUT');
+    assert.ok(second.token > first.token);
+    link.send = send;
+    assert.deepEqual([await first.release(), await second.release()], [false, true]);
+  },
+);
+
+story(
+  'a lease outlasts a renewal of unknown outcome, and the loss of its proposer',
+  async ({ world, connect, after }) => {
+    const [proposer, other] = world.hosts[0].node.ringView
+      .ownersOf(KEY)
+      .map((id) => world.hostOf(id));
+    const { client, link } = connect(world.hosts.indexOf(other));
+    const lease = await client.lease(KEY, { ttlMs: 5000 });
+    loseAnswer(link, 'put', 'RETRY_TOO_OLD');
+    await after(5000);
+    world.crash(proposer);
+    await after(10_000);
+    assert.deepEqual([lease.signal.aborted, await lease.release()], [false, true]);
+  },
+);
+
+story(
+  'the signal aborts if the key is deleted, or the client closes',
+  async ({ connect, after }) => {
+    const { client } = connect(0);
+    const deleted = await client.lease(KEY, { ttlMs });
+    await client.delete(KEY);
+    await after(ttlMs / 2);
+    assert.equal(deleted.signal.reason.code, 'CONDITION_NOT_MET');
+    const held = await client.lease(KEY, { ttlMs });
+    const waiting = assert.rejects(client.lease(KEY, { ttlMs }), { code: 'CANCELLED' });
+    await client.close();
+    assert.equal(held.signal.reason.message, 'the client was closed');
+    await waiting;
+  },
+);
+
+story(
+  'a lease that is granted while its client closes is not handed out as held',
+  async ({ connect }) => {
+    const { client } = connect(0);
+    const [taken] = await Promise.all([client.lease(KEY, { ttlMs }), client.close()]);
+    assert.equal(taken.signal.aborted, true);
+  },
+);
+
+story('a wait ends with its timeoutMs or its signal', async ({ connect, after }) => {
+  const { client } = connect(0);
+  await client.lease(KEY, { ttlMs, timeoutMs: 0 });
+  const held = { code: 'TIMEOUT', details: { outcome: 'refused', held: true } };
+  for (const timeoutMs of [0, 7000])
+    await assert.rejects(client.lease(KEY, { ttlMs, timeoutMs }), held);
+  const controller = new AbortController();
+  void after(500).then(() => controller.abort());
+  await assert.rejects(client.lease(KEY, { ttlMs, signal: controller.signal }), {
+    code: 'CANCELLED',
+    outcome: 'refused',
+  });
+});
+
+story('a grant that comes too late to be trusted is an error', async ({ connect, after }) => {
+  const { client, link } = connect(0);
+  const { send } = link;
+  link.send = (request, reply) => send(request, (answer) => after(400).then(() => reply(answer)));
+  await assert.rejects(client.lease(KEY, { ttlMs: 500 }), /used up its ttlMs/);
+});
+
+story('a plain key and wrong options are refused, with nothing written', async ({ connect }) => {
+  const { client, puts } = connect(0);
+  await assert.rejects(client.lease('plain', { ttlMs }), /needs a strong key/);
+  const wrong = [
+    undefined,
+    {},
+    { ttlMs: 10 },
+    { ttlMs: '5s' },
+    { ttlMs: Infinity },
+    { ttlMs, w: 1 },
+  ];
+  for (const options of wrong)
+    await assert.rejects(client.lease(KEY, options), { code: 'BAD_ARGUMENT' });
+  assert.deepEqual(puts, []);
+});
+
+leases.run();
