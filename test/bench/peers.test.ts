@@ -79,7 +79,7 @@ peers('the ratio compares lone puts', () => {
 
 peers('without the others it says how to get them, and measures coterie', async () => {
   const { code, output, result } = await run(
-    ['coterie put', 'coterie get', 'etcd get', 'Valkey GET', 'INCR'],
+    ['coterie put', 'coterie get', 'etcd get', 'Valkey GET', 'INCR of'],
     {},
   );
   assert.equal(code, 0, output);
