@@ -54,6 +54,7 @@ export const epoch: Form<Epoch> = object({
   acceptors,
   sources: acceptors,
   isRecovery: flag,
+  versionFloor: optional(uint),
 });
 export const shardEpochs: Form<readonly ShardEpoch[]> = list(object({ shard, epoch }));
 export const firstEpochs: Form<FirstEpochs> = object({ ballot, table: list(acceptors) });

@@ -84,6 +84,9 @@ export type AcceptorAnswer = { readonly request: RequestId } & (
 
 export type KeyedRow = { readonly key: Key; readonly row: Row };
 
+/** An acceptor has found too few sources. `silent`: those that may yet answer. */
+export type StalledCopy = { readonly shard: ShardId; readonly silent: readonly NodeId[] };
+
 /** The questions of the rarer procedures. Each may be asked again. */
 export type Call =
   /** For a node's disk, and for what it knows of the membership. */
@@ -102,7 +105,12 @@ export type Call =
   | (ShardEpoch & { readonly type: 'page'; readonly after?: Uint8Array | undefined });
 
 export type CallAnswer =
-  | { readonly type: 'survey'; readonly disk: string; readonly history: Uint8Array }
+  | {
+      readonly type: 'survey';
+      readonly disk: string;
+      readonly history: Uint8Array;
+      readonly stalled: readonly StalledCopy[];
+    }
   | {
       readonly type: 'first';
       readonly promised: Ballot;
@@ -114,6 +122,8 @@ export type CallAnswer =
       readonly type: 'page';
       readonly disk: string;
       readonly epoch: number;
+      /** The last epoch in which this disk has voted, even if it has deleted the rows since. */
+      readonly lastVoted: number;
       readonly floor: Floor;
       readonly rows: readonly KeyedRow[];
       readonly next?: Uint8Array | undefined;
@@ -193,12 +203,17 @@ const call = variants<Call>({
 });
 
 const answer = variants<CallAnswer>({
-  survey: { disk: text, history: bytes },
+  survey: {
+    disk: text,
+    history: bytes,
+    stalled: list(object<StalledCopy>({ shard, silent: list(node) })),
+  },
   first: { promised: ballot, accepted: optional(forms.firstEpochs) },
   search: { progress: finite, hasFound: flag },
   page: {
     disk: text,
     epoch: uint,
+    lastVoted: uint,
     floor,
     rows: list(object<KeyedRow>({ key: shardKey, row: forms.row })),
     next: optional(bytes),

@@ -175,6 +175,8 @@ const LOSSES = {
   },
   'whose row is damaged': () => (disk) => disk.damage('strong', (name) => name.length > 1),
   'whose row is lost': () => (disk) => disk.damage('strong', (name) => name.length > 1, 'lose'),
+  'whose row has a damaged name': () => (disk) =>
+    disk.damage('strong', (name) => name.length > 1, 'flip-key'),
   'whose votes are damaged': () => (disk) => disk.damage('strong', (name) => name.length === 1),
 };
 
@@ -197,6 +199,19 @@ for (const [what, prepare] of Object.entries(LOSSES)) {
     assert.deepEqual(get(at(behind)).texts, ['new']);
   });
 }
+
+stories('a disk that has lost the row of a delete does not bring the value back', () => {
+  const { world, owners, at, put, read, cutOff, restart } = strong();
+  const [holder, loser, behind] = owners;
+  put(0, 'old');
+  cutOff(behind);
+  assert.equal(codeOf(put(at(holder), '', { value: 'tombstone' })), 'applied');
+  world.crash(holder);
+  restart(loser, LOSSES['whose row is lost']());
+  world.network.heal();
+  world.clock.advance(10_000);
+  assert.equal(codeOf(read(at(behind))), 'QUORUM_NOT_MET');
+});
 
 stories('a deleted key is reaped, and its next version is higher all the same', () => {
   const { world, put, rowsAt } = strong({ config: REAPING });

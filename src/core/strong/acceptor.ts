@@ -63,10 +63,14 @@ export const standingOf = (
   return votes?.epoch === asked ? 'voting' : 'copying';
 };
 
-/** The votes with which an acceptor begins an epoch. */
-export const firstVotes = (epoch: number, floor: Floor): Votes => ({
+/**
+ * The votes with which an acceptor begins an epoch. `highest` is the highest stamp that it has copied.
+ * A copied proposal of this epoch counts as accepted, so the promise has to cover it.
+ */
+export const firstVotes = (epoch: number, floor: Floor, highest: Stamp = NO_STAMP): Votes => ({
   epoch,
-  promised: NO_BALLOT,
+  promised:
+    highest.epoch === epoch ? { number: highest.number, proposer: highest.proposer } : NO_BALLOT,
   floor,
 });
 

@@ -18,6 +18,8 @@ export type Epoch = {
   readonly sources: readonly Acceptor[];
   /** An operator has forced it, and `sources` are those that were left (S8). */
   readonly isRecovery: boolean;
+  /** Of a recovery: all new versions are above it. */
+  readonly versionFloor?: number | undefined;
 };
 
 export const shardId = (partition: PartitionId, home: string): ShardId => `${partition} ${home}`;

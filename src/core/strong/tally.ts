@@ -22,8 +22,15 @@ export const isAgreed = (answers: readonly Stamped[], epoch: number): boolean =>
 
 /**
  * Whether sources with rows of these epochs suffice for an acceptor of `epoch`: one that votes in it
- * already, or a majority of the epoch before.
+ * already, or a majority of the epoch before. That majority may include `abstainers`, which were
+ * sealed before they ever voted in it, since all that was agreed there was accepted by the others.
  */
-export const areEnoughSources = (epoch: Epoch, copied: readonly number[]): boolean =>
-  copied.includes(epoch.number) ||
-  copied.filter((each) => each === epoch.number - 1).length >= majorityOf(epoch.sources.length);
+export const areEnoughSources = (
+  epoch: Epoch,
+  copied: readonly number[],
+  abstainers = 0,
+): boolean => {
+  const voters = copied.filter((each) => each === epoch.number - 1).length;
+  const isMajority = voters > 0 && voters + abstainers >= majorityOf(epoch.sources.length);
+  return isMajority || copied.includes(epoch.number);
+};

@@ -20,7 +20,7 @@ export const refuse = (code: ErrorCode, message: string, details?: ErrorDetails)
 
 /** A7: refuses old retries and puts from the future. A single wrong clock must not refuse anything. */
 export const timeRefusal = (
-  { attempt, writtenAt }: PutCommand,
+  { attempt, writtenAt }: Pick<PutCommand, 'attempt' | 'writtenAt'>,
   clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>,
   ownMs: number,
   limits: ReplicaLimits,

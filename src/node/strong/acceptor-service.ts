@@ -102,10 +102,11 @@ export class AcceptorService {
   rowOf(shard: ShardId, key: Key): Row | undefined {
     const { rows, published, trace } = this.#dependencies;
     const row = rows.rowOf(shard, key);
-    const isLost = row === undefined && key !== SUCCESSOR && published.hasOwnValue(key);
+    const votes = rows.votes.get(shard)!;
+    const isLost = row === undefined && key !== SUCCESSOR && published.needsRow(key, votes.floor);
     if (row !== 'damaged' && !isLost) return row;
     trace.log('error', 'strong.damaged', { shard, key });
-    rows.setVotes(shard, afterDamage(rows.votes.get(shard)!));
+    rows.setVotes(shard, afterDamage(votes));
     rows.put(shard, key, DAMAGED_ROW);
     this.unsettle(shard, key);
     return DAMAGED_ROW;

@@ -10,9 +10,11 @@ import { nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import * as forms from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
+import type { StalledCopy } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { ShardCopy, clearShard } from './shard-copy.ts';
+import { ShardCopy } from './shard-copy.ts';
 import type { CopyDependencies } from './shard-copy.ts';
+import { clearShard } from './shard-rows.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
 export type EpochChangesDependencies = CopyDependencies &
@@ -35,6 +37,8 @@ export class EpochChanges {
   readonly #overdue = new Map<ShardId, number>();
   /** Shards that may have rows but no votes, after a crash or a new disk name. */
   #unchecked: Set<ShardId> | undefined;
+  /** The copies whose last attempt found too few sources. */
+  readonly #stalled = new Map<ShardId, StalledCopy & { readonly epoch: number }>();
   #isDue = false;
 
   constructor(dependencies: EpochChangesDependencies, copied: (shard: ShardId) => void) {
@@ -47,6 +51,13 @@ export class EpochChanges {
     const { self, rows } = this.#dependencies;
     const isNamed = ({ acceptors }: Epoch): boolean => acceptors.some(({ node }) => node === self);
     return rows.votes.size === 0 && ![...rows.epochs.values()].some(isNamed);
+  }
+
+  get stalled(): readonly StalledCopy[] {
+    const { shards } = this.#dependencies;
+    return [...this.#stalled.values()].filter(
+      ({ shard, epoch }) => shards.standingIn(shard, epoch) === 'copying',
+    );
   }
 
   /** `node` may have another disk by now. */
@@ -80,7 +91,7 @@ export class EpochChanges {
       if (this.#busy.has(shard) || this.#resting.has(shard)) continue;
       const standing = shards.standingIn(shard);
       if (standing === 'voting') this.#review(shard, epoch);
-      else if (standing === 'copying') this.#copy(shard);
+      else if (standing === 'copying') this.#copy(shard, epoch.number);
       else if (rows.votes.has(shard)) this.#leave(shard, epoch);
       else if (this.#unchecked.delete(shard)) this.#clear(shard);
     }
@@ -105,11 +116,13 @@ export class EpochChanges {
     );
   }
 
-  #copy(shard: ShardId): void {
+  #copy(shard: ShardId, epoch: number): void {
     if (this.#count('copying') >= COPIES_MAX) return;
     this.#busy.set(shard, 'copying');
     this.#overdue.delete(shard);
-    new ShardCopy(this.#dependencies, shard, (isCopied) => {
+    new ShardCopy(this.#dependencies, shard, (isCopied, silent) => {
+      if (silent === undefined) this.#stalled.delete(shard);
+      else this.#stalled.set(shard, { shard, epoch, silent });
       if (isCopied) this.#copied(shard);
       else this.#unchecked?.add(shard);
       this.#end(shard, isCopied);

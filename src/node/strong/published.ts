@@ -4,6 +4,7 @@ import { isDead } from '../../core/record/reap.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
+import type { Floor } from '../../core/strong/acceptor.ts';
 import { STRONG_ACTOR, recordOfState, versionIn } from '../../core/strong/register.ts';
 import type { StrongState } from '../../core/strong/register.ts';
 import type { Round } from '../../wire/peer-messages.ts';
@@ -76,12 +77,12 @@ export class Published {
     return held === undefined ? state.value !== undefined : versionIn(held) < state.version;
   }
 
-  /** Whether this node has itself published a value of `key` that still shows. It had a row then. */
-  hasOwnValue(key: Key): boolean {
+  /** Whether this node has itself published a state of `key` whose row cannot have been reaped. */
+  needsRow(key: Key, floor: Floor): boolean {
     const { store, clocks } = this.#dependencies;
     const { held } = store.open(key);
     if (typeof held === 'string' || held.me?.actor !== STRONG_ACTOR) return false;
-    return !isDead(held.record, clocks.nowMs());
+    return held.me.n > floor.version || !isDead(held.record, clocks.nowMs());
   }
 
   /** Call for each changed record. S1: drops the plain values of a strong key. */

@@ -5,7 +5,6 @@
 import type { Key } from '../../core/base/ids.ts';
 import { compareStamps } from '../../core/strong/ballots.ts';
 import type { Stamp } from '../../core/strong/ballots.ts';
-import { partitionOfShard } from '../../core/strong/epochs.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';
 import { withDropped } from '../../core/strong/recent.ts';
 import { hasExpired } from '../../core/strong/register.ts';
@@ -14,16 +13,14 @@ import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { InShard } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
-import type { RingView } from '../ring/ring-view.ts';
 import type { AcceptorService } from './acceptor-service.ts';
 import type { Calls } from './calls.ts';
 import type { Published } from './published.ts';
 import type { Shards } from './shards.ts';
 import type { StrongRequests } from './strong-requests.ts';
-import type { StoredRow, StrongStore } from './strong-store.ts';
+import type { StrongStore } from './strong-store.ts';
 
 export type SweepDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'send'> & {
-  readonly ring: RingView;
   readonly clocks: Pick<PeerClocks, 'passedMs'>;
   readonly rows: StrongStore;
   readonly shards: Shards;
@@ -69,23 +66,22 @@ export class RowSweep {
       left -= stored.length;
       if (stored.length === 0) this.#ahead.delete(shard);
       else this.#ahead.set(shard, stored.at(-1)!.name);
-      this.#lookAt(shard, stored);
+      if (!shards.giveUpIfMisnamed(shard, stored))
+        this.#lookAt(
+          shard,
+          stored.map(({ key }) => key!),
+        );
     }
   }
 
-  #lookAt(shard: ShardId, stored: readonly StoredRow[]): void {
-    const { self, acceptor, clocks, config, published, rows, shards } = this.#dependencies;
+  #lookAt(shard: ShardId, keys: readonly Key[]): void {
+    const { self, acceptor, clocks, config, published, shards } = this.#dependencies;
     const passedMs = clocks.passedMs();
     // The later acceptors leave it to the first one for a while.
     const rank = shards.inReach(shards.epochOf(shard)!).indexOf(self);
     const longAgoMs = passedMs - config.replica.retryHorizonMs * (1 + rank);
     const deleted: { readonly key: Key; readonly stamp: Stamp }[] = [];
-    for (const each of stored) {
-      const { key } = each;
-      if (key === undefined || (each.row === 'damaged' && !this.#belongs(shard, key))) {
-        rows.remove(shard, each);
-        continue;
-      }
+    for (const key of keys) {
       const row = acceptor.rowOf(shard, key);
       if (row === undefined) continue;
       const { state, recent } = decodeRegister(row.value);
@@ -98,11 +94,6 @@ export class RowSweep {
       }
     }
     if (deleted.length > 0) this.#reap(shard, deleted);
-  }
-
-  #belongs(shard: ShardId, key: Key): boolean {
-    const { ring } = this.#dependencies;
-    return key === SUCCESSOR || ring.placeOf(key).partition === partitionOfShard(shard);
   }
 
   /** S7: only what every acceptor holds. The others are written back, for the next pass. */

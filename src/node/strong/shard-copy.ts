@@ -1,4 +1,4 @@
-/** Copies the rows of a shard for a new epoch, and hands out the pages of such a copy (RULES S6, S8). */
+/** Copies the rows of a shard for a new epoch (RULES S6, S8). */
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import {
   DAMAGED_ROW,
@@ -8,13 +8,15 @@ import {
   withCopied,
 } from '../../core/strong/acceptor.ts';
 import type { Floor, Row } from '../../core/strong/acceptor.ts';
+import { NO_STAMP, compareStamps } from '../../core/strong/ballots.ts';
+import type { Stamp } from '../../core/strong/ballots.ts';
 import { isAmong, partitionOfShard } from '../../core/strong/epochs.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import { EMPTY_REGISTER, publishedIn } from '../../core/strong/register.ts';
 import { areEnoughSources } from '../../core/strong/tally.ts';
 import { encodeRegister, stateIn } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
-import type { Call, CallAnswer, KeyedRow } from '../../wire/strong-messages.ts';
+import type { CallAnswer } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -22,6 +24,7 @@ import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { keyOfRingKey } from '../storage/stored.ts';
 import type { Calls } from './calls.ts';
+import { PAGE_ROWS, clearShard } from './shard-rows.ts';
 import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
 
@@ -40,64 +43,28 @@ type Page = Extract<CallAnswer, { readonly type: 'page' }>;
 /** What one source had: the epoch of its rows, and the keys for which it abstains. */
 type Copied = { readonly epoch: number; readonly doubtful: ReadonlySet<Key> };
 
-const PAGE_ROWS = 1000;
-
-/** The source's side. It first learns the new epoch, and so is durably sealed before it answers. */
-export const servePage = (
-  { rows, shards }: Pick<CopyDependencies, 'rows' | 'shards'>,
-  { shard, epoch, after }: Extract<Call, { readonly type: 'page' }>,
-  answer: (answer: CallAnswer) => void,
-): void => {
-  shards.adopt([{ shard, epoch }]);
-  const [{ disk }, votes] = [rows, rows.votes.get(shard)];
-  rows.whenAllDurable(() => {
-    // Its rows may be on their way out.
-    if (rows.disk !== disk || rows.votes.get(shard)?.epoch !== votes?.epoch) {
-      return answer({ type: 'not now' });
-    }
-    const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS);
-    const found = stored.flatMap(({ key, row }): readonly KeyedRow[] =>
-      key === undefined || key === SUCCESSOR
-        ? []
-        : [{ key, row: row === 'damaged' ? DAMAGED_ROW : row }],
-    );
-    const { epoch: of = 0, floor = NO_FLOOR } = rows.votes.get(shard) ?? {};
-    answer({ type: 'page', disk, epoch: of, floor, rows: found, next: stored.at(-1)?.name });
-  });
-};
-
-/** Deletes all rows of a shard, its votes first. */
-export const clearShard = (
-  { clock, rows, state }: Pick<CopyDependencies, 'clock' | 'rows' | 'state'>,
-  shard: ShardId,
-  done: () => void,
-): void => {
-  rows.setVotes(shard, undefined);
-  const step = (): void =>
-    rows.whenAllDurable(() => {
-      if (state() === 'draining' || state() === 'stopped') return;
-      const stored = rows.page(shard, undefined, PAGE_ROWS);
-      for (const each of stored) rows.remove(shard, each);
-      if (stored.length === 0) done();
-      else clock.setTimeout(step, 0);
-    });
-  step();
-};
+/** `silent`, if there were too few sources: those that may yet answer. */
+type Done = (isCopied: boolean, silent?: readonly NodeId[]) => void;
 
 /** One attempt. Nothing of it counts before its end, so a failed one simply begins again. */
 export class ShardCopy {
   readonly #dependencies: CopyDependencies;
   readonly #shard: ShardId;
   readonly #epoch: Epoch;
-  readonly #done: (isCopied: boolean) => void;
+  readonly #done: Done;
   readonly #copied: Copied[] = [];
-  #floor: Floor = NO_FLOOR;
+  readonly #silent: NodeId[] = [];
+  /** Sources that never voted in the epoch before. */
+  #abstainers = 0;
+  #floor: Floor;
+  #highest: Stamp = NO_STAMP;
 
-  constructor(dependencies: CopyDependencies, shard: ShardId, done: (isCopied: boolean) => void) {
+  constructor(dependencies: CopyDependencies, shard: ShardId, done: Done) {
     this.#dependencies = dependencies;
     this.#shard = shard;
     this.#epoch = dependencies.shards.epochOf(shard)!;
     this.#done = done;
+    this.#floor = { ...NO_FLOOR, version: this.#epoch.versionFloor ?? 0 };
   }
 
   start(): void {
@@ -108,6 +75,7 @@ export class ShardCopy {
     const keepsRows = isSource && own !== undefined && (isRecovery || own === number - 1);
     const named = [...sources, ...(isRecovery ? [] : acceptors)].map(({ node }) => node);
     const others = number === 1 ? [] : [...new Set(named)].filter((node) => node !== self);
+    if (this.#isAbstainer(self, rows.disk, rows.lastVotedIn(this.#shard))) this.#abstainers += 1;
     if (keepsRows) this.#fromNext([self, ...others]);
     else clearShard(this.#dependencies, this.#shard, () => this.#fromNext(others));
   }
@@ -121,22 +89,25 @@ export class ShardCopy {
     if (!this.#isWanted) return this.#done(false);
     const { number, isRecovery } = this.#epoch;
     const isEnough = number === 1 || (!isRecovery && this.#suffice(this.#copied));
-    if (isEnough && (source === undefined || this.#doubtfulKeys().length === 0)) {
+    // A silent source may have the sound row of a doubtful key.
+    const isHeardOut = source === undefined && this.#silent.length === 0;
+    if (isEnough && (isHeardOut || this.#doubtfulKeys().length === 0)) {
       return this.#finish(this.#doubtfulKeys());
     }
     if (source !== undefined) {
       return this.#pull(source, undefined, undefined, new Set(), (isCopied) =>
-        isCopied || !isRecovery ? this.#fromNext(others) : this.#done(false),
+        isCopied || !isRecovery ? this.#fromNext(others) : this.#done(false, this.#silent),
       );
     }
     if (isRecovery) this.#adoptPublished(undefined);
-    else this.#done(false);
+    else this.#done(false, this.#silent);
   }
 
   #suffice(copied: readonly Copied[]): boolean {
     return areEnoughSources(
       this.#epoch,
       copied.map(({ epoch }) => epoch),
+      this.#abstainers,
     );
   }
 
@@ -156,14 +127,20 @@ export class ShardCopy {
     doubtful: Set<Key>,
     then: (isCopied: boolean) => void,
   ): void {
-    const { calls, store } = this.#dependencies;
+    const { calls, ring, store } = this.#dependencies;
     const call = { type: 'page', shard: this.#shard, epoch: this.#epoch, after } as const;
     calls.ask(source, call, (page) => {
       if (!this.#isWanted || store.refusalOf('delete') !== undefined) return this.#done(false);
-      if (page.type !== 'page' || !this.#counts(source, page)) return then(false);
+      if (page.type !== 'page') {
+        if (!ring.isRemoved(source)) this.#silent.push(source);
+        return then(false);
+      }
+      if (this.#isAbstainer(source, page.disk, page.lastVoted)) this.#abstainers += 1;
+      if (!this.#counts(source, page)) return then(false);
       this.#floor = joinFloors(this.#floor, page.floor);
       for (const { key, row } of page.rows) {
         if (row.isDoubtful) doubtful.add(key);
+        if (compareStamps(row.stamp, this.#highest) > 0) this.#highest = row.stamp;
         this.#take(key, row, source);
       }
       const epoch = first ?? page.epoch;
@@ -171,6 +148,10 @@ export class ShardCopy {
       this.#copied.push({ epoch, doubtful });
       then(true);
     });
+  }
+
+  #isAbstainer(node: NodeId, disk: string, lastVoted: number): boolean {
+    return lastVoted < this.#epoch.number - 1 && isAmong(this.#epoch.sources, { node, disk });
   }
 
   #counts(node: NodeId, { disk, epoch }: Page): boolean {
@@ -241,7 +222,7 @@ export class ShardCopy {
     // Each epoch agrees on its own successor.
     if (rows.rowOf(this.#shard, SUCCESSOR) !== undefined)
       rows.put(this.#shard, SUCCESSOR, undefined);
-    rows.setVotes(this.#shard, firstVotes(this.#epoch.number, this.#floor));
+    rows.setVotes(this.#shard, firstVotes(this.#epoch.number, this.#floor, this.#highest));
     this.#done(true);
   }
 }

@@ -6,11 +6,12 @@ import type { Standing } from '../../core/strong/acceptor.ts';
 import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import type { ShardEpoch } from '../../wire/strong-forms.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { StrongMessage } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { StrongStore } from './strong-store.ts';
+import type { StoredRow, StrongStore } from './strong-store.ts';
 
 export type ShardsDependencies = Pick<NodeBasics, 'self' | 'send' | 'trace'> & {
   readonly ring: RingView;
@@ -18,17 +19,19 @@ export type ShardsDependencies = Pick<NodeBasics, 'self' | 'send' | 'trace'> & {
   readonly rows: StrongStore;
 };
 
+/** `adopted`: some shard has a new epoch. `renamed`: this node's disk has a new name. */
+export type ShardListeners = Readonly<Record<'adopted' | 'renamed', () => void>>;
+
 type EpochGossip = Extract<StrongMessage, { readonly type: 'strong.digest' | 'strong.epochs' }>;
 
 export class Shards {
   readonly #dependencies: ShardsDependencies;
-  readonly #adopted: () => void;
+  readonly #listeners: ShardListeners;
   #digest: number | undefined;
 
-  /** `adopted` is called when some shard has a new epoch. */
-  constructor(dependencies: ShardsDependencies, adopted: () => void) {
+  constructor(dependencies: ShardsDependencies, listeners: ShardListeners) {
     this.#dependencies = dependencies;
-    this.#adopted = adopted;
+    this.#listeners = listeners;
   }
 
   epochOf(shard: ShardId): Epoch | undefined {
@@ -67,6 +70,28 @@ export class Shards {
     return site.table[partitionOfShard(shard)] ?? [];
   }
 
+  /** S2: this disk may lack something that it has voted for, and votes again only in new epochs. */
+  giveUpVotes(): void {
+    const { peers, rows } = this.#dependencies;
+    if (!rows.rename()) return;
+    this.#listeners.renamed();
+    peers.broadcast({ type: 'strong.renamed' });
+  }
+
+  /** Gives up the votes if one of these rows has a damaged name, since any key may then lack its row. */
+  giveUpIfMisnamed(shard: ShardId, stored: readonly StoredRow[]): boolean {
+    const { ring, trace } = this.#dependencies;
+    const isMisnamed = ({ key, row }: StoredRow): boolean =>
+      key === undefined ||
+      (row === 'damaged' &&
+        key !== SUCCESSOR &&
+        ring.placeOf(key).partition !== partitionOfShard(shard));
+    if (!stored.some(isMisnamed)) return false;
+    trace.log('error', 'strong.damaged', { shard, row: 'name' });
+    this.giveUpVotes();
+    return true;
+  }
+
   /** Adopts epochs that were decided here, and tells all nodes. */
   announce(epochs: readonly ShardEpoch[]): void {
     if (!this.adopt(epochs)) return;
@@ -83,7 +108,7 @@ export class Shards {
     for (const { shard, epoch } of news) rows.setEpoch(shard, epoch);
     trace.log('debug', 'strong.epochs', { shards: news.length });
     this.#digest = undefined;
-    this.#adopted();
+    this.#listeners.adopted();
     return true;
   }
 

@@ -9,7 +9,7 @@ import type { StrongDependencies, StrongParts } from './strong-parts.ts';
 export const strongKeysCapability = (
   dependencies: StrongDependencies & { readonly strong: StrongParts },
 ): Capability => {
-  const { self, admission, nursery, peers, state, strong, strongKeys } = dependencies;
+  const { admission, nursery, state, strong, strongKeys } = dependencies;
   const { acceptor, calls, changes, firstEpochs, requests, rows, searches, shards } = strong;
   const isRunning = (): boolean =>
     strongKeys.prefixes.declared.length > 0 && state() !== 'draining' && state() !== 'stopped';
@@ -82,11 +82,7 @@ export const strongKeysCapability = (
         searches.changed(key);
         strong.published.changed(key);
       },
-      diskDistrusted: () => {
-        if (!rows.rename()) return;
-        changes.forgetDiskOf(self);
-        peers.broadcast({ type: 'strong.renamed' });
-      },
+      diskDistrusted: () => shards.giveUpVotes(),
       stopping: () => calls.close(),
     },
     notes: () => {

@@ -124,7 +124,7 @@ export class StrongClients {
   }
 
   operate(shard: ShardId, asked: OperateRequest, answer: (reply: OperationReply) => void): void {
-    const { self, config, requests } = this.#dependencies;
+    const { self, clock, clocks, config, requests } = this.#dependencies;
     const { key, commands, stopsAtError, putId, writtenAt, attempt = 1, timeoutMs } = asked;
     const first = requests.firstTry({ shard, key }, { type: 'operate', commands, stopsAtError });
     const refusal =
@@ -132,6 +132,9 @@ export class StrongClients {
     if (refusal !== undefined) return answer(refusal);
     const hasId = putId !== undefined && writtenAt !== undefined;
     if (attempt > 1 && !hasId) return answer(failureOf(key, { type: 'forgotten' }));
+    const untimely =
+      hasId && timeRefusal({ attempt, writtenAt }, clocks, clock.wallMs(), config.replica);
+    if (untimely) return answer(failedReply(untimely.error));
     const tried = hasId
       ? { ...first, id: putId, issuedAt: writtenAt, isRetry: attempt > 1 }
       : first;

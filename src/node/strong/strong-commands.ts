@@ -1,19 +1,18 @@
 /** The admin commands behind `coterie strong` (RULES S1, S8). */
 import { CoterieError } from '../../core/base/errors.ts';
 import { bytesOfKey } from '../../core/base/ids.ts';
-import type { NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { DATATYPES, STRONG } from '../../core/ring/features.ts';
 import { nameOfSite } from '../../core/ring/sites.ts';
-import { majorityOf } from '../../core/strong/ballots.ts';
 import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
-import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
 import { raisedFloor } from '../../core/strong/prefixes.ts';
 import { badArgument, keyOfItem } from '../../wire/fields.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { censusOf, withSurveys, withTheirDisks } from './census.ts';
 import type { Declarations, DeclarationsDependencies } from './declarations.ts';
 import type { FirstEpochs } from './first-epochs.ts';
 import type { Shards } from './shards.ts';
@@ -28,12 +27,6 @@ export type CommandsDependencies = DeclarationsDependencies & {
   readonly firstEpochs: FirstEpochs;
 };
 
-/** The disk of each node that has answered. */
-type Disks = ReadonlyMap<NodeId, string>;
-
-/** `lost`: removed, or with another disk. `down`: no answer. `left`: able to vote. */
-type Census = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
-
 /** A recovery skips so many epochs or more, to outrank any that the lost acceptors have agreed. */
 const RECOVERY_GAP = 2 ** 16;
 
@@ -41,7 +34,7 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
   const { self, declarations, features, firstEpochs, map, rows, strongKeys } = dependencies;
   return {
     'strong.status': (_, answer) =>
-      withDisks(dependencies, (disks) => {
+      withSurveys(dependencies, (surveys) => {
         const { declared, open } = strongKeys.prefixes;
         const prefixes = [...declared, ...open].map(({ prefix, home }, at) => ({
           prefix: bytesOfKey(prefix),
@@ -49,8 +42,8 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
           state: at < declared.length ? 'strong' : 'proposed',
         }));
         const withoutMajority = [...rows.epochs].flatMap(([shard, epoch]) => {
-          const { lost, down, left } = censusOf(dependencies, epoch, disks);
-          return hasMajority(epoch, left) ? [] : [{ ...placeOf(shard), lost, down }];
+          const { lost, down, hasMajority } = censusOf(dependencies, shard, epoch, surveys);
+          return hasMajority ? [] : [{ ...placeOf(shard), lost, down }];
         });
         const { obstacle } = firstEpochs;
         const waiting = obstacle === undefined ? {} : { noAcceptorsYet: obstacle };
@@ -101,14 +94,16 @@ const recover =
     if (key !== undefined && named === undefined) {
       throw badArgument('the argument key', 'a strong key', args['key']);
     }
-    withDisks(dependencies, (disks) => {
+    withSurveys(dependencies, (surveys) => {
       const stuck = [...rows.epochs]
-        .map(([shard, epoch]) => ({ shard, epoch, ...censusOf(dependencies, epoch, disks) }))
-        .filter(({ shard, epoch, left }) => shard === named || !hasMajority(epoch, left));
-      const isLost = ({ shard, epoch, left, down }: (typeof stuck)[number]): boolean =>
-        shard === named || !hasMajority(epoch, [...left, ...down]);
-      const forced = stuck.filter(isLost).flatMap((each) => {
-        const acceptors = withTheirDisks(shards.ownersOf(each.shard), disks);
+        .map(([shard, epoch]) => ({
+          shard,
+          epoch,
+          ...censusOf(dependencies, shard, epoch, surveys),
+        }))
+        .filter(({ shard, hasMajority }) => shard === named || !hasMajority);
+      const forced = stuck.flatMap((each) => {
+        const acceptors = withTheirDisks(shards.ownersOf(each.shard), surveys);
         // An acceptor that is only down may have the latest rows, and a recovery needs new ones.
         return each.down.length > 0 || acceptors.length === 0 ? [] : [{ ...each, acceptors }];
       });
@@ -118,13 +113,13 @@ const recover =
       };
       if (args['confirmed'] !== true || forced.length === 0)
         return answer({ ...plan, recovered: false });
-      raiseFloor(dependencies, 0, () => {
+      raiseFloor(dependencies, 0, (versionFloor) => {
         trace.log('warn', 'strong.recovered', { shards: forced.length });
         const epochs = forced.map(({ shard, epoch, acceptors }) => {
           const held = [...epoch.acceptors, ...epoch.sources].map(({ node }) => node);
           const number = epoch.number + RECOVERY_GAP + random.integer(RECOVERY_GAP);
-          const sources = withTheirDisks([...new Set(held)], disks);
-          return { shard, epoch: { number, acceptors, sources, isRecovery: true } };
+          const sources = withTheirDisks([...new Set(held)], surveys);
+          return { shard, epoch: { number, acceptors, sources, isRecovery: true, versionFloor } };
         });
         shards.announce(epochs);
         rows.whenAllDurable(() => answer({ ...plan, recovered: true }));
@@ -141,42 +136,6 @@ const raiseFloor = (
   const version = raisedFloor(highest, Math.floor(clocks.nowMs()));
   issue(map.nextEvent({ type: 'strong-floor', version }), () => done(version));
 };
-
-const withDisks = (
-  { self, calls, map, rows }: CommandsDependencies,
-  then: (disks: Disks) => void,
-): void => {
-  const named = [...rows.epochs.values()].flatMap(({ acceptors, sources }) =>
-    [...acceptors, ...sources].map(({ node }) => node),
-  );
-  if (named.length === 0) return then(new Map());
-  calls.askAll(
-    [...new Set([self, ...map.ring.nodes(), ...named])],
-    { type: 'survey' },
-    (answers) => {
-      const disks = new Map<NodeId, string>();
-      for (const [node, answer] of answers)
-        if (answer.type === 'survey') disks.set(node, answer.disk);
-      then(disks);
-    },
-  );
-};
-
-const censusOf = ({ map }: CommandsDependencies, { acceptors }: Epoch, disks: Disks): Census => {
-  const census = { lost: [] as NodeId[], down: [] as NodeId[], left: [] as NodeId[] };
-  for (const { node, disk } of acceptors) {
-    const told = disks.get(node);
-    const isDown = told === undefined && !map.ring.isRemoved(node);
-    census[told === disk ? 'left' : isDown ? 'down' : 'lost'].push(node);
-  }
-  return census;
-};
-
-const withTheirDisks = (nodes: readonly NodeId[], disks: Disks): readonly Acceptor[] =>
-  nodes.flatMap((node) => (disks.has(node) ? [{ node, disk: disks.get(node)! }] : []));
-
-const hasMajority = ({ acceptors }: Epoch, nodes: readonly NodeId[]): boolean =>
-  nodes.length >= majorityOf(acceptors.length);
 
 const placeOf = (shard: ShardId): { readonly partition: number; readonly site: string } => ({
   partition: partitionOfShard(shard),

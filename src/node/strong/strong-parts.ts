@@ -15,7 +15,7 @@ import { Published } from './published.ts';
 import type { PublishedDependencies } from './published.ts';
 import { RowSweep } from './row-sweep.ts';
 import type { SweepDependencies } from './row-sweep.ts';
-import { servePage } from './shard-copy.ts';
+import { servePage } from './shard-rows.ts';
 import { Shards } from './shards.ts';
 import type { ShardsDependencies } from './shards.ts';
 import { StrongClients } from './strong-clients.ts';
@@ -59,7 +59,13 @@ export type StrongDependencies = Omit<
 
 export const strongParts = (dependencies: StrongDependencies): StrongParts => {
   const rows = new StrongStore(dependencies);
-  const shards = new Shards({ ...dependencies, rows }, () => changes.wake());
+  const shards = new Shards(
+    { ...dependencies, rows },
+    {
+      adopted: () => changes.wake(),
+      renamed: () => changes.forgetDiskOf(dependencies.self),
+    },
+  );
   const published = new Published(dependencies);
   const stored = { ...dependencies, rows, shards, published };
   const acceptor = new AcceptorService(stored);
@@ -70,7 +76,7 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
     if (call.type === 'search') return searches.report(call.proposal, answer);
     if (call.type !== 'survey') return firstEpochs.vote(call, answer);
     const [{ disk }, history] = [rows, dependencies.map.historyDigest()];
-    rows.whenAllDurable(() => answer({ type: 'survey', disk, history }));
+    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled: changes.stalled }));
   };
   const calls = new Calls(stored, serve);
   const all = { ...stored, acceptor, requests, calls };

@@ -2,7 +2,7 @@
  * The table `strong`: an acceptor's rows, and one row with all else that it keeps. Changes are
  * buffered here, and go with the commits of the write buffer.
  *
- *   0                 →  disk │ epochs │ votes │ votes on first epochs │ CRC-32
+ *   0                 →  disk │ epochs │ votes │ last epochs with votes │ votes on first epochs │ CRC-32
  *   shard │ 0 │ key   →  stamp │ doubtful │ register │ CRC-32, which covers the name too
  *
  * The name of the disk shares its row with the votes. So a disk that loses them has a new name.
@@ -17,7 +17,7 @@ import type { Row, Votes } from '../../core/strong/acceptor.ts';
 import type { Ballot } from '../../core/strong/ballots.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
-import { list, object, optional, text } from '../../wire/binary.ts';
+import { list, object, optional, text, uint } from '../../wire/binary.ts';
 import type { Form } from '../../wire/binary.ts';
 import * as forms from '../../wire/strong-forms.ts';
 import type { FirstEpochs, ShardEpoch } from '../../wire/strong-forms.ts';
@@ -47,10 +47,12 @@ export type StoredRow = {
 
 type Change = { readonly name: Uint8Array; readonly row: Row | undefined };
 type ShardVotes = { readonly shard: ShardId; readonly votes: Votes };
+type LastVoted = { readonly shard: ShardId; readonly epoch: number };
 type Head = {
   readonly disk: string;
   readonly epochs: readonly ShardEpoch[];
   readonly votes: readonly ShardVotes[];
+  readonly lastVoted: readonly LastVoted[];
   readonly first: readonly FirstVote[];
 };
 
@@ -59,6 +61,7 @@ const head = object<Head>({
   disk: text,
   epochs: forms.shardEpochs,
   votes: list(object<ShardVotes>({ shard: forms.shard, votes: forms.votes })),
+  lastVoted: list(object<LastVoted>({ shard: forms.shard, epoch: uint })),
   first: list(
     object<FirstVote>({
       home: text,
@@ -73,6 +76,7 @@ export class StrongStore {
   readonly #dependencies: StrongStoreDependencies;
   readonly #epochs = new Map<ShardId, Epoch>();
   readonly #votes = new Map<ShardId, Votes>();
+  readonly #lastVoted = new Map<ShardId, number>();
   readonly #first = new Map<string, FirstVote>();
   #disk: string | undefined;
   /** Changes that are not durable yet, by shard and key, and those of them that no commit has. */
@@ -91,6 +95,7 @@ export class StrongStore {
     this.#disk = stored.disk;
     for (const { shard, epoch } of stored.epochs) this.#epochs.set(shard, epoch);
     for (const { shard, votes } of stored.votes) this.#votes.set(shard, votes);
+    for (const { shard, epoch } of stored.lastVoted) this.#lastVoted.set(shard, epoch);
     for (const vote of stored.first) this.#first.set(vote.home, vote);
   }
 
@@ -108,6 +113,7 @@ export class StrongStore {
     if (this.#disk === undefined) return false;
     this.#disk = hexOf(this.#dependencies.random.bytes(8));
     this.#votes.clear();
+    this.#lastVoted.clear();
     this.#headChanged();
     return true;
   }
@@ -120,6 +126,11 @@ export class StrongStore {
     return this.#votes;
   }
 
+  /** The last epoch of `shard` for which this disk has had votes; 0 if none. */
+  lastVotedIn(shard: ShardId): number {
+    return this.#lastVoted.get(shard) ?? 0;
+  }
+
   setEpoch(shard: ShardId, epoch: Epoch): void {
     this.#epochs.set(shard, epoch);
     this.#headChanged();
@@ -128,7 +139,10 @@ export class StrongStore {
   setVotes(shard: ShardId, votes: Votes | undefined): void {
     if (this.#votes.get(shard) === votes) return;
     if (votes === undefined) this.#votes.delete(shard);
-    else this.#votes.set(shard, votes);
+    else {
+      this.#votes.set(shard, votes);
+      this.#lastVoted.set(shard, votes.epoch);
+    }
     this.#headChanged();
   }
 
@@ -223,6 +237,7 @@ export class StrongStore {
       disk: (this.#disk ??= hexOf(this.#dependencies.random.bytes(8))),
       epochs: [...this.#epochs].map(([shard, epoch]) => ({ shard, epoch })),
       votes: [...this.#votes].map(([shard, votes]) => ({ shard, votes })),
+      lastVoted: [...this.#lastVoted].map(([shard, epoch]) => ({ shard, epoch })),
       first: [...this.#first.values()],
     };
   }

@@ -1,0 +1,66 @@
+/** Hands out the rows of a shard in pages, and deletes them (RULES S6). */
+import { DAMAGED_ROW, NO_FLOOR } from '../../core/strong/acceptor.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
+import type { Call, CallAnswer, KeyedRow } from '../../wire/strong-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { Shards } from './shards.ts';
+import type { StrongStore } from './strong-store.ts';
+
+type Dependencies = Pick<NodeBasics, 'clock' | 'state'> & {
+  readonly rows: StrongStore;
+  readonly shards: Shards;
+};
+
+export const PAGE_ROWS = 1000;
+
+/** A source first learns the new epoch, and so is durably sealed before it answers. */
+export const servePage = (
+  { rows, shards }: Dependencies,
+  { shard, epoch, after }: Extract<Call, { readonly type: 'page' }>,
+  answer: (answer: CallAnswer) => void,
+): void => {
+  shards.adopt([{ shard, epoch }]);
+  const [{ disk }, votes] = [rows, rows.votes.get(shard)];
+  rows.whenAllDurable(() => {
+    // Its rows may be on their way out.
+    if (rows.disk !== disk || rows.votes.get(shard)?.epoch !== votes?.epoch) {
+      return answer({ type: 'not now' });
+    }
+    const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS);
+    if (shards.giveUpIfMisnamed(shard, stored)) return answer({ type: 'not now' });
+    const found = stored.flatMap(({ key, row }): readonly KeyedRow[] =>
+      key === undefined || key === SUCCESSOR
+        ? []
+        : [{ key, row: row === 'damaged' ? DAMAGED_ROW : row }],
+    );
+    const { epoch: of = 0, floor = NO_FLOOR } = rows.votes.get(shard) ?? {};
+    answer({
+      type: 'page',
+      disk,
+      epoch: of,
+      lastVoted: rows.lastVotedIn(shard),
+      floor,
+      rows: found,
+      next: stored.at(-1)?.name,
+    });
+  });
+};
+
+/** Deletes all rows of a shard, its votes first. */
+export const clearShard = (
+  { clock, rows, state }: Dependencies,
+  shard: ShardId,
+  done: () => void,
+): void => {
+  rows.setVotes(shard, undefined);
+  const step = (): void =>
+    rows.whenAllDurable(() => {
+      if (state() === 'draining' || state() === 'stopped') return;
+      const stored = rows.page(shard, undefined, PAGE_ROWS);
+      for (const each of stored) rows.remove(shard, each);
+      if (stored.length === 0) done();
+      else clock.setTimeout(step, 0);
+    });
+  step();
+};
