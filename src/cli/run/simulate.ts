@@ -36,6 +36,7 @@ type SimulateFlags = {
   readonly faults: string;
   readonly limits?: string;
   readonly sites?: boolean;
+  readonly strong?: boolean;
   readonly onlyStrikes?: string;
   readonly onlyOperations?: string;
   readonly jobs?: number;
@@ -87,6 +88,8 @@ export const addSimulateCommand = (program: Command): void => {
     .option('--faults <mix>', 'all, none, or kinds separated by commas', 'all')
     .option('--sites', 'several sites in every run (default: in one of five)')
     .option('--no-sites', 'one site in every run')
+    .option('--strong', 'strong keys in every run (default: in one of five)')
+    .option('--no-strong', 'strong keys in no run')
     .option('--limits <which>', 'roomy or tiny: size limits for version vectors and put ids')
     .option(
       '--only-strikes <numbers>',
@@ -141,6 +144,7 @@ const wishesOf = (flags: SimulateFlags): ScenarioOptions => {
     const wishes = {
       ...{ nodes, n, keys, clients, operations },
       sites: flags.sites,
+      strong: flags.strong,
       limits: parseChoice(limits, ['roomy', 'tiny']) ?? limits,
       faults: parseChoice(faults, ['all', 'none']) ?? kindsIn(faults),
       onlyStrikes: onlyStrikes === undefined ? undefined : parseList(onlyStrikes),

@@ -330,6 +330,9 @@ export class OnlineJudge {
         ({ node, of }) => of === 'disk' && event.text.startsWith(`${node} `),
       );
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
+    } else if (event.type === 'said' && event.text.includes(' error strong.damaged ')) {
+      const isTrue = this.#world.damagedRows > 0;
+      this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
     }
@@ -399,6 +402,6 @@ const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>
-  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow)/.test(
+  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow|strong\.recovered)/.test(
     line,
   ) || / fails: (?!commit failed: (?:EIO|ENOSPC|a commit took longer))/.test(line);

@@ -61,6 +61,17 @@ export const PATHS = [
   'operation refused',
   'operation on a degraded read',
   'typed siblings merged',
+  'strong read',
+  'strong write',
+  'strong unmet',
+  'strong increment',
+  'strong unknown',
+  'strong refused',
+  'proposer preempted',
+  'strong rows copied',
+  'strong row reaped',
+  'prefix made strong',
+  'strong keys recovered',
   'record written to its place',
   'log trimmed',
   'log replayed',
@@ -167,6 +178,15 @@ export class Paths {
         return this.add('other site asked');
       case 'pulled':
         return this.add('caught up with another site');
+      case 'strong.objected':
+        if (message.objection === 'preempted') this.add('proposer preempted');
+        return;
+      case 'strong.called':
+        if (message.answer.type === 'page')
+          this.add('strong rows copied', message.answer.rows.length);
+        return;
+      case 'strong.reap':
+        return this.add('strong row reaped');
       case 'refused':
         if (message.code === 'OVERLOADED') this.add('hint refused');
         if (message.code === 'INSUFFICIENT_STORAGE') this.add('storage refused');

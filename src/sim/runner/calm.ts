@@ -28,6 +28,7 @@ import { isMember, isWaitedFor, operator } from '../world/moves.ts';
 import type { Paths } from '../checkers/paths.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { hostsOf } from '../world/sites.ts';
+import type { SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import type { Watchers } from './watchers.ts';
 import type { Workload } from './workload.ts';
@@ -64,6 +65,7 @@ export const settle = (
   scenario: Scenario,
   paths: Paths,
   digest: Digest,
+  side: SideWorkload | undefined,
 ): void => {
   const { world } = stepper;
   const { history } = workload;
@@ -82,6 +84,7 @@ export const settle = (
       () => unrestOf(world, removed),
     );
   settles();
+  side?.settle?.(stepper);
   stepper.advance(LINGER_MS);
   // A membership change made in the last moment of the faults may have spread only now.
   settles();

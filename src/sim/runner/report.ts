@@ -53,11 +53,13 @@ export const flagsOf = (options: ScenarioOptions): readonly string[] => {
     'only-strikes': onlyStrikes === undefined ? undefined : listOf(onlyStrikes),
     'only-operations': onlyOperations === undefined ? undefined : listOf(onlyOperations),
   };
-  const sites = options.sites === undefined ? [] : [options.sites ? '--sites' : '--no-sites'];
+  const switches = (['sites', 'strong'] as const).flatMap((name) =>
+    options[name] === undefined ? [] : [options[name] ? `--${name}` : `--no-${name}`],
+  );
   const valued = Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}`, `${value}`],
   );
-  return [...sites, ...valued];
+  return [...switches, ...valued];
 };
 
 /** `0-3,7`, or `none`. */

@@ -3,7 +3,9 @@
  * converge, and nothing acknowledged may be lost.
  */
 import type { ActorHost } from '../../node/coordinator/nursery.ts';
+import { keyOfText } from '../../core/base/ids.ts';
 import { FEATURES } from '../../core/ring/features.ts';
+import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { Baskets } from '../checkers/baskets.ts';
 import type { Basket } from '../checkers/baskets.ts';
@@ -21,6 +23,9 @@ import { Stepper } from './stepper.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
 import { RowWorkload, hasRows } from './row-workload.ts';
+import { STRONG_PREFIX } from './side-workload.ts';
+import type { SideWorkload } from './side-workload.ts';
+import { StrongWorkload, hasStrongKeys } from './strong-workload.ts';
 import { TypedWorkload, hasTypedKeys } from './typed-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
@@ -55,8 +60,9 @@ export type RunResult = {
 /** How long the founders get to find each other before the faults, at least, virtual ms. */
 const WARM_UP_MS = 3000;
 
-/** Each `SideWorkload`, and which seeds have it. */
+/** Each `SideWorkload`, and which seeds may have it. A seed has only the first of them. */
 const SIDE_WORKLOADS = [
+  [hasStrongKeys, StrongWorkload],
   [hasRows, RowWorkload],
   [hasTypedKeys, TypedWorkload],
 ] as const;
@@ -68,6 +74,7 @@ const run = (options: RunOptions): RunResult => {
   const scenario = scenarioOf(seed, { ...wishes, baskets: basket !== undefined });
   const { founders, spares, zones, layout, n, config, network } = scenario;
   const nodes = founders + spares;
+  const prefix = { prefix: keyOfText(STRONG_PREFIX), home: layout?.sites[0] ?? DEFAULT_SITE };
   const world = new World({
     ...layout,
     seed,
@@ -79,6 +86,7 @@ const run = (options: RunOptions): RunResult => {
     config,
     actorHost,
     watch,
+    strong: scenario.strong === 'founded' ? [prefix] : [],
   });
   const featureSupport = { features: FEATURES, holdsFeatures: scenario.holdsFeatures };
   for (const host of world.hosts) host.featureSupport = featureSupport;
@@ -90,9 +98,9 @@ const run = (options: RunOptions): RunResult => {
   const workload = new Workload(world, scenario, history, judge, baskets);
   const watchers = new Watchers({ world, scenario, history, paths });
   const count = (path: string): void => paths.add(path);
-  const sides = SIDE_WORKLOADS.filter(([isIn]) => basket === undefined && isIn(scenario)).map(
-    ([, Side]) => new Side({ world, scenario, history, judge, count }),
-  );
+  const Side = SIDE_WORKLOADS.find(([isIn]) => basket === undefined && isIn(scenario))?.[1];
+  const side: SideWorkload | undefined =
+    Side && new Side({ world, scenario, history, judge, digest, count });
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -107,7 +115,7 @@ const run = (options: RunOptions): RunResult => {
     enter('faults');
     world.usualNetwork = network;
     workload.start();
-    for (const side of sides) side.start();
+    side?.start();
     watchers.start();
     for (const strike of scenario.strikes) {
       world.clock.schedule(() => {
@@ -117,12 +125,12 @@ const run = (options: RunOptions): RunResult => {
       }, strike.atMs);
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
-    for (const side of sides) side.end(stepper);
+    side?.end(stepper);
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
-    settle(stepper, workload, watchers, scenario, paths, digest);
-    for (const side of sides) side.checkFinal(stepper);
+    settle(stepper, workload, watchers, scenario, paths, digest, side);
+    side?.checkFinal(stepper);
     enter('end');
     stopAll(stepper);
   } catch (error) {

@@ -1,4 +1,5 @@
 /** Clients of another kind of key, who work beside those of plain keys in some of the seeds. */
+import type { Digest } from '../../ports/digest.ts';
 import type { OnlineJudge } from '../checkers/judge.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
@@ -10,6 +11,7 @@ export type SideDependencies = {
   readonly scenario: Scenario;
   readonly history: History;
   readonly judge: OnlineJudge;
+  readonly digest: Digest;
   readonly count: (path: string) => void;
 };
 
@@ -18,9 +20,12 @@ export type SideWorkload = {
   start(): void;
   /** Lets the requests under way end, and begins no others. Throws InvariantBroken. */
   end(stepper: Stepper): void;
+  /** The partitions are where they belong, and may still change. Throws InvariantBroken. */
+  settle?(stepper: Stepper): void;
   /** The cluster has converged. Throws InvariantBroken. */
   checkFinal(stepper: Stepper): void;
 };
 
 /** Plain clients leave such keys out of what they scan, since their history has no word of them. */
 export const SIDE_PREFIX = 'side_';
+export const STRONG_PREFIX = `${SIDE_PREFIX}strong`;

@@ -18,8 +18,8 @@ import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
+import { hasTrueClocks } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
-import { hasRows } from './row-workload.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -41,13 +41,11 @@ const KEYS_AT_ONCE = 3;
 const PAUSE_MS_MAX = 300;
 const TTL_MS_MAX = 1500;
 const DAY_MS = 86_400_000;
-/** Of the seeds without rows, so that no seed pays for both. */
+/** Of the seeds that have no other side workload. */
 const SEEDS_WITH_TYPED_KEYS = 0.7;
-const CLOCK_FAULTS: ReadonlySet<string> = new Set(['clock-jump', 'clock-drift']);
 
 export const hasTypedKeys = (scenario: Scenario): boolean =>
   !scenario.holdsFeatures &&
-  !hasRows(scenario) &&
   randomStream(scenario.seed, 'has typed keys').fraction() < SEEDS_WITH_TYPED_KEYS;
 
 export class TypedWorkload implements SideWorkload {
@@ -76,8 +74,11 @@ export class TypedWorkload implements SideWorkload {
 
   checkFinal(stepper: Stepper): void {
     const { world, scenario, history } = this.#dependencies;
-    const hasTrueClocks = !scenario.strikes.some(({ kind }) => CLOCK_FAULTS.has(kind));
-    const ending = { history, epochMs: hasTrueClocks ? EPOCH_MS : undefined, nowMs: this.#wallMs };
+    const ending = {
+      history,
+      epochMs: hasTrueClocks(scenario) ? EPOCH_MS : undefined,
+      nowMs: this.#wallMs,
+    };
     const replies: HandledReply[] = [];
     const read = (at: number): void => {
       const key = this.#keys[at];

@@ -38,6 +38,10 @@ export const INVARIANTS = {
   'an add beats a remove': 'a member or field stays if no remove saw one of its adds',
   'the later string wins': 'no SET hides one that began after it had ended',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
+  'strong keys are linearizable':
+    'the operations on a strong key have one order, and its records show only states of that order',
+  'strong keys return':
+    'once the faults end every strong key answers, and only a lost majority needs an operator',
   'no item lost': 'a merge function keeps every item until a write that saw it takes it out',
   'no item returns': 'what was taken out stays out, whatever is merged later',
   'mergers answer':

@@ -32,5 +32,6 @@ export type FaultName =
   | 'slow-disk'
   | 'full-disk'
   | 'failing-disk'
+  | 'damaged-vote'
   | 'disk-wipe'
   | 'old-backup';

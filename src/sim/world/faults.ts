@@ -2,6 +2,8 @@
  * One row for each kind of fault: how often it may strike and what it does. A new kind needs a name
  * in fault-names.ts and a row here. Every fault ends by itself or with the phase of faults.
  */
+import { sameBytes } from '../../core/base/bytes.ts';
+import { byteString } from '../../core/base/ids.ts';
 import type { FaultName } from './fault-names.ts';
 import { CALM_NETWORK } from '../runtime/network.ts';
 import { MOVES } from './moves.ts';
@@ -230,6 +232,19 @@ export const FAULTS = {
       });
     },
   },
+  /** A bit flips in one row of an acceptor of strong keys. */
+  'damaged-vote': {
+    perSecondMax: 0.4,
+    strike: (world, { where, other }) => {
+      const { id, disk } = hostAt(world, where);
+      const rows = disk.platter.range('strong', { limit: Infinity });
+      const row = rows[Math.floor(other * rows.length)];
+      if (row === undefined) return;
+      world.say(`${id}'s strong row ${JSON.stringify(byteString(row.key))} is damaged`);
+      world.damagedRows += 1;
+      disk.damage('strong', (name) => sameBytes(name, row.key));
+    },
+  },
   /** The disk is replaced by an empty one. */
   'disk-wipe': {
     perSecondMax: 0.06,
@@ -258,6 +273,8 @@ export const FAULTS = {
         world.say(`${host.id} is restored from an old backup, ${how}`);
         restore(how);
         host.isRolledBack = how === 'in-place';
+        // Strong keys are safe on such a volume only with `--restored`.
+        host.isRestored = host.isRolledBack && world.hasStrongRows;
         world.lose(host, 'disk');
         restartLater(world, host, strike);
       });

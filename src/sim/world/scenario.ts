@@ -9,6 +9,7 @@ import type { Random } from '../../ports/random.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
 import { FAULTS, FAULT_NAMES } from './faults.ts';
+import { MOVES } from './moves.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
 import { siteLayoutOf } from './site-layout.ts';
@@ -80,6 +81,8 @@ export type Scenario = {
   readonly hintsOnly: boolean;
   /** Cluster features are held back, so partitions move as they do beside an older release. */
   readonly holdsFeatures: boolean;
+  /** Whether a prefix is strong from the founding, or an operator adds one while faults strike. */
+  readonly strong: 'founded' | 'added' | undefined;
   readonly network: NetworkFaults;
   /** How far each client's clock is off, ms. */
   readonly clientSkewMs: readonly number[];
@@ -97,6 +100,8 @@ export type ScenarioOptions = {
   readonly n?: number | undefined;
   /** Whether the cluster has several sites, or gains them. By default one seed in five does. */
   readonly sites?: boolean | undefined;
+  /** Whether there are clients of strong keys. By default one seed in five has them. */
+  readonly strong?: boolean | undefined;
   readonly keys?: number | undefined;
   readonly clients?: number | undefined;
   readonly operations?: number | undefined;
@@ -133,6 +138,7 @@ export const checkWishes = (wishes: ScenarioOptions): void => {
 export const FAULTS_MS = 20_000;
 const TICK_MS = 100;
 const OPERATIONS = 720;
+const OPERATIONS_BESIDE_STRONG = 60;
 /** Extra keys for runs with scans: a scan that overlooks memory is caught best on a new key. */
 const SCANNED_KEYS = 6;
 /** Put only once, since an owner that lacks the newest write of a key lists it for an older one. */
@@ -163,7 +169,9 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   };
   const hasSites =
     options.sites ?? (isOpen(options) && randomStream(seed, 'sites').fraction() < 0.2);
-  const hintsOnly = drawn.hintsOnly && options.limits !== 'tiny' && !hasSites;
+  const strong = strongOf(seed, options);
+  const isPlain = !hasSites && strong === undefined;
+  const hintsOnly = drawn.hintsOnly && options.limits !== 'tiny' && isPlain;
   const forgets = !hintsOnly && randomStream(seed, 'forgets').fraction() < 0.4;
   const founders = options.nodes ?? drawn.nodes;
   const { n, ...quorums } = quorumsOf(seed, options.n);
@@ -174,10 +182,13 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   const config = forgets ? { ...usual, ...FORGETFUL } : usual;
   const strikes = strikesOf(seed).filter(
     ({ kind }) =>
+      (strong === undefined || strikesStrongKeys(seed, kind)) &&
       mayStrike(options, kind) &&
+      (strong !== undefined || kind !== 'damaged-vote') &&
       (!hintsOnly || LOSES_NOTHING.includes(kind)) &&
       !(forgets && UNFORGETTING.has(kind)),
   );
+  const operations = strong === undefined ? OPERATIONS : OPERATIONS_BESIDE_STRONG;
   const hasScans = scanChanceOf(seed) > 0;
   const freshKeys = hasScans && !options.baskets ? freshKeysOf(FRESH_KEYS) : [];
   const keys = options.baskets
@@ -198,23 +209,44 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     keys: [...keys, ...freshKeys],
     freshKeys,
     config: hintsOnly ? withHintsOnly(config) : config,
-    holdsFeatures: !hasSites && randomStream(seed, 'features').fraction() < 0.15,
+    strong,
+    holdsFeatures: isPlain && randomStream(seed, 'features').fraction() < 0.15,
     network: networkOf(seed, mayStrike(options, 'network')),
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
     ),
     strikes: strikes.filter(({ index }) => options.onlyStrikes?.includes(index) ?? true),
     hintsOnly,
-    operations: operationsOf(seed, clients, options.operations ?? OPERATIONS).filter(
+    operations: operationsOf(seed, clients, options.operations ?? operations).filter(
       ({ index }) => options.onlyOperations?.includes(index) ?? true,
     ),
     leftDead:
       mayStrike(options, 'power-loss') && !hintsOnly
         ? Math.min(drawn.leftDead, founders - 2, n - 1)
         : 0,
-    removesDead: drawn.removesDead,
+    removesDead: drawn.removesDead || strong !== undefined,
   };
 };
+
+const strongOf = (seed: number, options: ScenarioOptions): Scenario['strong'] => {
+  const random = randomStream(seed, 'strong');
+  const isDrawn = random.fraction() < 0.2 && isOpen(options);
+  if (options.baskets === true || !(options.strong ?? isDrawn)) return undefined;
+  return random.fraction() < 0.85 ? 'founded' : 'added';
+};
+
+/**
+ * Under all frequent faults at once a majority is seldom up, so most seeds of strong keys leave out
+ * some kinds. Changes of membership and lost disks are rare, and always stay.
+ */
+const strikesStrongKeys = (seed: number, kind: FaultName): boolean => {
+  if (kind in MOVES || kind === 'site-add' || FAULTS[kind].perSecondMax < 0.2) return true;
+  const share = pick(randomStream(seed, 'share of faults'), [0.15, 0.3, 0.3, 0.5, 1]);
+  return randomStream(seed, `has ${kind}`).fraction() < share;
+};
+
+export const hasTrueClocks = ({ strikes }: Scenario): boolean =>
+  strikes.every(({ kind }) => kind !== 'clock-jump' && kind !== 'clock-drift');
 
 /** Whether the options leave the cluster and its faults to the seed. */
 const isOpen = ({ nodes, n, faults = 'all' }: ScenarioOptions): boolean =>

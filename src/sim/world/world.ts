@@ -79,7 +79,7 @@ export type Host = {
   gone: boolean;
   /** Its disk was put back in place to an older state, which only other nodes can tell it. */
   isRolledBack: boolean;
-  /** Its next start is with `--restored`. */
+  /** It is started with `--restored`, until one such start has come as far as serving. */
   isRestored?: boolean;
   /** The cluster features of the release that it starts with next; by default this release's. */
   featureSupport?: FeatureSupport;
@@ -111,6 +111,8 @@ export class World {
   readonly transcript: string[] = [];
   /** Members that operators gave up, dead or not. */
   givenUp = 0;
+  /** How often a row of an acceptor was damaged. */
+  damagedRows = 0;
   /** Nodes that operators told to leave or declared dead. */
   readonly toldToGo = new Set<NodeId>();
   /** Sites that were told to leave, or destroyed. */
@@ -185,6 +187,10 @@ export class World {
   /** How many of the hosts found the cluster. */
   get founders(): number {
     return this.#options.founders ?? this.hosts.length;
+  }
+
+  get hasStrongRows(): boolean {
+    return this.hosts.some(({ disk }) => disk.platter.range('strong', { limit: 1 }).length > 0);
   }
 
   get commits(): number {
@@ -351,6 +357,7 @@ export class World {
         this.#tell({ type: 'committing', host, ops });
         log.commit(ops, (result) => {
           this.#tell({ type: 'committed', host, ops, result });
+          if (result.type === 'durable' && host.node?.state === 'serving') host.isRestored = false;
           done(result);
         });
       },
