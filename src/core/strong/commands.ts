@@ -91,7 +91,9 @@ export const applyCommands = (
   });
   const state = key.finish();
   if (!mustWrite && state === before.state) return { register: before, outcomes };
-  return { register: { state, recent: shortened({ writes, forgotten }, nowMs) }, outcomes };
+  // A new row carries the floor: a round that skips phase 1 does not hear those of the others.
+  const kept = state.version === 0 ? { version: floor.version, writtenAt: nowMs } : state;
+  return { register: { state: kept, recent: shortened({ writes, forgotten }, nowMs) }, outcomes };
 };
 
 const keptOf = (effect: Effect): Effect =>

@@ -34,7 +34,7 @@ export const NO_FORGOTTEN: Forgotten = { any: 0, retry: 0 };
 const WRITES_MAX = 512;
 /** How long a write stays in the list, ms. A retry stays as long as there is room. */
 const KEPT_MS = 10_000;
-/** A mark that is this far ahead was left by clocks that have been corrected since, ms. */
+/** A mark this far ahead of both the proposer and the sender was left by a wrong clock, ms. */
 const AHEAD_MS_MAX = 60_000;
 
 export const joinForgotten = (a: Forgotten, b: Forgotten): Forgotten => ({
@@ -51,7 +51,10 @@ export const mayBeForgotten = (
   issuedAt: number,
   isRepeat: boolean,
   nowMs: number,
-): boolean => (isRepeat ? issuedAt <= any : issuedAt <= retry && retry <= nowMs + AHEAD_MS_MAX);
+): boolean =>
+  isRepeat
+    ? issuedAt <= any
+    : issuedAt <= retry && retry <= Math.max(nowMs, issuedAt) + AHEAD_MS_MAX;
 
 /** Drops old writes, and then the earliest, first tries before retries. */
 export const shortened = ({ writes, forgotten }: Recent, nowMs: number): Recent => {
