@@ -191,6 +191,11 @@ export class Node {
     return this.#components.ring;
   }
 
+  /** Whether `key` is under a strong prefix (RULES S1). */
+  isStrong(key: Key): boolean {
+    return this.#components.strongKeys.shardOf(key) !== undefined;
+  }
+
   /** The owners for which this node keeps a hint on `key`. */
   hintTargetsOf(key: Key): readonly NodeId[] {
     return this.#components.store.hints.targetsOf(key);

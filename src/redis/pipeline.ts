@@ -85,6 +85,8 @@ export class Pipeline {
     } else if (plan.type === 'local') this.#fill(this.#newSlot(), this.#guarded(plan.run));
     else {
       const slot = this.#newSlot();
+      const failure = plan.begin && this.#guarded(plan.begin);
+      if (failure !== undefined) return this.#fill(slot, failure);
       const left = plan.parts.length;
       if (left === 0) return this.#fill(slot, plan.reply([]));
       this.#batch = { plan, slot, results: [], begun: 0, left };

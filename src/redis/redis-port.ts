@@ -5,6 +5,7 @@
  *   resp/       bytes to commands, and results to bytes     commands/    commands to plans
  *   pipeline.ts plans to operations, replies in order       requests/    operations to the node
  */
+import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
 import type { Capability } from '../node/capability/capability.ts';
 import type { Admit } from '../node/client-api/client-access.ts';
 import type { Config } from '../node/config/config.ts';
@@ -30,6 +31,7 @@ export type RedisPortParts = {
   readonly trace: Trace;
   /** What the bearer of a token may do; if absent, all clients may do everything. */
   readonly admit: Admit | undefined;
+  readonly engine: ScriptEngine | undefined;
   /** Returns lower-case hex. */
   readonly sha1: (bytes: Uint8Array) => string;
 };

@@ -35,7 +35,7 @@ const isGuarded = ({ host }: HostAndPort, tokens: unknown): boolean =>
 export const openRedis = async (
   address: HostAndPort,
   node: Node,
-  { self, config, clock, digest, trace, admit, incidents }: NodeParts,
+  { self, config, clock, digest, trace, admit, incidents, scripts }: NodeParts,
   tls: TlsMaterial | undefined,
 ): Promise<RedisListener> => {
   const port = new RedisPort({
@@ -45,12 +45,14 @@ export const openRedis = async (
       state: () => node.state,
       partitions: () => node.ringView.inForce.partitions,
       positionOf: (key) => positionOf(digest.md5, key),
+      isStrong: (key) => node.isStrong(key),
       nowMs: () => node.agreedMs() ?? clock.wallMs(),
     },
     config,
     clock,
     trace,
     admit,
+    engine: scripts,
     sha1: (bytes) => hash('sha1', bytes),
   });
   const listener = await openTcpListener({

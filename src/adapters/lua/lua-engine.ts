@@ -7,7 +7,7 @@ import type { Host, LuaLimits } from './interpreter.ts';
 import { LIBRARY, sha1Of } from './library.ts';
 import type { LibraryFunction } from './library.ts';
 import { PRELUDE } from './prelude.ts';
-import { bytesOf, lineOf, luaValueOf, replyOf, stringOf } from './replies.ts';
+import { argumentOf, lineOf, luaValueOf, replyOf, stringOf } from './replies.ts';
 import { LuaError, decoded, literalOf } from './values.ts';
 import type { LuaValue } from './values.ts';
 
@@ -116,7 +116,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
     let reply: Result = null;
     const host = hostOf({
       input: () => [keys.map(stringOf), argv.map(stringOf), Math.floor(Math.random() * 2 ** 31)],
-      call: (...words: string[]) => luaValueOf(call(words.map(bytesOf))),
+      call: (...words: (string | number)[]) => luaValueOf(call(words.map(argumentOf))),
       returned: (value: LuaValue) => void (reply = replyOf(value)),
       failed: (text: string, line: number | undefined) => {
         // Lua forgets the line of a call that is returned at once.

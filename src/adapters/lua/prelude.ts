@@ -61,8 +61,7 @@ local function command(...)
   end
   for at = 1, count do
     local kind = type(words[at])
-    if kind == 'number' then words[at] = format('%.17g', words[at])
-    elseif kind ~= 'string' then
+    if kind ~= 'string' and kind ~= 'number' then
       return { err = 'ERR Lua redis lib command arguments must be strings or integers' }
     end
   end

@@ -8,7 +8,23 @@ export const stringOf = ({ buffer, byteOffset, length }: Uint8Array): string =>
   Buffer.from(buffer, byteOffset, length).toString('latin1');
 
 /** Memory of its own, since a value may be stored for long. */
-export const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));
+const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'latin1'));
+
+/** An argument of `redis.call`. */
+export const argumentOf = (word: string | number): Uint8Array =>
+  bytesOf(typeof word === 'string' ? word : numberText(word));
+
+/** An integer in full, else the fewest digits that read back, with an exponent where Redis has one. */
+const numberText = (value: number): string => {
+  if (!Number.isFinite(value)) return String(value).toLowerCase().replace('infinity', 'inf');
+  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return BigInt(value).toString();
+  const scientific = value.toExponential();
+  const [mantissa, exponent] = scientific.split('e') as [string, string];
+  const decimals = (mantissa.split('.')[1]?.length ?? 0) - Number(exponent);
+  if (decimals > 0)
+    return decimals < 7 || Math.abs(Number(exponent)) < 4 ? String(value) : scientific;
+  return decimals > -8 ? mantissa.replace('.', '') + '0'.repeat(-decimals) : scientific;
+};
 
 const LINE_BYTES_MAX = 4096;
 

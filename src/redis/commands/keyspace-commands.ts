@@ -176,11 +176,13 @@ export const checkFlushOptions = (args: Args): void => {
     throw new CommandError(SYNTAX_ERROR);
 };
 
+/** Strong keys are spared: deleting a lock that is held would give it a second holder. */
 const flush = async (args: Args, connection: RedisConnection): Promise<Result> => {
   checkFlushOptions(args);
   let hasBegun = false;
   try {
-    await walk(connection, '*', async (keys) => {
+    await walk(connection, '*', async (all) => {
+      const keys = all.filter((key) => !connection.server.node.isStrong(key));
       hasBegun ||= keys.length > 0;
       await onEach(connection, keys, 'del');
     });

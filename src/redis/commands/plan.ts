@@ -2,12 +2,12 @@
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString, showBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
-import { errorOf } from '../requests/failures.ts';
 import type { KeyCommands } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
@@ -20,6 +20,8 @@ export type Plan =
       /** Operations on keys. Their commands tell which grants they need. */
       readonly type: 'keys';
       readonly parts: readonly KeyCommands[];
+      /** Called when the plan is taken, before any later command of the connection runs. */
+      readonly begin?: () => void;
       /** Makes the reply from the results of each part. */
       readonly reply: (results: readonly (readonly Result[])[]) => Result;
       /** What it needs besides. */
@@ -77,6 +79,7 @@ export type NodeFacts = {
   state(): NodeState;
   partitions(): number;
   positionOf(key: Key): Uint8Array;
+  isStrong(key: Key): boolean;
   /** The time by which keys expire, ms since the epoch. */
   nowMs(): number;
 };
@@ -85,6 +88,8 @@ export type RedisServer = {
   readonly config: Config;
   readonly requests: NodeRequests;
   readonly scripts: ScriptCache;
+  /** Compiles the scripts that are loaded, and runs those without a key. */
+  readonly engine: ScriptEngine | undefined;
   /** All commands, by name. */
   readonly commands: ReadonlyMap<string, PortCommand>;
   readonly node: NodeFacts;
@@ -118,9 +123,3 @@ export const unsupported = (what: string): string => `ERR ${what}; ${PAGE}`;
 
 export const unknownSubcommand = (name: string, subcommand: Uint8Array): CommandError =>
   new CommandError(unsupported(`unknown subcommand '${shown(subcommand)}' of '${name}'`));
-
-/** Any other error is thrown on. */
-export const resultOfError = (error: unknown): Result => {
-  if (error instanceof CommandError) return errorOf(error.message);
-  throw error;
-};

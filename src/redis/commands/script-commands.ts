@@ -1,5 +1,7 @@
 /** EVAL, EVALSHA and SCRIPT. A script travels as its source, so only this node has to know it. */
+import type { Need } from '../../core/access/access.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
+import { NO_ENGINE, evalWithoutKey } from '../../core/datatypes/commands/scripts.ts';
 import { flagOf, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
@@ -8,29 +10,47 @@ import { errorOf } from '../requests/failures.ts';
 import { onOneKey } from './key-commands.ts';
 import { checkFlushOptions } from './keyspace-commands.ts';
 import { ADMIN, arrayOf, local, unknownSubcommand, unsupported } from './plan.ts';
-import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import type { Plan, PortCommand, PortCommands, RedisConnection, RedisServer } from './plan.ts';
 
 const failing = (text: string): Plan => local(() => errorOf(text));
 
-const evaluate = (name: string, source: Uint8Array | undefined, args: Args): Plan => {
+const WRITE_ALL: readonly Need[] = [{ type: 'role', role: 'write' }];
+
+const withoutKey = (source: Uint8Array, argv: Args, { engine, node }: RedisServer): Plan =>
+  engine === undefined
+    ? failing(NO_ENGINE)
+    : {
+        type: 'local',
+        needs: WRITE_ALL,
+        run: () => evalWithoutKey(engine, source, argv, node.nowMs()),
+      };
+
+const evaluate = (
+  name: string,
+  source: Uint8Array | undefined,
+  args: Args,
+  server: RedisServer,
+): Plan => {
   const keys = integerIn(args[1]!);
   if (keys === undefined) return failing(NO_INTEGER);
   if (keys < 0n) return failing("ERR Number of keys can't be negative");
   if (keys > args.length - 2) {
     return failing("ERR Number of keys can't be greater than number of args");
   }
-  if (keys !== 1n) {
-    throw new CommandError(unsupported(`'${name}' takes exactly one key here, found ${keys}`));
+  if (keys > 1n) {
+    throw new CommandError(unsupported(`'${name}' takes at most one key here, found ${keys}`));
   }
   if (source === undefined) return failing('NOSCRIPT No matching script. Please use EVAL.');
+  if (keys === 0n) return withoutKey(source, args.slice(2), server);
   return onOneKey(args[2]!, { name: 'eval', args: [source, ...args.slice(3)] });
 };
 
-const script = ([subcommand, ...args]: Args, { server: { scripts } }: RedisConnection): Plan => {
+const script = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
+  const { scripts, engine } = server;
   switch (optionOf(subcommand!)) {
     case 'load':
       if (args.length !== 1) throw new CommandError(wrongArity('script|load'));
-      return local(() => bytesOfString(scripts.add(args[0]!)));
+      return local(() => engine?.check(args[0]!) ?? bytesOfString(scripts.add(args[0]!)));
     case 'exists':
       if (args.length === 0) throw new CommandError(wrongArity('script|exists'));
       return local(() =>
@@ -63,12 +83,13 @@ export const SCRIPT_COMMANDS: PortCommands = {
     plan: (args, { server }) => {
       // Clients send the source once, and its digest from then on.
       server.scripts.add(args[0]!);
-      return evaluate('eval', args[0], args);
+      return evaluate('eval', args[0], args, server);
     },
   },
   evalsha: {
     ...EVALUATING,
-    plan: (args, { server }) => evaluate('evalsha', server.scripts.get(optionOf(args[0]!)), args),
+    plan: (args, { server }) =>
+      evaluate('evalsha', server.scripts.get(optionOf(args[0]!)), args, server),
   },
   script: { argsMin: 1, argsMax: Infinity, plan: script },
 };

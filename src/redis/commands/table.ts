@@ -33,8 +33,8 @@ export const planOf = (
   connection: RedisConnection,
   denialOf: (plan: Plan) => string | undefined,
 ): Plan => {
+  const name = optionOf(words[0]!);
   try {
-    const name = optionOf(words[0]!);
     const plan = checkedCommand(name, words, connection).plan(words.slice(1), connection);
     const denial = denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
@@ -43,7 +43,7 @@ export const planOf = (
     return QUEUED;
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    return rejection(error.message, connection);
+    return (name === 'exec' && words.length > 1 ? badExec : rejection)(error.message, connection);
   }
 };
 
@@ -51,6 +51,12 @@ export const planOf = (
 export const rejection = (text: string, connection: RedisConnection): Plan => {
   connection.transaction?.abort();
   return local(() => errorOf(text));
+};
+
+/** An EXEC with arguments still ends the transaction. */
+const badExec = (text: string, connection: RedisConnection): Plan => {
+  connection.transaction = undefined;
+  return local(() => errorOf(text.replace('ERR', 'EXECABORT Transaction discarded because of:')));
 };
 
 const checkedCommand = (

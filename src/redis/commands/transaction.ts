@@ -5,11 +5,13 @@
 import type { Need } from '../../core/access/access.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
-import { CommandError, OK, TOO_LARGE } from '../../core/datatypes/results.ts';
+import { CommandError, OK, TOO_LARGE, resultOf } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
+import { errorOf } from '../requests/failures.ts';
 import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
-import { arrayOf, local, resultOfError, unsupported } from './plan.ts';
+import { sizeOf } from '../resp/reply-writer.ts';
+import { arrayOf, local, unsupported } from './plan.ts';
 import type { Plan, PortCommands, RedisConnection } from './plan.ts';
 
 /** The commands of one key. `index` is its place among the parts of EXEC. */
@@ -28,6 +30,8 @@ export class Transaction {
   readonly #config: Config;
   readonly #parts = new Map<Key, Part>();
   readonly #replies: Reply[] = [];
+  /** The commands that the port answers alone, and their results once EXEC has begun. */
+  readonly #locals: { readonly run: () => Result; result: Result }[] = [];
   readonly #needs = new Set<Need>();
   #isAborted = false;
   #bytes = 0;
@@ -46,6 +50,7 @@ export class Transaction {
     this.#isAborted = true;
     this.#parts.clear();
     this.#replies.length = 0;
+    this.#locals.length = 0;
     this.#bytes = 0;
   }
 
@@ -61,7 +66,11 @@ export class Transaction {
       throw new CommandError(`${TOO_LARGE} a transaction takes at most ${bytesMax} bytes`);
     }
     for (const need of plan.needs ?? []) this.#needs.add(need);
-    if (plan.type === 'local') return void this.#replies.push(plan.run);
+    if (plan.type === 'local') {
+      const queued = { run: plan.run, result: null };
+      this.#locals.push(queued);
+      return void this.#replies.push(() => queued.result);
+    }
     const places = plan.parts.map(({ key, commands }) => this.#append(key, commands));
     this.#replies.push((results) =>
       plan.reply(places.map(({ index, from, to }) => results[index]!.slice(from, to))),
@@ -73,19 +82,23 @@ export class Transaction {
     if (this.#isAborted) {
       throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
     }
-    const replyOf = (reply: Reply, results: Parameters<Reply>[0]): Result => {
-      try {
-        return reply(results);
-      } catch (error) {
-        return resultOfError(error);
-      }
-    };
     return {
       type: 'keys',
       parts: [...this.#parts.values()],
       needs: [...this.#needs],
-      reply: (results) => arrayOf(this.#replies.map((reply) => replyOf(reply, results))),
+      begin: () => this.#runLocals(),
+      reply: (results) => arrayOf(this.#replies.map((reply) => reply(results))),
     };
+  }
+
+  #runLocals(): void {
+    const { clientBufferBytesMax: bytesMax } = this.#config;
+    const tooLarge = errorOf(`${TOO_LARGE} not run: the reply is over ${bytesMax} bytes`);
+    let bytes = 0;
+    for (const queued of this.#locals) {
+      queued.result = bytes > bytesMax ? tooLarge : resultOf(queued.run);
+      bytes += sizeOf(queued.result);
+    }
   }
 
   /** Returns where the results of `commands` will be. */

@@ -1,0 +1,249 @@
+/** The Redis ports of real nodes: what holds across a cluster, and the guards of the listener. */
+import * as assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { redisAddressOf } from '../../src/server/redis.ts';
+import { startNodes } from '../redis/nodes.ts';
+import { CLOSED, NIL, encoded, respClient } from '../redis/resp-client.ts';
+import { eventually } from '../release/build.ts';
+import { suite } from '../suite.ts';
+import { CA, N1_CERT, N1_KEY } from './certificates.ts';
+import { startCli } from './harness.ts';
+
+const redis = suite('Redis ports of real nodes');
+const PATIENT = { timeoutMs: 60_000 };
+
+const dir = mkdtempSync(join(tmpdir(), 'coterie-redis-files-'));
+let cluster, db, connections;
+
+redis.before(async () => {
+  cluster = await startNodes(4);
+  await cluster.makeStrong('strong:');
+  db = cluster.nodes[0].client();
+  connections = numbers(8).map((at) => cluster.connect(at));
+});
+
+redis.after(async () => {
+  await cluster?.end();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+const numbers = (count) => Array.from({ length: count }, (_, at) => at);
+const onAll = async (commandsOf) =>
+  (await Promise.all(connections.map((each, at) => each.pipeline(commandsOf(at))))).flat();
+
+const fileOf = (name, text) => {
+  writeFileSync(join(dir, name), text, { mode: 0o600 });
+  return join(dir, name);
+};
+
+redis('SCAN gives each key once, with its cursor at any node, and no rows of groups', async () => {
+  const keys = numbers(150).map((at) => `k${at}`);
+  await connections[0].pipeline([
+    ...keys.map((key) => `SET ${key} v`),
+    'SET deleted v',
+    'DEL deleted',
+  ]);
+  await db.put(['k', 'row'], 'v', PATIENT);
+  assert.equal(await connections[1].call('DBSIZE'), ':150');
+  const found = [];
+  let [cursor, calls] = ['0', 0];
+  do {
+    const commands = [`SET new${calls} v`, `SCAN ${cursor} COUNT 7`];
+    const [, [, next, [, ...page]]] = await connections[calls++ % 4].pipeline(commands);
+    cursor = next.slice(1);
+    assert.ok(Number.isSafeInteger(Number(cursor)));
+    found.push(...page.map((key) => key.slice(1)).filter((key) => !key.startsWith('new')));
+  } while (cursor !== '0');
+  assert.deepEqual(found.toSorted(), keys.toSorted());
+  assert.ok(calls > 10);
+});
+
+redis('FLUSHDB spares strong keys and the rows of groups', async () => {
+  const [{ call, pipeline }] = connections;
+  await pipeline(['SET strong:held me', 'SADD plain a']);
+  await db.put(['group', 'row'], 'v', PATIENT);
+  await eventually(
+    'the strong key is listed',
+    async () => (await call('KEYS strong:held')).length === 2,
+  );
+  const replies = await pipeline(['FLUSHDB', 'FLUSHALL', 'KEYS *', 'GET strong:held']);
+  assert.deepEqual(replies, ['+OK', '+OK', ['*', '$strong:held'], '$me']);
+  assert.equal((await db.get(['group', 'row'], PATIENT)).text(), 'v');
+});
+
+for (const kind of ['plain', 'strong']) {
+  redis(`a ${kind} string is the same key and bytes for both kinds of client`, async () => {
+    const bytes = Buffer.from(numbers(256));
+    const key = `${kind}:${bytes.toString('latin1')}`;
+    const nativeKey = Buffer.from(key, 'latin1');
+    await db.put(nativeKey, bytes, PATIENT);
+    const replies = await connections[1].pipeline([
+      ['GET', key],
+      ['SET', key, '\0\xff'],
+    ]);
+    assert.deepEqual(replies, [`$${bytes.toString('latin1')}`, '+OK']);
+    const { values, context } = await db.get(nativeKey, PATIENT);
+    assert.deepEqual(
+      values.map((value) => [...value]),
+      [[0, 255]],
+    );
+    await db.put(nativeKey, '5', { context, ...PATIENT });
+    assert.equal(await connections[2].call(['INCR', key]), ':6');
+  });
+
+  redis(`SET NX PX has one winner of a ${kind} key, until it expires`, async () => {
+    for (const round of numbers(10)) {
+      const replies = await onAll((at) => [`SET ${kind}:lock ${at} NX PX 3600000`]);
+      assert.deepEqual(replies.toSorted(), ['+OK', ...Array(7).fill(NIL)]);
+      const { call } = connections[round % 4];
+      assert.equal(await call(`GETEX ${kind}:lock PX 1`), `$${replies.indexOf('+OK')}`);
+      await eventually('the expiry', async () =>
+        (await onAll(() => [`GET ${kind}:lock`])).every((it) => it === NIL),
+      );
+    }
+  });
+
+  redis(`INCR, scripts and MULTI never give a number of a ${kind} key twice`, async () => {
+    const key = `${kind}:count`;
+    const script = `local n = redis.call('get', KEYS[1]) + 1 redis.call('set', KEYS[1], n) return n`;
+    const given = [];
+    const count = async ({ call, pipeline }) => {
+      for (let round = 0; round < 10; round++) {
+        given.push(await call(`INCR ${key}`), await call(['EVAL', script, 1, key]));
+        const replies = await pipeline([
+          'MULTI',
+          `INCRBY ${key} 1000`,
+          `DECRBY ${key} 999`,
+          'EXEC',
+        ]);
+        given.push(replies[3][2]);
+      }
+    };
+    await Promise.all(connections.map(count));
+    assert.deepEqual(
+      given.toSorted(),
+      numbers(240)
+        .map((at) => `:${at + 1}`)
+        .toSorted(),
+    );
+  });
+
+  redis(`a connection reads its own writes of a ${kind} key`, async () => {
+    const check = async ({ call }, at) => {
+      for (const round of numbers(15)) {
+        await call(`SET ${kind}:own${at} ${round}`);
+        assert.equal(await call(`GET ${kind}:own${at}`), `$${round}`);
+      }
+    };
+    await Promise.all(connections.map(check));
+  });
+}
+
+redis('an unsupported command is named, with the page that lists the others', async () => {
+  assert.match(await connections[0].call('ZADD k 1 a'), /^-ERR .*'ZADD'.*src\/docs\/redis\.md/);
+});
+
+redis('beyond loopback the port needs tokens, or the option insecure', () => {
+  const options = { redis: '0.0.0.0:0' };
+  assert.throws(() => redisAddressOf(options), /beyond loopback/);
+  for (const guard of [{ insecure: true }, { security: { tokensFile: 'tokens' } }]) {
+    assert.equal(redisAddressOf({ ...options, ...guard }).host, '0.0.0.0');
+  }
+});
+
+redis(
+  'with a certificate it speaks only TLS, and a removed token loses its connections',
+  async () => {
+    const tokens = ['kept', 'removed'].map((name) => ({
+      name,
+      hash: tokenHash(nodeDigest, name),
+      roles: ['admin'],
+    }));
+    const security = {
+      tlsCert: fileOf('cert', N1_CERT),
+      tlsKey: fileOf('key', N1_KEY),
+      tokensFile: fileOf('tokens', JSON.stringify({ tokens })),
+    };
+    await using own = await startNodes(1, { security });
+    assert.match(own.nodes[0].redisUrl, /^rediss:/);
+    assert.equal(await own.connect().call('PING'), CLOSED);
+    const [kept, removed] = tokens.map(() => own.connect(0, { ca: CA }));
+    assert.match(await kept.call('GET k'), /^-NOAUTH/);
+    assert.deepEqual(await kept.pipeline(['AUTH kept', 'FLUSHDB']), ['+OK', '+OK']);
+    assert.deepEqual(await removed.pipeline(['AUTH removed', 'INCR k']), ['+OK', ':1']);
+    fileOf('tokens', JSON.stringify({ tokens: tokens.slice(0, 1) }));
+    own.nodes[0].reload();
+    assert.deepEqual([await removed.next(), await kept.call('INCR k')], [CLOSED, ':2']);
+  },
+);
+
+redis('it limits its connections, closes those of HTTP, and has metrics of that', async () => {
+  await using own = await startNodes(1, {
+    admin: '127.0.0.1:0',
+    logLevel: 'silent',
+    config: { links: { connectionsMax: 2 } },
+  });
+  const [client, page] = [own.connect(), own.connect()];
+  await client.pipeline(['SET k v', 'SADD k a']);
+  await eventually('two connections', () => own.nodes[0].status().redis.connections === 2);
+  assert.equal(await own.connect().next(), '-ERR max number of clients reached');
+  page.write('POST / HTTP/1.1\r\n\r\nDEL k\r\n');
+  assert.deepEqual([await page.next(), await client.call('GET k')], [CLOSED, '$v']);
+  const metrics = await (await fetch(new URL('/metrics', own.nodes[0].inspectorUrl))).text();
+  assert.match(metrics, /^coterie_redis_connections\b\S* 1$/m);
+  assert.match(metrics, /^coterie_redis_commands_total\S* 3$/m);
+  assert.match(metrics, /^coterie_redis_errors_total\S*"WRONGTYPE"\S* 1$/m);
+  assert.match(metrics, /^coterie_redis_connections_closed_total\S*"http"\S* 1$/m);
+});
+
+redis('coterie cluster gives each node a port', async () => {
+  const child = startCli([
+    'cluster',
+    '--nodes',
+    '2',
+    '--port',
+    '0',
+    '--json',
+    '--data',
+    join(dir, 'data'),
+  ]);
+  const exited = once(child, 'exit');
+  try {
+    const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), exited]);
+    const replies = [];
+    for (const node of JSON.parse(line).nodes) {
+      using client = respClient(node.redis);
+      replies.push(await client.call('INCR visits'));
+    }
+    assert.deepEqual(replies, [':1', ':2']);
+  } finally {
+    child.kill();
+    await exited;
+  }
+});
+
+redis(
+  'a node that stops during a pipeline has acknowledged every increment that counts',
+  async () => {
+    const client = cluster.connect(3);
+    client.write(encoded('INCR drained').repeat(10_000));
+    const pending = numbers(10_000).map(client.next);
+    await pending[0];
+    await cluster.nodes[3].stop();
+    const replies = await Promise.all(pending);
+    assert.deepEqual(
+      replies.filter((it) => !/^(?::|-REFUSED|closed)/.test(it)),
+      [],
+    );
+    const acknowledged = replies.filter((reply) => reply.startsWith(':'));
+    assert.equal(await connections[0].call('GET drained'), `$${acknowledged.length}`);
+  },
+);
+
+redis.run();

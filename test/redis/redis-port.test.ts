@@ -1,0 +1,339 @@
+/** The Redis port on a virtual clock, in front of a node whose replies the test gives. */
+import * as assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { parseGrant } from '../../src/core/access/access.ts';
+import { bytesOfString } from '../../src/core/base/ids.ts';
+import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { RedisPort } from '../../src/redis/redis-port.ts';
+import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { suite } from '../suite.ts';
+import { encoded, replyParser } from './resp-client.ts';
+
+const redis = suite('the Redis port');
+
+/** A token that is named like its one grant. */
+const token = (name, more = {}) => ({
+  name,
+  hash: tokenHash(nodeDigest, name),
+  grants: [parseGrant(name)],
+  ...more,
+});
+
+/** `asked` lists the requests that reached the node, each with ways to answer it. */
+const portWith = ({ tokens, links, ...config } = {}) => {
+  const time = new WorldClock();
+  const clock = new LifeClock(time);
+  const asked = [];
+  const settled =
+    (act) =>
+    (...args) => {
+      act(...args);
+      time.advance(1);
+    };
+  const handle = ({ key, commands }, reply) =>
+    asked.push({
+      text: `${key}: ${commands.map(({ name }) => name).join(' ')}`,
+      answer: settled((...results) => reply({ type: 'operated', results })),
+      fail: settled((code, outcome) =>
+        reply({ type: 'failed', code, message: 'why', details: { outcome } }),
+      ),
+    });
+  const port = new RedisPort({
+    handler: { handle },
+    node: { partitions: () => 0, nowMs: () => clock.wallMs() },
+    config: { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } },
+    clock,
+    trace: { log: (level, event) => assert.notEqual(level, 'error', event) },
+    admit: tokens && accessBy(() => tokens, { clock, digest: nodeDigest }),
+    engine: luaEngine(),
+    sha1: (bytes) => hash('sha1', bytes),
+  });
+  const connect = () => {
+    const replies = [];
+    const client = {
+      state: 'open',
+      isRead: true,
+      unreadBytes: 0,
+      write: settled((text) => client.events.received(bytesOfString(text))),
+      send: (...commands) => client.write(commands.map(encoded).join('')),
+      /** The replies since the last call, with errors cut to their prefixes. */
+      heard: () => replies.splice(0).map(prefixOnly),
+    };
+    client.events = port.accept({
+      remote: 'client:1',
+      write: replyParser((reply) => replies.push(reply)),
+      bufferedBytes: () => client.unreadBytes,
+      setReading: (isRead) => (client.isRead = isRead),
+      end: () => (client.state = 'ended'),
+      terminate: () => (client.state = 'cut'),
+    });
+    return client;
+  };
+  return {
+    port,
+    time,
+    asked,
+    connect,
+    client: connect(),
+    texts: () => asked.map(({ text }) => text),
+  };
+};
+
+const prefixOnly = (reply) =>
+  Array.isArray(reply) ? reply.map(prefixOnly) : reply.replace(/^(-\w+) .*/, '$1');
+const times = (count, item) => Array(count).fill(item);
+
+redis('a pipeline runs across keys at once, in order for each key, and replies in order', () => {
+  const { client, asked, texts } = portWith();
+  client.send('INCR a', 'INCR b', 'PING');
+  client.send('DECR a', 'STRLEN a');
+  assert.deepEqual(texts(), ['a: incr', 'b: incr']);
+  asked[1].answer(2n);
+  assert.deepEqual(client.heard(), []);
+  asked[0].answer(1n);
+  assert.deepEqual(client.heard(), [':1', ':2', '+PONG']);
+  assert.equal(asked[2].text, 'a: decr strlen');
+  asked[2].answer(3n, 4n);
+  assert.deepEqual(client.heard(), [':3', ':4']);
+});
+
+redis('HELLO changes the protocol only of the replies after it, also of inline commands', () => {
+  const { client, asked } = portWith();
+  client.write('GET a\r\nHELLO 3\r\nGET "b c"\n');
+  asked[0].answer(null);
+  asked[1].answer(null);
+  const [before, hello, after] = client.heard();
+  assert.deepEqual([before, hello[0], after, asked[1].text], ['nil', '%', '_', 'b c: get']);
+});
+
+redis('MULTI makes one operation of each key, and one can fail alone', () => {
+  const { client, asked, texts } = portWith();
+  client.send('MULTI', 'INCR a', 'INCR b', 'EXPIRE a 5');
+  assert.deepEqual([texts(), client.heard()], [[], ['+OK', ...times(3, '+QUEUED')]]);
+  client.send('EXEC');
+  assert.deepEqual(texts(), ['a: incr expire', 'b: incr']);
+  asked[0].answer(7n, 1n);
+  asked[1].fail('QUORUM_NOT_MET', 'refused');
+  assert.deepEqual(client.heard(), [['*', ':7', '-REFUSED', ':1']]);
+});
+
+redis('a command after EXEC sees what the transaction did to the connection', () => {
+  const { client, asked } = portWith();
+  client.send('MULTI', 'INCR a', 'CLIENT SETNAME me', 'EXEC', 'CLIENT GETNAME');
+  asked[0].answer(1n);
+  assert.deepEqual(client.heard().slice(-2), [['*', ':1', '+OK'], '$me']);
+});
+
+redis('a transaction with a bad command, or beyond a limit, runs nothing', () => {
+  for (const [config, commands, error] of [
+    [{}, ['LPUSH a 1'], '-ERR'],
+    [{}, times(1000, 'INCR a'), '-TOOLARGE'],
+    [{ links: { clientFrameBytesMax: 100 } }, times(2, `SET a ${'x'.repeat(60)}`), '-TOOLARGE'],
+    [{ clientBufferBytesMax: 1000 }, [`SET b ${'x'.repeat(1000)}`], '-TOOLARGE'],
+  ]) {
+    const { client, asked } = portWith(config);
+    client.send('MULTI', 'INCR a', ...commands, 'EXEC');
+    assert.deepEqual([client.heard().slice(-2), asked], [[error, '-EXECABORT'], []]);
+  }
+});
+
+redis('an unknown outcome is told apart from a refusal, and is never repeated', () => {
+  const { client, asked, time } = portWith();
+  client.send('INCR a', 'GET a', 'INCR b', 'INCR c');
+  asked[0].fail('TIMEOUT', 'unknown');
+  asked[1].fail('QUORUM_NOT_MET', 'refused');
+  asked[2].fail('OVERLOADED', 'unknown');
+  time.advance(60_000);
+  assert.deepEqual(client.heard(), ['-UNKNOWN', '-REFUSED', '-REFUSED', '-UNKNOWN']);
+  assert.equal(asked.length, 3);
+});
+
+redis('a write of several keys is refused only if all of them were', () => {
+  const { client, asked } = portWith();
+  client.send('DEL a b', 'DEL c d');
+  asked[0].answer(1n);
+  for (const each of asked.slice(1)) each.fail('QUORUM_NOT_MET', 'refused');
+  assert.deepEqual(client.heard(), ['-UNKNOWN', '-REFUSED']);
+});
+
+redis('a command waits for an overloaded node, until the time of a request is up', () => {
+  const { client, asked, time } = portWith();
+  client.send('INCR a');
+  asked[0].fail('OVERLOADED', 'refused');
+  time.advance(DEFAULT_CONFIG.requestTimeoutMs);
+  assert.deepEqual([asked.length, client.heard()], [2, []]);
+  asked[1].fail('OVERLOADED', 'refused');
+  assert.deepEqual(client.heard(), ['-REFUSED']);
+});
+
+redis('nothing runs before a valid token, or after RESET', () => {
+  const { client, asked } = portWith({ tokens: [token('admin')] });
+  client.send('GET a', 'HELLO 3', 'AUTH x', 'HELLO 3 AUTH default x', 'PING');
+  assert.deepEqual(client.heard(), ['-NOAUTH', '-NOAUTH', '-WRONGPASS', '-WRONGPASS', '-NOAUTH']);
+  client.send('AUTH anyone admin', 'PING', 'RESET', 'GET a');
+  assert.deepEqual([client.heard(), asked], [['+OK', '+PONG', '+RESET', '-NOAUTH'], []]);
+});
+
+redis('roles and prefixes hold for each key, in transactions and for scripts', () => {
+  for (const [grant, allowed, denied] of [
+    ['read', 'MGET a b', 'SET a 1|GETEX a|GETDEL a|EVAL return 1 a|EVAL return 0'],
+    [
+      'write:a',
+      'MSET a 1 ab 2',
+      'GET b|MSET a 1 b 2|DEL a b|EVAL return 1 b|SCAN 0|KEYS a*|DBSIZE',
+    ],
+    ['write', 'DEL a b', 'FLUSHDB|FLUSHALL|SCRIPT FLUSH'],
+  ]) {
+    const { client, asked } = portWith({ tokens: [token(grant)] });
+    for (const command of denied.split('|')) {
+      client.send(`AUTH ${grant}`, command, 'MULTI', command, 'EXEC');
+      assert.deepEqual(client.heard(), ['+OK', '-NOPERM', '+OK', '-NOPERM', '-EXECABORT'], command);
+    }
+    assert.equal(asked.length, 0);
+    client.send(allowed);
+    assert.equal(asked.length, 2);
+  }
+});
+
+redis('a token that has expired loses its connection', () => {
+  const { client, asked, time } = portWith({
+    tokens: [token('read', { expiresAtMs: EPOCH_MS + 60_000 })],
+  });
+  client.send('AUTH read');
+  time.advance(60_000);
+  assert.equal(client.state, 'open');
+  client.send('GET a');
+  assert.deepEqual([client.state, asked], ['cut', []]);
+});
+
+redis('without a token a client has little time, few commands and small ones', () => {
+  const { client: silent, connect, time } = portWith({ tokens: [token('admin')] });
+  const [guessing, large] = [connect(), connect()];
+  guessing.send(...times(16, 'AUTH x'), 'AUTH admin');
+  assert.deepEqual([guessing.heard().at(-1), guessing.state], ['-NOAUTH', 'ended']);
+  large.write('*2\r\n$4\r\nAUTH\r\n$20000\r\n');
+  assert.deepEqual([large.heard(), large.state, silent.state], [['-ERR'], 'ended', 'open']);
+  time.advance(DEFAULT_CONFIG.helloTimeoutMs);
+  assert.equal(silent.state, 'cut');
+});
+
+redis('a connection that begins like HTTP is closed before anything runs', () => {
+  const { connect, asked } = portWith();
+  for (const method of ['GET', 'POST', 'OPTIONS', 'SET']) {
+    const page = connect();
+    page.write(`${method} / HTTP/1.1\r\nHost: localhost\r\n\r\nSET a 1\r\n`);
+    assert.deepEqual([page.state, page.heard(), asked], ['cut', [], []]);
+  }
+});
+
+redis('a command that is too large is refused, and a nested one ends the connection', () => {
+  const { client, asked } = portWith({ links: { clientFrameBytesMax: 2000 } });
+  client.send(
+    `SET a ${'x'.repeat(2000)}`,
+    ['DEL', ...times(100_000, '')],
+    `GET ${'k'.repeat(1025)}`,
+    'PING',
+  );
+  assert.deepEqual(client.heard(), ['-TOOLARGE', '-TOOLARGE', '-ERR', '+PONG']);
+  client.write(`*1\r\n${encoded('GET a')}`);
+  assert.deepEqual([client.heard(), client.state, asked], [['-ERR'], 'ended', []]);
+});
+
+redis('the replies to MGET and EXEC have a limit', () => {
+  const { client, asked } = portWith({ clientBufferBytesMax: 1000 });
+  client.send('MGET a b');
+  for (const each of asked) each.answer(new Uint8Array(600));
+  assert.deepEqual(client.heard(), ['-TOOLARGE']);
+  client.send('MULTI', 'COMMAND', 'COMMAND', 'EXEC');
+  assert.equal(client.heard().at(-1)[2], '-TOOLARGE');
+});
+
+redis('with too many keys in flight it stops reading, and refuses nothing', () => {
+  const { client, asked } = portWith({ inFlightMax: 2 });
+  client.send('DEL a b c', 'INCR d');
+  assert.deepEqual([asked.length, client.isRead], [2, false]);
+  for (const each of asked) each.answer(1n);
+  assert.deepEqual([client.heard(), client.isRead], [[':3', ':1'], true]);
+});
+
+redis('the rates of a connection and of a token slow a client down', () => {
+  const rate = { requestsPerSecondMax: 10 };
+  for (const config of [rate, { tokens: [token('read', rate)] }]) {
+    const { client, asked, time } = portWith(config);
+    client.send('AUTH read', ...Array.from({ length: 30 }, (_, at) => `GET k${at}`));
+    time.advance(1000);
+    assert.ok(asked.length <= 20, `${asked.length} commands`);
+    time.advance(2000);
+    assert.deepEqual([asked.length, client.heard()], [30, ['+OK']]);
+  }
+});
+
+redis('a client with many unread replies waits, and is cut off if it never reads', () => {
+  const { connect, texts, time } = portWith({ clientBufferBytesMax: 1000 });
+  const [slow, stuck] = [connect(), connect()];
+  for (const [name, client] of Object.entries({ slow, stuck })) {
+    client.events.received(bytesOfString('PING\r\n'));
+    client.unreadBytes = 501;
+    client.send(`GET ${name}`);
+  }
+  assert.deepEqual([texts(), slow.isRead], [[], false]);
+  slow.unreadBytes = 0;
+  slow.events.sent();
+  time.advance(2 * DEFAULT_CONFIG.links.heartbeatMs);
+  assert.deepEqual([texts(), slow.state, stuck.state], [['slow: get'], 'open', 'cut']);
+});
+
+redis('if all connections together hold too much, the largest is cut off', () => {
+  const { connect } = portWith({ clientBufferBytesMax: 10_000 });
+  const clients = [9000, ...times(19, 8000)].map((bytes) => {
+    const client = connect();
+    client.send('MULTI', `SET a ${'x'.repeat(bytes)}`);
+    return client;
+  });
+  assert.deepEqual(
+    clients.map(({ state }) => state),
+    ['cut', ...times(19, 'open')],
+  );
+});
+
+redis('a client that has ended its input still gets its replies', () => {
+  const { client, asked } = portWith({ inFlightMax: 1 });
+  client.send('INCR a', 'INCR b');
+  client.events.ended();
+  for (const each of asked) each.answer(1n);
+  assert.deepEqual([client.heard(), client.state], [[':1', ':1'], 'ended']);
+});
+
+redis('a stopping port answers the commands that it has taken, and takes no more', () => {
+  const { port, client, connect, asked } = portWith();
+  const idle = connect();
+  let isDrained = false;
+  client.send('INCR a');
+  port.stop();
+  port.drain(() => (isDrained = true));
+  client.send('INCR b');
+  assert.deepEqual([idle.state, client.state, isDrained], ['ended', 'open', false]);
+  asked[0].answer(1n);
+  assert.deepEqual(
+    [client.heard(), client.state, isDrained, asked.length],
+    [[':1'], 'ended', true, 1],
+  );
+});
+
+redis(
+  'a script without a key runs at the port, and one that does not compile is not loaded',
+  () => {
+    const { client, asked } = portWith();
+    client.send(
+      'EVAL return(ARGV[1]) 0 x',
+      'SCRIPT LOAD return+',
+      `SCRIPT EXISTS ${hash('sha1', 'return+')}`,
+    );
+    assert.deepEqual([client.heard(), asked], [['$x', '-ERR', ['*', ':0']], []]);
+  },
+);
+
+redis.run();
