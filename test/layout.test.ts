@@ -46,7 +46,7 @@ const ORDER = {
   redis: 'resp requests commands .',
   sim: 'runtime world checkers runner .',
   inspector: 'data recorder . page build',
-  cli: 'shared data admin backup run .',
+  cli: 'shared data admin backup import run .',
 };
 
 const filesIn = (folder) =>

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { path } from './shared/flag-values.ts';
-import { printable } from './shared/terminal.ts';
+import { printable, withoutPasswords } from './shared/terminal.ts';
 
 type Home = {
   readonly names: readonly string[];
@@ -47,6 +47,7 @@ const HOMES: readonly Home[] = [
   { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
   { names: ['backup'], load: async () => (await import('./backup/backup.ts')).addBackupCommand },
   { names: ['restore'], load: async () => (await import('./backup/restore.ts')).addRestoreCommand },
+  { names: ['import'], load: async () => (await import('./import/import.ts')).addImportCommand },
   {
     names: ['verify', 'compact'],
     load: async () => (await import('./backup/verify.ts')).addVerifyCommands,
@@ -95,6 +96,8 @@ const everywhere = (command: Command, typed: string): void => {
   command
     .exitOverride()
     .showHelpAfterError(`See ${typed} --help`)
-    .configureOutput({ outputError: (message, write) => write(printable(message)) });
+    .configureOutput({
+      outputError: (message, write) => write(printable(withoutPasswords(message))),
+    });
   for (const each of command.commands) everywhere(each, `${typed} ${each.name()}`);
 };

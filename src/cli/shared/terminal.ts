@@ -24,7 +24,11 @@ export const writeValue = (value: Uint8Array): void => {
   process.stdout.write(text === undefined ? showBytes(value) : printable(text));
 };
 
+/** Errors repeat a mistyped argument, which may be a Redis URL with a password. */
+export const withoutPasswords = (message: string): string =>
+  message.replace(/(rediss?:\/\/).*@/gi, '$1***@');
+
 /** A line on stderr for whoever typed the command. */
 export const note = (message: string): void => {
-  process.stderr.write(`coterie: ${printable(message)}\n`);
+  process.stderr.write(`coterie: ${printable(withoutPasswords(message))}\n`);
 };

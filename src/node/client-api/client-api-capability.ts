@@ -6,13 +6,19 @@ import { histogram, one } from '../telemetry/metric-kinds.ts';
 import type { ClientPort } from './client-port.ts';
 import { ringVersionOf } from './ring-answer.ts';
 
-type Dependencies = Pick<NodeBasics, 'meters'> & {
+type Dependencies = Pick<NodeBasics, 'config' | 'meters'> & {
   readonly map: ClusterMap;
   readonly clocks: PeerClocks;
   readonly clientPort: ClientPort;
 };
 
-export const clientApi = ({ meters, map, clocks, clientPort }: Dependencies): Capability => {
+export const clientApi = ({
+  config,
+  meters,
+  map,
+  clocks,
+  clientPort,
+}: Dependencies): Capability => {
   let announcedVersion = 0;
   return {
     on: {
@@ -24,7 +30,7 @@ export const clientApi = ({ meters, map, clocks, clientPort }: Dependencies): Ca
       housekeeping: () => clientPort.checkTimes(clocks.agreedMs()),
       stopping: () => clientPort.announceGoingAway(),
     },
-    status: () => ({ clients: clientPort.sessions }),
+    status: () => ({ clients: clientPort.sessions, valueBytesMax: config.valueBytesMax }),
     metrics: () => [
       one('coterie_client_connections', 'Open client connections.', clientPort.sessions),
       histogram(

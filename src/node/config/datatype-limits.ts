@@ -3,7 +3,7 @@ import type { DatatypeLimits } from '../../core/datatypes/draft.ts';
 import type { Config } from './config.ts';
 
 /** Members of a set, and fields of a map. Every operation reads and writes all of them. */
-const MEMBERS_MAX = 10_000;
+export const MEMBERS_MAX = 10_000;
 
 export const limitsOf = ({ valueBytesMax, replica }: Config): DatatypeLimits => ({
   valueBytesMax,

@@ -53,6 +53,8 @@ export type Status = {
   readonly coordinators: number;
   /** Connections of clients. */
   readonly clients: number;
+  /** The largest value that it takes. Older releases do not say. */
+  readonly valueBytesMax?: number;
   /** Its Redis port, if it has one. */
   readonly redis?: { readonly url: string; readonly connections: number };
   readonly watches: WatchReport;

@@ -1,0 +1,137 @@
+/** `coterie import`: copies the strings, hashes and sets of a running Redis into the cluster. */
+import type { Command } from 'commander';
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import { byteString, showBytes } from '../../core/base/ids.ts';
+import { globMatches } from '../../core/datatypes/commands/glob.ts';
+import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { statusOf } from '../admin/operator.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import type { ConnectionFlags } from '../data/data.ts';
+import { counted } from '../shared/counted.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { Progress } from '../shared/progress.ts';
+import { note, printable } from '../shared/terminal.ts';
+import { sourceAddressOf } from './source-address.ts';
+import { SourceConnection } from './source-connection.ts';
+import { keysOf, notesOn, readKey } from './source-keys.ts';
+import { writeKey } from './write-key.ts';
+
+type ImportFlags = ConnectionFlags & { readonly from: string; readonly match?: string };
+
+/** What `--json` prints. */
+type Report = {
+  readonly from: string;
+  copied: number;
+  bytes: number;
+  /** Keys that expired or were deleted during the import. */
+  gone: number;
+  readonly skipped: { readonly key: string; readonly reason: string }[];
+  readonly notes: string[];
+};
+
+const KEYS_AT_ONCE = 64;
+const SILENCE_MS_MAX = 10_000;
+
+export const addImportCommand = (program: Command): void => {
+  withConnection(
+    program.command('import'),
+    'import --from redis://127.0.0.1:6379',
+    "import --from rediss://cache.example:6380/1 --match 'sess:*'",
+  )
+    .description(
+      'copy the strings, hashes and sets of a running Redis, replacing keys of the same name',
+    )
+    .requiredOption(
+      '--from <url>',
+      'redis[s]://[user:password@]host[:port][/database] (or the password in REDISCLI_AUTH)',
+    )
+    .option('--match <pattern>', 'only the keys that match this pattern, as in KEYS')
+    .action((flags: ImportFlags) => withClient(flags, (client) => runImport(client, flags)));
+};
+
+const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
+  const address = sourceAddressOf(flags.from, process.env['REDISCLI_AUTH'] || undefined);
+  const source = new SourceConnection(address, flags.timeout ?? SILENCE_MS_MAX);
+  const report: Report = {
+    from: address.shown,
+    copied: 0,
+    bytes: 0,
+    gone: 0,
+    skipped: [],
+    notes: [],
+  };
+  try {
+    await source.logIn();
+    report.notes.push(...(await notesOn(source)));
+    await copyKeys(source, client, flags, report);
+  } catch (error) {
+    const failure = report.copied === 0 ? error : interrupted(error, report.copied);
+    // `withClient` prints the failures of the cluster.
+    if (flags.json === true && failure instanceof CommandFailure) {
+      const outcome = failure.exitCode === EXIT.unknown ? 'unknown' : 'refused';
+      print({ outcome, message: failure.message });
+    }
+    throw failure;
+  } finally {
+    source.close();
+  }
+  if (flags.json === true) print(report);
+  else printText(report);
+};
+
+/** Counts in `report` as it goes. After a failure, it waits for the keys that it has begun. */
+const copyKeys = async (
+  source: SourceConnection,
+  client: Client,
+  { match = '*', json }: ImportFlags,
+  report: Report,
+): Promise<void> => {
+  const total = Number(await source.call(['DBSIZE']));
+  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax } = await statusOf(client);
+  const progress = new Progress('keys', total, json !== true);
+  const copy = async (key: Uint8Array): Promise<void> => {
+    const found = await readKey(source, key, valueBytesMax);
+    const outcome = 'items' in found ? await writeKey(client, key, found) : found;
+    if (outcome.type === 'copied') {
+      report.copied += 1;
+      report.bytes += outcome.bytes;
+      progress.moved(outcome.bytes);
+    } else if (outcome.type === 'gone') report.gone += 1;
+    else report.skipped.push({ key: showBytes(key), reason: outcome.reason });
+  };
+  // The pattern is applied here, not by SCAN, so that the progress counts all keys.
+  const pattern = byteString(Buffer.from(match));
+  // A worker that throws closes the shared iterator, which stops the others.
+  const keys = keysOf(source);
+  const work = async (): Promise<void> => {
+    for await (const key of keys) {
+      if (globMatches(pattern, byteString(key))) await copy(key);
+      if (progress.done < total) progress.step();
+    }
+  };
+  const workers = await Promise.allSettled(Array.from({ length: KEYS_AT_ONCE }, work));
+  progress.end();
+  for (const worker of workers) if (worker.status === 'rejected') throw worker.reason;
+};
+
+/** Once some keys are written, a failure is no longer a refusal. */
+const interrupted = (error: unknown, copied: number): unknown => {
+  const done = `${counted(copied, 'key')} copied; run it again`;
+  if (error instanceof CommandFailure) {
+    return new CommandFailure(`${done}: ${error.message}`, EXIT.unknown);
+  }
+  if (!(error instanceof CoterieError)) return error;
+  const details = { ...error.details, outcome: 'unknown' };
+  return new CoterieError(error.code, `${done}: ${error.message}`, details);
+};
+
+const printText = ({ from, copied, gone, skipped, notes }: Report): void => {
+  for (const { key, reason } of skipped) {
+    process.stdout.write(printable(`skipped "${key}": ${reason}\n`));
+  }
+  const counts = [`${counted(copied, 'key')} copied from ${from}`, `${skipped.length} skipped`];
+  if (gone > 0) counts.push(`${gone} expired or deleted meanwhile`);
+  process.stdout.write(`${counts.join(', ')}\n`);
+  for (const each of notes) note(each);
+};

@@ -1,0 +1,111 @@
+/** Lists and reads the keys of a Redis server, with commands that change nothing there. */
+import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
+import { TOO_LARGE, isError } from '../../core/datatypes/results.ts';
+import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
+import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
+import { counted } from '../shared/counted.ts';
+import type { SourceConnection } from './source-connection.ts';
+
+/** For each supported type, the commands that measure and read it, and the unit of its size. */
+const TYPES = {
+  string: { measure: 'STRLEN', read: 'GET', unit: 'bytes' },
+  hash: { measure: 'HLEN', read: 'HGETALL', unit: 'fields' },
+  set: { measure: 'SCARD', read: 'SMEMBERS', unit: 'members' },
+} as const;
+
+export type SourceValue = {
+  readonly type: keyof typeof TYPES;
+  /** The string, the members, or the names and values of the fields in turn. */
+  readonly items: readonly Uint8Array[];
+  /** When it expires, by `performance.now()`, so that the servers' clocks need not agree. */
+  readonly dueMs: number | undefined;
+};
+
+export type Skipped = { readonly type: 'skipped'; readonly reason: string };
+/** The key expired or was deleted after it was listed. */
+export type Gone = { readonly type: 'gone' };
+
+const SCAN_COUNT = '1000';
+/** What PTTL answers instead of a time. */
+const [NO_EXPIRY, NO_KEY] = [-1n, -2n];
+
+export const skipped = (reason: string): Skipped => ({ type: 'skipped', reason });
+
+const itemsOf = (reply: Result = null): readonly Result[] =>
+  typeof reply === 'object' && reply !== null && 'items' in reply ? reply.items : [reply];
+
+const stringsOf = (reply: Result | undefined): Uint8Array[] =>
+  itemsOf(reply).filter((item) => item instanceof Uint8Array);
+
+/** A key may come twice if the server shrinks its table meanwhile. */
+export async function* keysOf(source: SourceConnection): AsyncGenerator<Uint8Array> {
+  let cursor = '0';
+  do {
+    const [next, keys] = itemsOf(await source.call(['SCAN', cursor, 'COUNT', SCAN_COUNT]));
+    if (!(next instanceof Uint8Array)) throw source.failure('its reply to SCAN has no cursor');
+    yield* stringsOf(keys);
+    cursor = byteString(next);
+  } while (cursor !== '0');
+}
+
+/** The key is measured first, since reading a huge one would block the server. */
+export const readKey = async (
+  source: SourceConnection,
+  key: Uint8Array,
+  valueBytesMax: number,
+): Promise<SourceValue | Skipped | Gone> => {
+  if (key.length === 0 || key.length > KEY_BYTES_MAX) {
+    return skipped(`a key has 1 to ${KEY_BYTES_MAX} bytes, found ${key.length}`);
+  }
+  const named = await source.send(['TYPE', key]);
+  if (isError(named)) return skippedFor(named, source);
+  const { text: type } = named as { readonly text: string };
+  if (type === 'none') return { type: 'gone' };
+  if (!isSupported(type)) return skipped(`the type ${type} is not supported`);
+
+  const { measure, read, unit } = TYPES[type];
+  const size = await source.send([measure, key]);
+  if (isError(size)) return skippedFor(size, source);
+  const sizeMax = type === 'string' ? valueBytesMax : MEMBERS_MAX;
+  if (Number(size) > sizeMax) return skipped(`it has over ${sizeMax} ${unit}`);
+
+  const [value, ttlMs] = await Promise.all([
+    source.send([read, key], valueBytesMax),
+    source.send(['PTTL', key]),
+  ]);
+  const error = [value, ttlMs].find(isError);
+  if (error !== undefined) return skippedFor(error, source);
+  const items = stringsOf(value);
+  if (items.length === 0 || ttlMs === NO_KEY) return { type: 'gone' };
+  return {
+    type,
+    items,
+    dueMs: ttlMs === NO_EXPIRY ? undefined : performance.now() + Number(ttlMs),
+  };
+};
+
+const isSupported = (type: string): type is SourceValue['type'] => Object.hasOwn(TYPES, type);
+
+/** Throws if the error is not about this key alone. */
+const skippedFor = ({ text }: ErrorResult, source: SourceConnection): Skipped => {
+  if (text.startsWith(TOO_LARGE)) return skipped(text.slice(TOO_LARGE.length + 1));
+  if (text.startsWith('WRONGTYPE')) return skipped('its type changed while it was read');
+  if (/^NOPERM .*\bkeys?\b/.test(text)) return skipped('the Redis user may not read it');
+  throw source.failure(text);
+};
+
+/** Sentences about data that an import of this database leaves out. None if INFO is not allowed. */
+export const notesOn = async (source: SourceConnection): Promise<string[]> => {
+  const reply = await source.send(['INFO']);
+  const info = reply instanceof Uint8Array ? byteString(reply) : '';
+  const notes = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)]
+    .filter(([, database]) => Number(database) !== source.address.database)
+    .map(([, database, keys]) => {
+      const held = counted(Number(keys), 'key');
+      return `database ${database}, with ${held}, was not read: to import it, end the URL with /${database}`;
+    });
+  if (/^cluster_enabled:1/m.test(info)) {
+    notes.push('this is one node of a Redis Cluster: import each of its primaries');
+  }
+  return notes;
+};

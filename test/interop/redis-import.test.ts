@@ -1,0 +1,222 @@
+/** `coterie import` from a real Redis. */
+import * as assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
+import { MAIN } from '../live/harness.ts';
+import { startNodes } from '../redis/nodes.ts';
+import { NIL, respClient } from '../redis/resp-client.ts';
+import { suite } from '../suite.ts';
+import { startRedis } from './redis-server.ts';
+
+const importing = suite('coterie import');
+const VALUE_BYTES_MAX = 200_000;
+const PASSWORD = 's3cret/#@';
+const IN_URL = encodeURIComponent(PASSWORD);
+
+const dir = mkdtempSync(join(tmpdir(), 'coterie-import-'));
+let cluster, redis, source, target;
+
+importing.before(async () => {
+  redis = await startRedis();
+  cluster = await startNodes(3, { config: { valueBytesMax: VALUE_BYTES_MAX } });
+  [source, target] = [respClient(redis.url), cluster.connect(1)];
+});
+
+importing.before.each(() => Promise.all([source.call('FLUSHALL'), target.call('FLUSHALL')]));
+
+importing.after(async () => {
+  redis?.end();
+  await cluster?.end();
+  rmSync(dir, { recursive: true });
+});
+
+/** Runs the command, and checks that it prints no password. */
+const run = async (from, flags = [], variables = {}) => {
+  const args = [MAIN, 'import', '--url', cluster.nodes[0].url, '--timeout', '60s', '--from', from];
+  const env = { ...process.env, REDISCLI_AUTH: '', ...variables };
+  const ended = await new Promise((resolve) =>
+    execFile(process.execPath, [...args, ...flags], { env }, (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, stdout, stderr }),
+    ),
+  );
+  assert.doesNotMatch(ended.stdout + ended.stderr, /s3cret/);
+  return ended;
+};
+
+const reportOf = async (from, flags = [], variables = {}) => {
+  const { code, stdout, stderr } = await run(from, ['--json', ...flags], variables);
+  assert.deepEqual([code, stderr], [0, '']);
+  return JSON.parse(stdout);
+};
+
+const assertFails = async (running, exitCode, message) => {
+  const { code, stderr } = await running;
+  assert.match(stderr, message);
+  assert.equal(code, exitCode);
+};
+
+const numbers = (count) => Array.from({ length: count }, (_, at) => at);
+const withLogin = (url, login) => url.replace('//', `//${login}@`);
+
+/** A TCP server that hands each connection to `serve`. */
+const listen = async (serve) => {
+  const server = createServer((socket) => serve(socket.on('error', () => socket.destroy())));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return {
+    url: `redis://127.0.0.1:${server.address().port}`,
+    [Symbol.dispose]: () => server.close(),
+  };
+};
+
+importing('copies strings, hashes and sets, byte for byte and with their expiries', async () => {
+  const bytes = String.fromCharCode(...numbers(256));
+  await source.pipeline([
+    ['SET', bytes, bytes],
+    ['SET', 'empty', ''],
+    ['SET', 'largest', 'x'.repeat(VALUE_BYTES_MAX)],
+    'SET count 41 EX 100000',
+    'SET far v PXAT 9223372036854775807',
+    ['HSET', 'hash', bytes, '', ...numbers(2 * 9999)],
+    ['SADD', 'set', bytes, ...numbers(9999)],
+    'EXPIRE hash 200000',
+    'EXPIRE set 300000',
+    ...numbers(1200).map((at) => `SET k${at} ${at}`),
+  ]);
+  const { code, stdout, stderr } = await run(redis.url);
+  assert.deepEqual([code, stdout], [0, `1207 keys copied from ${redis.url}/0, 0 skipped\n`]);
+  assert.match(stderr, /1207 of 1207 keys/);
+  const reads = [
+    ['MGET', bytes, 'empty', 'largest', 'far', ...numbers(1200).map((at) => `k${at}`)],
+    ['HMGET', 'hash', bytes, ...numbers(20_000)],
+    ['SMISMEMBER', 'set', bytes, ...numbers(10_000)],
+    'INCR count',
+    'TTL empty',
+    'DBSIZE',
+  ];
+  assert.deepEqual(await target.pipeline(reads), await source.pipeline(reads));
+  const ttls = await target.pipeline(['TTL count', 'TTL hash', 'TTL set']);
+  assert.deepEqual(
+    ttls.map((ttl) => Math.round(ttl.slice(1) / 1000)),
+    [100, 200, 300],
+  );
+});
+
+importing('a second run replaces each key whole, and leaves other keys alone', async () => {
+  await source.pipeline(['SET n 5', 'SADD s a b', 'EXPIRE s 9999', 'HSET h f 1 g 2', 'SET t x']);
+  await reportOf(redis.url);
+  await source.pipeline(['SREM s a', 'PERSIST s', 'HDEL h f', 'DEL t', 'SADD t y']);
+  await target.pipeline(['INCR n', 'HINCRBY h g 1', 'SET own 1']);
+  const expected = { from: `${redis.url}/0`, copied: 4, bytes: 5, gone: 0, skipped: [], notes: [] };
+  assert.deepEqual(await reportOf(redis.url), expected);
+  const reads = ['GET n', 'SMEMBERS s', 'TTL s', 'HGETALL h', 'SMEMBERS t'];
+  assert.deepEqual(await target.pipeline(reads), await source.pipeline(reads));
+  assert.equal(await target.call('GET own'), '$1');
+});
+
+importing('lists what it skips, and keeps what the cluster has under those names', async () => {
+  await target.call('SET heavy kept');
+  await source.pipeline([
+    'LPUSH list\n 1',
+    'ZADD ranks 1 a',
+    ['SET', '', 'v'],
+    ['SET', 'long', 'x'.repeat(VALUE_BYTES_MAX + 1)],
+    ['HSET', 'heavy', 'f', 'x'.repeat(VALUE_BYTES_MAX)],
+    ['SADD', 'many', ...numbers(10_001)],
+    'SET fine 1',
+  ]);
+  const { code, stdout } = await run(redis.url);
+  assert.equal(code, 0);
+  assert.deepEqual(stdout.trim().split('\n').toSorted(), [
+    `1 key copied from ${redis.url}/0, 6 skipped`,
+    'skipped "": a key has 1 to 1024 bytes, found 0',
+    'skipped "heavy": it has over 200000 bytes',
+    'skipped "list\\n": the type list is not supported',
+    'skipped "long": it has over 200000 bytes',
+    'skipped "many": it has over 10000 members',
+    'skipped "ranks": the type zset is not supported',
+  ]);
+  assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':2']);
+});
+
+importing('takes one database and a pattern, and names the other databases', async () => {
+  await source.pipeline(['SET a0 0', 'SELECT 3', 'MSET a3 3 b3 3', 'SELECT 0']);
+  const { notes } = await reportOf(`${redis.url}/3`, ['--match', 'a*']);
+  assert.match(notes.join('\n'), /^database 0, with 1 key, was not read.*$/);
+  assert.deepEqual(await target.call('KEYS *'), ['*', '$a3']);
+  await assertFails(run(`${redis.url}/99`), 3, /SELECT failed: ERR DB index/);
+});
+
+importing('logs in, also over TLS and as a user who may only read some keys', async () => {
+  for (const [name, text] of Object.entries({ CA, N1_CERT, N1_KEY }))
+    writeFileSync(join(dir, name), text);
+  const [port] = await freePorts(1);
+  const settings = {
+    '--requirepass': PASSWORD,
+    '--tls-port': port,
+    '--tls-cert-file': join(dir, 'N1_CERT'),
+    '--tls-key-file': join(dir, 'N1_KEY'),
+    '--tls-auth-clients': 'no',
+  };
+  using guarded = await startRedis(Object.entries(settings).flat());
+  using admin = respClient(guarded.url);
+  await admin.pipeline([
+    `AUTH ${PASSWORD}`,
+    'MSET a 1 b 2',
+    'ACL SETUSER ann on >s3cret ~a +@read',
+  ]);
+  await assertFails(run(guarded.url), 3, /needs a password/);
+  await assertFails(run(withLogin(guarded.url, ':s3cret')), 3, /refused the user or the password/);
+
+  const { skipped } = await reportOf(withLogin(guarded.url, 'ann'), [], {
+    REDISCLI_AUTH: 's3cret',
+  });
+  assert.deepEqual(skipped, [{ key: 'b', reason: 'the Redis user may not read it' }]);
+  assert.deepEqual(await target.call('MGET a b'), ['*', '$1', NIL]);
+
+  const secure = `rediss://:${IN_URL}@127.0.0.1:${port}`;
+  await assertFails(run(secure), 3, /NODE_EXTRA_CA_CERTS/);
+  await assertFails(run(secure.replace('rediss', 'redis')), 3, /say rediss:/);
+  assert.equal((await reportOf(secure, [], { NODE_EXTRA_CA_CERTS: join(dir, 'CA') })).copied, 2);
+});
+
+importing('says what is wrong with the source, without the password', async () => {
+  const url = withLogin(redis.url, `:${IN_URL}`);
+  await assertFails(run(url), 3, /takes no password/);
+  await assertFails(run(withLogin(redis.url, `:${PASSWORD}`)), 2, /--from: expected redis/);
+  await assertFails(run(redis.url, [`--form=${url}`]), 2, /unknown option/);
+  await assertFails(run(redis.url, ['--url', url]), 2, /expected ws:/);
+  using web = await listen((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n'));
+  await assertFails(run(web.url), 3, /does not answer in the Redis protocol/);
+  using silent = await listen((socket) => socket.resume());
+  await assertFails(run(silent.url, ['--timeout', '100ms']), 3, /no answer for 100 ms/);
+  const [unused] = await freePorts(1);
+  const { stdout } = await run(`redis://:${IN_URL}@127.0.0.1:${unused}`, ['--json']);
+  assert.match(JSON.parse(stdout).message, /^cannot read redis:\S+ connect ECONNREFUSED/);
+});
+
+importing(
+  'after a lost connection it says how far it came, and the next run completes',
+  async () => {
+    await source.pipeline(numbers(300).map((at) => `SET k${at} ${'x'.repeat(1000)}`));
+    using breaking = await listen((socket) => {
+      const server = connect(new URL(redis.url).port, '127.0.0.1');
+      socket.on('close', () => server.destroy()).pipe(server);
+      server.on('data', (bytes) =>
+        socket.bytesWritten > 100_000 ? socket.destroy() : socket.write(bytes),
+      );
+    });
+    const { code, stderr } = await run(breaking.url);
+    const [, copied] = /(\d+) keys copied; run it again: cannot read/.exec(stderr);
+    assert.deepEqual([code, await target.call('DBSIZE')], [4, `:${copied}`]);
+    await reportOf(redis.url);
+    assert.equal(await target.call('DBSIZE'), ':300');
+  },
+);
+
+importing.run();
