@@ -30,6 +30,7 @@ const PACKAGES = [
   'keyv@5.6.0',
   'keyv6@npm:keyv@6.2.0',
   '@keyv/test-suite@2.1.2',
+  '@keyv/redis@5.1.6',
   'express@4.22.1',
   'express-session@1.18.2',
 ];
@@ -43,7 +44,7 @@ adapters('the packages are there, and a cluster', async () => {
   writeFileSync(join(folder, 'package.json'), '{"name": "adapters", "private": true}');
   const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
   execFileSync('npm', ['install', ...flags, ...PACKAGES], { cwd: folder, stdio: 'inherit' });
-  cluster = await LiveCluster.start(3, ['--partitions', '8']);
+  cluster = await LiveCluster.start(3, ['--partitions', '8', '--redis', '127.0.0.1:0']);
   client = connect(cluster.urls);
 });
 
@@ -61,7 +62,7 @@ type Host = {
   beforeEach(hook: () => unknown): void;
   afterEach(hook: () => unknown): void;
 };
-type KeyvSuite = (host: Host, Keyv: unknown, store: () => KeyvCoterie) => void;
+type KeyvSuite = (host: Host, Keyv: unknown, store: () => unknown) => void;
 
 /** As much of vitest's `expect` as Keyv's suite uses. */
 const expect = Object.assign(
@@ -92,7 +93,7 @@ adapters('Keyv’s types take the store, alone or among options', () => {
   execFileSync(process.execPath, [...args, 'caches.mts'], { cwd: folder, stdio: 'inherit' });
 });
 
-adapters('Keyv’s own suite passes', async () => {
+const passKeyvSuite = async (store: () => unknown): Promise<void> => {
   const { default: all, keyvIteratorTests } = required<{
     default: KeyvSuite;
     keyvIteratorTests: KeyvSuite;
@@ -111,7 +112,7 @@ adapters('Keyv’s own suite passes', async () => {
       beforeEach: (hook) => before.push(hook),
       afterEach: (hook) => after.push(hook),
     };
-    each(host, Keyv, () => new KeyvCoterie(client));
+    each(host, Keyv, store);
     for (const [name, check] of its) {
       checks += 1;
       try {
@@ -126,6 +127,22 @@ adapters('Keyv’s own suite passes', async () => {
   process.stdout.write(`  ${checks} of Keyv’s tests\n`);
   assert.deepEqual(failures, []);
   assert.ok(checks >= 40, `${checks} tests`);
+};
+
+adapters('Keyv’s own suite passes', () => passKeyvSuite(() => new KeyvCoterie(client)));
+
+adapters('it also passes with @keyv/redis, through the Redis port', async () => {
+  const { default: KeyvRedis } = required('@keyv/redis');
+  const { redis } = await client.status();
+  const stores = [];
+  try {
+    await passKeyvSuite(() => {
+      stores.push(new KeyvRedis(redis.url));
+      return stores.at(-1);
+    });
+  } finally {
+    await Promise.all(stores.map((store) => store.disconnect(true)));
+  }
 });
 
 adapters(

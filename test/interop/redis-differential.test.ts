@@ -1,0 +1,214 @@
+/**
+ * The same commands go to three nodes and to a real Redis 7.2, and must get the same replies, the
+ * texts of errors too. src/docs/redis.md lists the differences, and the last test shows them.
+ *
+ * TEST_SEED sets the first seed, and TEST_SEEDS how many are run.
+ */
+import * as assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { startNodes } from '../redis/nodes.ts';
+import { respClient } from '../redis/resp-client.ts';
+import { suite } from '../suite.ts';
+import { KEYS, RELATIVE_STEP_SECONDS, commandSource } from './redis-commands.ts';
+import { startRedis } from './redis-server.ts';
+
+const same = suite('the same replies as Redis');
+const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
+const SEEDS = Number(process.env['TEST_SEEDS'] ?? 12);
+const STEPS = 400;
+const BEGAN_MS = Date.now();
+
+let cluster;
+let redis;
+
+same.before(async () => {
+  redis = await startRedis();
+  cluster = await startNodes(3);
+  await cluster.makeStrong('strong:');
+});
+
+same.after(async () => {
+  redis?.end();
+  await cluster?.end();
+});
+
+const sorted = ([sign, ...items], width = 1) => {
+  const starts = Array.from({ length: Math.ceil(items.length / width) }, (_, at) => at * width);
+  return [sign, ...starts.map((at) => JSON.stringify(items.slice(at, at + width))).toSorted()];
+};
+
+/** A time that was given as absolute must be exact; others depend on when the server ran. */
+const roundedTime = (name, reply) => {
+  const seconds = Number(reply.slice(1)) / (name.startsWith('P') ? 1000 : 1);
+  const left = name.endsWith('TTL') ? seconds : seconds - BEGAN_MS / 1000;
+  if (left < 1e10) return `in ${Math.round(left / RELATIVE_STEP_SECONDS)} steps`;
+  return name.endsWith('TTL') ? 'in centuries' : reply;
+};
+
+/** Leaves out what Redis does not promise: the order of members, and the time of day. */
+const comparable = ([name], reply) => {
+  if (!Array.isArray(reply)) {
+    return /TTL|EXPIRETIME/.test(name) && /^:\d/.test(reply) ? roundedTime(name, reply) : reply;
+  }
+  if (name.endsWith('SCAN')) return reply.with(2, sorted(reply[2], name === 'HSCAN' ? 2 : 1));
+  if (name === 'HGETALL') return sorted(reply, 2);
+  return /KEYS|HVALS|SMEMBERS/.test(name) ? sorted(reply) : reply;
+};
+
+/** Sends the commands in pipelines of `depth`, on a new connection. */
+const repliesOf = async (url, commands, { protocol = 2, depth = 1 } = {}) => {
+  using connection = respClient(url);
+  await connection.pipeline([`HELLO ${protocol}`, 'FLUSHDB']);
+  const replies = [];
+  for (let at = 0; at < commands.length; at += depth) {
+    replies.push(...(await connection.pipeline(commands.slice(at, at + depth))));
+  }
+  let queued = [];
+  return replies.map((reply, at) => {
+    const [name] = commands[at];
+    if (name === 'MULTI' && reply === '+OK') queued = [];
+    if (reply === '+QUEUED') queued.push(commands[at]);
+    if (name !== 'EXEC' || !Array.isArray(reply)) return comparable(commands[at], reply);
+    return reply.slice(1).map((each, index) => comparable(queued[index], each));
+  });
+};
+
+const differencesIn = async (commands, { node = 0, ...options } = {}) => {
+  const urls = [cluster.nodes[node].redisUrl, redis.url];
+  const [ours, theirs] = await Promise.all(urls.map((url) => repliesOf(url, commands, options)));
+  return commands
+    .map((command, at) => ({ at, command, coterie: ours[at], redis: theirs[at] }))
+    .filter((each) => !isDeepStrictEqual(each.coterie, each.redis));
+};
+
+const assertNone = (differences) =>
+  assert.ok(differences.length === 0, differences.map((each) => JSON.stringify(each)).join('\n'));
+
+/** The first difference of each seed. `adapt` may change the commands. */
+const runSeeds = async (count, adapt = (commands) => commands) => {
+  const firsts = [];
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
+    const commands = adapt(Array.from({ length: STEPS }, commandSource(seed)).flat(), seed);
+    const options = {
+      node: seed % 3,
+      protocol: 2 + (seed % 2),
+      depth: [1, 4, 4, 16, 64][seed % 5],
+    };
+    const [first] = await differencesIn(commands, options);
+    if (first !== undefined) firsts.push({ seed, ...first });
+  }
+  return firsts;
+};
+
+const linesOf = (text) => text.trim().split(/\s*\n\s*/);
+const commandsOf = (text) =>
+  text
+    .trim()
+    .split(/\s*[|\n]\s*/)
+    .map((each) => each.split(' '));
+
+same('for random commands, in both protocols, alone and in pipelines', async () => {
+  assertNone(await runSeeds(SEEDS));
+});
+
+same('for random commands on strong keys', async () => {
+  const onStrongKeys = (commands, seed) =>
+    commands
+      .filter(([name]) => !/^(?:KEYS|DBSIZE|SCAN|FLUSHDB)$/.test(name))
+      .map((words) => words.map((word) => (KEYS.includes(word) ? `strong:${seed}${word}` : word)));
+  assertNone(await runSeeds(Math.ceil(SEEDS / 6), onStrongKeys));
+});
+
+same('for scripts that convert values, use the libraries, or fail', async () => {
+  const sources = linesOf(String.raw`
+    return { 1, 2.9, -2.9, 'x', true, false, { {}, { ok = 'FINE' }, { err = 'BAD one' } }, nil, 3 }
+    return { KEYS, ARGV, #ARGV[1], ARGV[1]:byte(1, -1) }
+    return { 10 / 2 .. '', 1 / 3 .. '', 1e15 .. '', 2 ^ 53 .. '', 1e100 .. '', 1 / 0 .. '' }
+    return { tonumber('0x10'), tonumber(' 5 '), tonumber('1e3'), tonumber('z', 36), 2 ^ 62, -7 % 3 }
+    return string.format('%d %05d %x %.3f %g %q %5s', 2 ^ 40, -12, 2 ^ 33, 1 / 3, 1e20, 'a\n', 'b')
+    return { ('a,b'):gsub(',', '; '), ('k=v'):match('(%w)=(%w)') }
+    local t = { 3, 1, 2 } table.sort(t) return { table.concat(t, '-'), table.getn(t), math.max(unpack(t)) }
+    return { cjson.encode({}), cjson.encode({ 1, 'a/"', { b = cjson.null }, 0.1, 1e15, true }) }
+    return { cjson.encode(ARGV), cjson.encode({ [3] = 1 }), cjson.encode(1767225600123) }
+    return cjson.decode('[1, "\\u00e9\\ud83d\\ude00", [true, null], 1e3]')
+    return { (pcall(cjson.decode, '{')), (pcall(cjson.encode, 1 / 0)) }
+    return { bit.band(255, 15), bit.bxor(-1, 1), bit.lshift(1, 31), bit.tohex(255, -4), bit.bswap(1) }
+    return redis.sha1hex(ARGV[1])
+    return redis.status_reply('FINE')
+    return redis.error_reply('MINE no')
+    return redis.error_reply('no')
+    return { err = 'no' }
+    return { map = { a = 1 } }
+    return { set = { a = true } }
+    return false
+    return true
+    return
+    return +
+    return missing
+    x = 1
+    error('mine')
+    error({ err = 'MINE no' })
+    local t = nil return t.x
+    redis.call()
+    redis.call('get', {})
+    return { pcall(redis.call, 'incrby', KEYS[1], 'x') }
+    redis.call('incrby', KEYS[1], 'x')
+    redis.call('set', KEYS[1], 0.1) return redis.call('get', KEYS[1])
+    redis.call('set', KEYS[1], 1767225600123) return redis.call('get', KEYS[1])
+    redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', 1) return redis.call('hgetall', KEYS[1])
+    return { redis.call('exists', KEYS[1]), redis.call('ping'), #redis.call('time') }`);
+  const commands = sources.flatMap((source) =>
+    ['0', '1'].map((keys) => ['EVAL', source, keys, 'k', '\0\xff']),
+  );
+  for (const protocol of [2, 3]) assertNone(await differencesIn(commands, { protocol }));
+});
+
+same('for numbers that a script passes to a command', async () => {
+  const numbers = `0 -0 0.1 -2.5 1/3 1/3e3 1/3e4 1e-6 1e-7 12345.6789012 1767225600.123456 1e8 1e17
+    2^53 2^62 2^63 -2^63 2^70 2^77 2^80 1e19 1e300 1/0 -1/0`.split(/\s+/);
+  assertNone(
+    await differencesIn(numbers.map((each) => ['EVAL', `return redis.call('ping', ${each})`, 0])),
+  );
+});
+
+same('for the script cache, transactions and the connection', async () => {
+  const [good, bad] = ['return(1)', 'return+'].map((source) => hash('sha1', source));
+  const commands = commandsOf(`
+    SCRIPT FLUSH | EVALSHA ${good} 1 k | SCRIPT LOAD return(1) | SCRIPT LOAD return+
+    SCRIPT EXISTS ${good} ${bad} | EVALSHA ${good.toUpperCase()} 1 k | EVALSHA ${good} 0
+    SCRIPT FLUSH ASYNC | SCRIPT EXISTS ${good} | EVAL return(1) 1 k | EVALSHA ${good} 1 k
+    EVAL return(1) -1 | EVAL return(1) x | EVAL return(1) 2 k | EVAL return(1) | SCRIPT LOAD | SCRIPT
+    MULTI | SET k 1 | RESET | GET k | EXEC | MULTI x | MULTI | DISCARD x | EXEC | MULTI | EXEC x | EXEC
+    HELLO 4 | HELLO x | HELLO 3 x | AUTH | AUTH a b c | SELECT x | TIME x | CONFIG GET | CONFIG GET none
+    CONFIG GET maxmemory-policy | CLIENT SETINFO lib-name a | CLIENT SETINFO x a | CLIENT ID x
+    CLIENT SETNAME me | RESET | CLIENT GETNAME | COMMAND INFO none | INFO none | QUIT | PING`);
+  assertNone(await differencesIn(commands));
+});
+
+same('except where the manual says so', async () => {
+  const page = /src\/docs\/redis\.md/;
+  for (const [commands, expected] of [
+    ['LPUSH k 1', page],
+    ['SELECT 1', page],
+    ['EVAL return(1) 2 a b', page],
+    ['MULTI | DBSIZE', page],
+    [`EVAL return(redis.call('mget',KEYS[1])) 1 k`, page],
+    [`EVAL return(redis.call('get','other')) 1 k`, /only one key/],
+    ['EVAL return(cmsgpack.pack(1)) 0', /nonexistent global/],
+    ['EVAL redis.setresp(3) 0', /RESP2 only/],
+    ['EVAL return{double=1.5} 0', /^\*$/],
+    [`MULTI | SCRIPT LOAD return(2) | EVALSHA ${hash('sha1', 'return(2)')} 0 | EXEC`, /NOSCRIPT/],
+    ['EVAL return\tredis.call() 0', /script: \w+\.$/],
+    ['SET  v', /a key has 1 to 1024 bytes/],
+    ['SET k v PXAT 9000000000000000 | PEXPIRETIME k', /^:8640000000000000$/],
+    ['HSET k f v | HSCAN k 0 NOVALUES', /\$f/],
+    ['SCAN -1', /invalid cursor/],
+    ['AUTH anything', /^\+OK$/],
+  ]) {
+    const [difference] = await differencesIn(commandsOf(commands));
+    assert.match(String(difference?.coterie), expected, `${commands}: ${difference?.coterie}`);
+  }
+});
+
+same.run();
