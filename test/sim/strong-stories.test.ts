@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
+import { whyNotLinearizable } from '../../src/sim/checkers/register-model.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
 
@@ -34,12 +35,7 @@ const strong = (options = {}) => {
     put: (at, text, change) => made.put(at, text, change, 3100),
     get: (at, key = 'k') => made.get(at, 2, key, 3100),
     read: (at) => ask(at, { type: 'get', key: KEY, strict: false, timeoutMs: 3000 }, 3100),
-    cutOff: (host) => {
-      for (const other of world.hosts) {
-        world.network.cut(host.name, other.name);
-        world.network.cut(other.name, host.name);
-      }
-    },
+    cutOff: (host) => world.cutOff([host]),
     /** Restarts `host` with its disk changed by `change`. */
     restart: (host, change) => {
       world.crash(host);
@@ -211,6 +207,44 @@ stories('a disk that has lost the row of a delete does not bring the value back'
   world.network.heal();
   world.clock.advance(10_000);
   assert.equal(codeOf(read(at(behind))), 'QUORUM_NOT_MET');
+});
+
+stories('an acceptor keeps its promise through a power loss', () => {
+  const { world, owners } = strong();
+  const [first, shared, rival] = owners;
+  const history = [];
+  const increment = (host) => {
+    const timed = {
+      operation: { type: 'increment' },
+      startedMs: world.clock.nowMs,
+      endedMs: Infinity,
+    };
+    history.push(timed);
+    world.ask(host, { ...INCR, timeoutMs: 20_000 }, ({ results }) => {
+      timed.operation.result = Number(results[0]);
+      timed.endedMs = world.clock.nowMs;
+    });
+  };
+  increment(first);
+  world.clock.advance(1000);
+  world.network.cut(first.name, rival.name);
+  world.network.cut(rival.name, first.name);
+  world.clock.advance(10_000);
+  // The rival's request is lost on its way to the others, so it proposes itself, on a slow disk.
+  world.network.cut(rival.name, shared.name);
+  increment(rival);
+  world.clock.advance(10);
+  world.network.mend(rival.name, shared.name);
+  shared.disk.faults.commitMs = rival.disk.faults.commitMs = [1500, 1500];
+  world.clock.advance(1600);
+  world.crash(shared);
+  shared.disk.powerLoss();
+  shared.disk.faults.commitMs = rival.disk.faults.commitMs = [1, 1];
+  world.start(shared);
+  world.clock.advance(1000);
+  increment(first);
+  until(world, 'the increments', () => history.every(({ endedMs }) => endedMs < Infinity));
+  assert.equal(whyNotLinearizable(history), undefined);
 });
 
 stories('a deleted key is reaped, and its next version is higher all the same', () => {

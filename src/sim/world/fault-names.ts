@@ -33,5 +33,6 @@ export type FaultName =
   | 'full-disk'
   | 'failing-disk'
   | 'damaged-vote'
+  | 'shifting-majority'
   | 'disk-wipe'
   | 'old-backup';

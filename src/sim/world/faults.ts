@@ -2,13 +2,12 @@
  * One row for each kind of fault: how often it may strike and what it does. A new kind needs a name
  * in fault-names.ts and a row here. Every fault ends by itself or with the phase of faults.
  */
-import { sameBytes } from '../../core/base/bytes.ts';
-import { byteString } from '../../core/base/ids.ts';
 import type { FaultName } from './fault-names.ts';
 import { CALM_NETWORK } from '../runtime/network.ts';
 import { MOVES } from './moves.ts';
 import type { Strike } from './scenario.ts';
 import { SITE_FAULTS } from './sites.ts';
+import { STRONG_FAULTS } from './strong-faults.ts';
 import type { Host, World } from './world.ts';
 
 export type Fault = {
@@ -232,19 +231,6 @@ export const FAULTS = {
       });
     },
   },
-  /** A bit flips in one row of an acceptor of strong keys. */
-  'damaged-vote': {
-    perSecondMax: 0.4,
-    strike: (world, { where, other }) => {
-      const { id, disk } = hostAt(world, where);
-      const rows = disk.platter.range('strong', { limit: Infinity });
-      const row = rows[Math.floor(other * rows.length)];
-      if (row === undefined) return;
-      world.say(`${id}'s strong row ${JSON.stringify(byteString(row.key))} is damaged`);
-      world.damagedRows += 1;
-      disk.damage('strong', (name) => sameBytes(name, row.key));
-    },
-  },
   /** The disk is replaced by an empty one. */
   'disk-wipe': {
     perSecondMax: 0.06,
@@ -252,9 +238,7 @@ export const FAULTS = {
       const host = hostAt(world, strike.where);
       if (host.gone) return;
       world.crash(host, 'power-loss');
-      world.say(`${host.id}'s disk is replaced by an empty one`);
-      host.disk.wipe();
-      world.lose(host, 'disk');
+      world.wipe(host);
       restartLater(world, host, strike);
     },
   },
@@ -282,6 +266,7 @@ export const FAULTS = {
   },
   ...MOVES,
   ...SITE_FAULTS,
+  ...STRONG_FAULTS,
 } as const satisfies Readonly<Record<FaultName, Fault>>;
 
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[];

@@ -14,6 +14,7 @@ import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
 import { siteLayoutOf } from './site-layout.ts';
 import type { SiteLayout } from './site-layout.ts';
+import { STRONG_FAULTS } from './strong-faults.ts';
 
 /** One strike of a fault. Places and sizes are fractions, so that they fit any number of nodes. */
 export type Strike = {
@@ -182,9 +183,10 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   const config = forgets ? { ...usual, ...FORGETFUL } : usual;
   const strikes = strikesOf(seed).filter(
     ({ kind }) =>
-      (strong === undefined || strikesStrongKeys(seed, kind)) &&
+      (strong === undefined
+        ? !(kind in STRONG_FAULTS)
+        : Array.isArray(options.faults) || strikesStrongKeys(seed, kind)) &&
       mayStrike(options, kind) &&
-      (strong !== undefined || kind !== 'damaged-vote') &&
       (!hintsOnly || LOSES_NOTHING.includes(kind)) &&
       !(forgets && UNFORGETTING.has(kind)),
   );

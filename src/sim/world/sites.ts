@@ -58,14 +58,7 @@ export const SITE_FAULTS = {
 /** Cuts all links between `site` and the others, and returns what mends them. */
 export const cutOff = (world: World, site: string): (() => void) => {
   world.say(`the site ${site} is cut off`);
-  const others = world.hosts.filter((host) => host.site !== site);
-  const ways = hostsOf(world, site).flatMap(({ name: inside }) =>
-    others.flatMap(({ name }) => [[inside, name] as const, [name, inside] as const]),
-  );
-  for (const way of ways) world.network.cut(...way);
-  return () => {
-    for (const way of ways) world.network.mend(...way);
-  };
+  return world.cutOff(hostsOf(world, site));
 };
 
 export const hostsOf = ({ hosts }: World, site: string): readonly Host[] =>

@@ -292,6 +292,25 @@ export class World {
     this.#tell({ type: 'lost', node, of, atMs });
   }
 
+  /** Gives a dead node an empty disk. */
+  wipe(host: Host): void {
+    this.say(`${host.id}'s disk is replaced by an empty one`);
+    host.disk.wipe();
+    this.lose(host, 'disk');
+  }
+
+  /** Cuts all links between `hosts` and the others, and returns what mends them. */
+  cutOff(hosts: readonly Host[]): () => void {
+    const others = this.hosts.filter((host) => !hosts.includes(host));
+    const ways = hosts.flatMap(({ name: inside }) =>
+      others.flatMap(({ name }) => [[inside, name] as const, [name, inside] as const]),
+    );
+    for (const way of ways) this.network.cut(...way);
+    return () => {
+      for (const way of ways) this.network.mend(...way);
+    };
+  }
+
   /** Machine and disk are gone: the node never starts again. */
   killForGood(host: Host): void {
     this.crash(host, 'power-loss');
