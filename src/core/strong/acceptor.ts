@@ -67,7 +67,7 @@ export const standingOf = (
  * The votes with which an acceptor begins an epoch. `highest` is the highest stamp that it has copied.
  * A copied proposal of this epoch counts as accepted, so the promise has to cover it.
  */
-export const firstVotes = (epoch: number, floor: Floor, highest: Stamp = NO_STAMP): Votes => ({
+export const firstVotes = (epoch: number, floor: Floor, highest: Stamp): Votes => ({
   epoch,
   promised:
     highest.epoch === epoch ? { number: highest.number, proposer: highest.proposer } : NO_BALLOT,

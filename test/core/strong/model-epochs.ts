@@ -64,6 +64,17 @@ const isSource = (state: State, node: string, { number, acceptors, sources }: Ep
   return votes?.epoch === number - 1 && isAmong(sources, { node, disk });
 };
 
+const isAbstainer = (state: State, node: string, epoch: Epoch): boolean => {
+  const { name: disk, lastVoted = 0 } = state.nodes[node].disk;
+  return lastVoted < epoch.number - 1 && isAmong(epoch.sources, { node, disk });
+};
+
+const withAbstainer = (state: State, node: string, source: string): State => {
+  const { copy } = state.nodes[node];
+  const abstainers = { ...copy.abstainers, [source]: true };
+  return withNode(synced(state, source), node, { copy: { ...copy, abstainers } });
+};
+
 /** The sources answer in any order. With doubtful keys, a copy may end or try another source. */
 function* copySteps(
   before: State,
@@ -75,12 +86,17 @@ function* copySteps(
   if (!state.nodes[node].copy) {
     state = withNode(state, node, { copy: { sources: {}, floor: NO_FLOOR, highest: NO_STAMP } });
     state = isSource(state, node, epoch) ? pulled(state, node, node) : cleared(state, node);
+    if (isAbstainer(state, node, epoch)) state = withAbstainer(state, node, node);
   }
   for (const source in state.nodes) {
-    if (state.nodes[node].copy.sources[source] || !isSource(state, source, epoch)) continue;
+    const { sources, abstainers } = state.nodes[node].copy;
+    if (sources[source] || abstainers?.[source]) continue;
+    const abstains = isAbstainer(state, source, epoch);
+    if (!abstains && !isSource(state, source, epoch)) continue;
     // In a move of the ring, the old owners go on serving those who have the old ring.
     const seals = scenario.broken !== 'acceptors taken from the ring';
-    const next = pulled(seals ? sealed(state, source, epoch) : state, node, source);
+    const asked = seals ? sealed(state, source, epoch) : state;
+    const next = abstains ? withAbstainer(asked, node, source) : pulled(asked, node, source);
     const { copy } = next.nodes[node];
     const label = `${node} copies from ${source} for epoch ${epoch.number}`;
     const doubtful = Object.values(copy.sources)
@@ -92,10 +108,11 @@ function* copySteps(
   }
 }
 
-const suffices = ({ sources }: Copy, epoch: Epoch, key?: string): boolean =>
+const suffices = ({ sources, abstainers = {} }: Copy, epoch: Epoch, key?: string): boolean =>
   areEnoughSources(
     epoch,
     Object.values(sources).flatMap((each) => (each.doubtful.includes(key) ? [] : each.epoch)),
+    Object.keys(abstainers).length,
   );
 
 const pulled = (state: State, node: string, source: string): State => {
@@ -113,7 +130,7 @@ const pulled = (state: State, node: string, source: string): State => {
   const sources = { ...copy.sources, [source]: { epoch: votes.epoch, doubtful } };
   const next = synced(written(state, node, { rows }), source);
   return withNode(next, node, {
-    copy: { sources, floor: joinFloors(copy.floor, votes.floor), highest },
+    copy: { ...copy, sources, floor: joinFloors(copy.floor, votes.floor), highest },
   });
 };
 
@@ -123,5 +140,7 @@ const finished = (state: State, node: string, doubtful: string[], { broken }: Sc
   for (const key of doubtful) rows[key] = { ...(rows[key] ?? DAMAGED_ROW), isDoubtful: true };
   const highest = broken === 'a promise below a copied proposal' ? NO_STAMP : copy.highest;
   const votes = firstVotes(disk.known, copy.floor, highest);
-  return withNode(written(state, node, { votes, rows }), node, { copy: undefined });
+  return withNode(written(state, node, { votes, rows, lastVoted: votes.epoch }), node, {
+    copy: undefined,
+  });
 };

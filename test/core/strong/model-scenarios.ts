@@ -91,6 +91,17 @@ export const SMALL: Scenarios = {
     clients: clients('put b'),
     given: proposed('1.1', 'ab'),
   },
+  'a source that is sealed before it votes': {
+    rings: ['abc', 'abd', 'bef'],
+    clients: clients('put a'),
+    given: [
+      'epoch 2 is agreed',
+      'a copies from b for epoch 2, and votes',
+      'b copies from a for epoch 2, and votes',
+      'c deletes its rows',
+      ...proposed('1.1', 'ab'),
+    ],
+  },
   'a change and its reversal': {
     rings: ['abc', 'abd', 'abc'],
     clients: clients('put a'),

@@ -54,6 +54,8 @@ export type Disk = {
   /** The number of the latest epoch that it knows. */
   readonly known: number;
   readonly votes?: Votes;
+  /** The last epoch for which it has had votes. */
+  readonly lastVoted?: number;
   readonly rows: Readonly<Record<string, Row | undefined>>;
 };
 
@@ -63,6 +65,8 @@ export type Copy = {
   readonly sources: Readonly<Record<string, { epoch: number; doubtful: readonly string[] }>>;
   readonly floor: Floor;
   readonly highest: Stamp;
+  /** The sources that never voted in the epoch before. */
+  readonly abstainers?: Readonly<Record<string, true>>;
 };
 
 export type Node = {
@@ -118,7 +122,12 @@ export const initialState = ({ rings, clients, faults = {} }: Scenario): State =
     const votes = rings[0].includes(name) ? firstVotes(1, NO_FLOOR, NO_STAMP) : undefined;
     return [
       name,
-      { disk: { name, known: 1, votes, rows: {} }, starts: 0, highest: 0, sequence: 0 },
+      {
+        disk: { name, known: 1, votes, lastVoted: votes?.epoch, rows: {} },
+        starts: 0,
+        highest: 0,
+        sequence: 0,
+      },
     ];
   });
   return {
