@@ -5,7 +5,8 @@
  * an hour off, a pulled plug, a one-way black hole, a line too thin for its traffic, a full disk.
  * The nodes form two sites, each with its own clients, and the middle half of the run is one long cut
  * between the two. Then everything is repaired, the copies in both sites must become equal by
- * themselves, and the oracle checks what is left in each. What follows another `--` goes to all nodes,
+ * themselves, and the oracle checks what is left in each. Each site is also the home of a strong
+ * prefix, whose histories must be linearizable. What follows another `--` goes to all nodes,
  * as `-- --replica-hints-max=20`. Prints one JSON line; exit 1 if an invariant is broken.
  */
 import { execFileSync } from 'node:child_process';
@@ -23,6 +24,7 @@ import { Network } from './network.ts';
 import { Nodes } from './nodes.ts';
 import { judge } from './oracle.ts';
 import { SiteCut } from './site-cut.ts';
+import { StrongWorkload } from './strong-workload.ts';
 import { Tallies } from './tallies.ts';
 import { Workload } from './workload.ts';
 
@@ -47,11 +49,14 @@ const say = (text: string): void => void process.stderr.write(`${text}\n`);
 const CLIENTS = 12;
 const CALM_MS = 120_000;
 const HOUR_MS = 3_600_000;
-const DISK_MIB = 96;
+/** Strong keys are replaced as the run goes on, so its data grows. */
+const DISK_MIB = 96 + Math.ceil(8 * Number(flags.minutes));
+/** The addresses of the network leave room for 253 hosts. */
+const NEWCOMERS = Math.min(12 + Math.ceil(Number(flags.minutes)), 253 - Number(flags.nodes));
 
 const ids = Array.from({ length: Number(flags.nodes) }, (_, i) => `n${i + 1}`);
 /** They join and go, one after the other: no id can be used again. */
-const newcomers = Array.from({ length: 12 }, (_, i) => `n${ids.length + i + 1}`);
+const newcomers = Array.from({ length: NEWCOMERS }, (_, i) => `n${ids.length + i + 1}`);
 const hosts = [...ids, ...newcomers];
 const hasSites = flags.sites === '2';
 if (hasSites ? ids.length < 2 * n : flags.sites !== '1') {
@@ -272,6 +277,20 @@ const calm = async (): Promise<void> => {
   }
 };
 
+const homes = hasSites
+  ? ['eu', 'us'].map((site) => ({ prefix: `strong-${site}:`, site }))
+  : [{ prefix: 'strong:' }];
+
+const declareStrong = async (): Promise<void> => {
+  for (const home of homes) {
+    await eventually([nodes.urls[0]!], async (client) => {
+      const args = { ...home, prefix: Buffer.from(home.prefix) };
+      const { state } = (await client.admin('strong.add', args)) as { readonly state: string };
+      if (state !== 'strong') throw new Error(`${home.prefix} is still ${state}`);
+    });
+  }
+};
+
 /** Begins or ends the cut between the sites, if its time has come. `progress` goes from 0 to 1. */
 const advanceCut = async (progress: number): Promise<void> => {
   if (siteCut === undefined || network.missing !== undefined) return;
@@ -286,8 +305,16 @@ const advanceCut = async (progress: number): Promise<void> => {
   }
 };
 
-/** Per fault: times struck, seconds with its aftermath, and operations done meanwhile. */
-const faults: Record<string, { times: number; seconds: number; operations: number }> = {};
+/** Per fault: times struck, seconds with its aftermath, and operations on plain and strong keys. */
+const faults: Record<
+  string,
+  { times: number; seconds: number; operations: number; strong: number }
+> = {};
+const strong = new StrongWorkload(
+  homes.map(({ prefix }) => prefix),
+  random,
+);
+const strongWork: Promise<void>[] = [];
 const end = new AbortController();
 let exitCode = 0;
 const cleanUp = async (): Promise<void> => {
@@ -301,6 +328,7 @@ const uninterrupted = whenInterrupted(cleanUp);
 try {
   for (const id of ids) nodes.start(id);
   await calm();
+  await declareStrong();
   const before = ids.map((id) => nodes.footprint(id));
   say(`seed ${seed}: ${ids.length} nodes in ${dir}`);
   const workload = new Workload(random, n);
@@ -310,26 +338,30 @@ try {
   );
   const tallies = new Tallies(random, n);
   const tallying = clients.map((client, i) => tallies.run(client, `t${i}`, end.signal));
+  for (const client of clients) {
+    for (const { prefix } of homes) strongWork.push(strong.run(client, prefix, end.signal));
+  }
   const runMs = Number(flags.minutes) * 60_000;
   const untilMs = performance.now() + runMs;
   while (performance.now() < untilMs) {
     await advanceCut(1 - (untilMs - performance.now()) / runMs);
     const fault = pick(wanted);
     say(`${new Date().toISOString()} ${fault.name}`);
-    const ledger = (faults[fault.name] ??= { times: 0, seconds: 0, operations: 0 });
-    const [beganMs, doneBefore] = [performance.now(), workload.done];
+    const ledger = (faults[fault.name] ??= { times: 0, seconds: 0, operations: 0, strong: 0 });
+    const [beganMs, doneBefore, strongBefore] = [performance.now(), workload.done, strong.done];
     await fault.run();
     await sleep(random() * 3000);
     ledger.times += 1;
     ledger.seconds += Math.round((performance.now() - beganMs) / 1000);
     ledger.operations += workload.done - doneBefore;
+    ledger.strong += strong.done - strongBefore;
     if (nodes.surprises.length > 0) break;
   }
   // After one long fault, the cut may not have begun.
   await advanceCut(0.5);
   await advanceCut(1);
   end.abort();
-  await Promise.all([...work, ...tallying]);
+  await Promise.all([...work, ...tallying, ...strongWork]);
   const endedMs = performance.now();
   await calm();
   await siteCut?.converge([...workload.keys, ...tallies.keys], CALM_MS);
@@ -339,8 +371,11 @@ try {
     await using client = connect(urls);
     broken.push(...judge(workload.writes, await workload.finalValues(client)));
     broken.push(...(await tallies.judge(client)));
+    await strong.readAll(client).catch((error: Error) => broken.push(error.message));
   }
   await Promise.all(clients.map((client) => client.close()));
+  const violations = strong.violations().length;
+  if (violations > 0) broken.push(`${violations} strong keys are not linearizable`);
   if (broken.length > 0) throw new Error(broken.join('\n'));
   const after = ids.map((id) => nodes.footprint(id));
   const report = {
@@ -348,6 +383,7 @@ try {
     ...(siteCut && { sites: 2, cutSeconds: siteCut.seconds ?? 0, convergedSeconds }),
     ...workload.counts,
     updates: { ...tallies.counts, errors: Object.fromEntries(tallies.errors) },
+    strong: { ...strong.report, violations },
     errors: Object.fromEntries(workload.errors),
     p50Ms: Math.round(workload.percentileMs(50) * 10) / 10,
     p99Ms: Math.round(workload.percentileMs(99) * 10) / 10,
@@ -361,6 +397,14 @@ try {
   process.stdout.write(`${JSON.stringify(report)}\n`);
 } catch (error) {
   exitCode = 1;
+  // The histories are judged whatever has ended the run.
+  end.abort();
+  await Promise.allSettled(strongWork);
+  const violations = strong.violations().join('\n');
+  if (violations !== '') {
+    writeFileSync(join(dir, 'violations.txt'), violations);
+    say(`${violations}\nthese times count from ${new Date(performance.timeOrigin).toISOString()}`);
+  }
   say(`seed ${seed}: ${(error as Error).stack}`);
   say(`the data stays in ${dir}`);
 } finally {
