@@ -38,6 +38,7 @@ const HOMES: readonly Home[] = [
     names: ['features'],
     load: async () => (await import('./admin/features.ts')).addFeaturesCommand,
   },
+  { names: ['strong'], load: async () => (await import('./admin/strong.ts')).addStrongCommand },
   { names: ['repair'], load: async () => (await import('./admin/repair.ts')).addRepairCommand },
   { names: ['ring'], load: async () => (await import('./admin/ring.ts')).addRingCommand },
   {

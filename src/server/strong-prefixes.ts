@@ -6,25 +6,28 @@ import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import { coveringOf, overlap, strongPrefixesIn } from '../core/strong/prefixes.ts';
 
 /** Throws RangeError for a prefix that is too long, looks like a pattern, or overlaps another. */
-export const parseStrongPrefixes = (texts: readonly string[]): readonly Key[] => {
-  const prefixes = [...new Set(texts)].map(prefixOf);
+export const parseStrongPrefixes = (
+  texts: readonly string[],
+  where = '--strong',
+): readonly Key[] => {
+  const prefixes = [...new Set(texts)].map((text) => prefixOf(text, where));
   for (const prefix of prefixes) {
     const other = prefixes.find((each) => each !== prefix && overlap(each, prefix));
     if (other === undefined) continue;
-    throw new RangeError(`--strong: ${showKey(prefix)} and ${showKey(other)} overlap: keep one`);
+    throw new RangeError(`${where}: ${showKey(prefix)} and ${showKey(other)} overlap: keep one`);
   }
   return prefixes;
 };
 
-const prefixOf = (text: string): Key => {
+const prefixOf = (text: string, where: string): Key => {
   const bytes = new TextEncoder().encode(text);
-  if (bytes.length > KEY_BYTES_MAX) {
-    throw new RangeError(`--strong: a prefix is 1-${KEY_BYTES_MAX} bytes, found ${bytes.length}`);
+  if (bytes.length === 0 || bytes.length > KEY_BYTES_MAX) {
+    throw new RangeError(`${where}: a prefix is 1-${KEY_BYTES_MAX} bytes, found ${bytes.length}`);
   }
   const prefix = keyOfBytes(bytes);
   if (!/\*$|\s/.test(text)) return prefix;
   throw new RangeError(
-    `--strong: expected prefixes such as lock:,user: with no * or space, found ${showKey(prefix)}`,
+    `${where}: expected prefixes such as lock:,user: with no * or space, found ${showKey(prefix)}`,
   );
 };
 

@@ -32,6 +32,7 @@ const LONG: readonly string[] = [
   'live/space',
   'live/spellings',
   'live/strange-peers',
+  'live/strong',
   'live/trouble',
   'live/unread-log',
   'sim/admission-stories',

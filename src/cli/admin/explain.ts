@@ -1,13 +1,22 @@
 /** `coterie hints`, `top-keys` and `explain`: why a node is busy, and why a key is as it is. */
 import { ageText } from '../../core/base/age-text.ts';
 import type { Command } from 'commander';
-import type { Client } from '../../client/index.ts';
+import type { Client, KeyInput } from '../../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';
 import { escapedOption, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
-import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
+import {
+  answered,
+  ask,
+  askEveryNode,
+  refuseSilence,
+  showing,
+  shows,
+  statusOf,
+} from './operator.ts';
 import type { OfNode, OperatorFlags } from './operator.ts';
+import { acceptorTexts } from './strong-text.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 /** Requests shown, over all nodes. */
@@ -44,13 +53,25 @@ export const addExplainCommands = (program: Command): void => {
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(
         flags,
-        (client) =>
-          fromNodes<Explained>(client, { ...flags, everyNode: true }, 'key.explain', {
-            key: keyOrRowFrom(key, flags),
-          }),
+        (client) => explain(client, flags, { key: keyOrRowFrom(key, flags) }),
         explainText,
       ),
     );
+};
+
+const explain = async (
+  client: Client,
+  flags: OperatorFlags,
+  args: { readonly key: KeyInput },
+): Promise<readonly OfNode<Explained>[]> => {
+  // Nodes of an earlier release lack the command, and their cluster has no strong prefix.
+  const { strong = [] } = await statusOf(client);
+  const nodes = await askEveryNode(client, flags, async (from) => ({
+    ...(await ask<Explained>(from, 'key.explain', args)),
+    ...(strong.length > 0 && (await ask<object>(from, 'strong.explain', args))),
+  }));
+  if (answered(nodes).length === 0) refuseSilence(nodes);
+  return nodes;
 };
 
 /** The answers of one node, or of all. */
@@ -138,6 +159,7 @@ const explainText = (nodes: readonly OfNode<Explained>[]): string => {
   ]);
   return [
     `${one.key}: partition ${one.partition}, position ${one.position}`,
+    ...acceptorTexts(found),
     ...bySite.flatMap(orderTexts),
     tableText(
       [

@@ -80,6 +80,7 @@ export const tableOf = (status: Status | StatusOfSites): string => {
     tableText(head, byName(rows, isOfSites ? 2 : 1)).trimEnd(),
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
     ...(isOfSites ? siteTables(status) : []),
+    ...strongOf(status, isOfSites),
     ...hintsOf(status),
     ...watchesOf(status),
     ...backgroundOf(status),
@@ -107,6 +108,14 @@ const healthText = ({ health, notHealthyFor = [] }: Partial<NodeSeenByAll>): str
   health === 'suspect' && notHealthyFor.length > 0
     ? `suspect (for ${someOf(notHealthyFor)})`
     : String(health);
+
+const strongOf = ({ strong = [] }: Status, isOfSites: boolean): readonly string[] => {
+  const texts = strong.map(
+    ({ prefix, site, state }) =>
+      prefix + (isOfSites ? ` in ${site}` : '') + (state === 'proposed' ? ' (being added)' : ''),
+  );
+  return texts.length === 0 ? [] : [`strong prefixes: ${someOf(texts)}`];
+};
 
 /** Explains the HINTS column while there are hints. */
 const hintsOf = ({ node, nodes }: Status): readonly string[] => {

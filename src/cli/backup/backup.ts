@@ -37,10 +37,11 @@ import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import { filledSiteOf, nodesOfSite } from './asked-site.ts';
+import { backupOfStrong } from './strong-keys.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { Progress } from '../shared/progress.ts';
 import { positionOf } from '../../core/ring/position.ts';
-import { FEATURES } from '../../core/ring/features.ts';
+import { FEATURES, STRONG } from '../../core/ring/features.ts';
 import { keyOf } from '../../client/api/inputs.ts';
 import type { KeyInput } from '../../client/api/inputs.ts';
 
@@ -91,6 +92,7 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
   await refuseUnfinished(dir);
   if (existsSync(dir) && readdirSync(dir).length > 0) throw usage(`${dir} is not empty`);
   const site = await filledSiteOf(client);
+  const strong = await backupOfStrong(client);
   const startedAt = new Date().toISOString();
   let sources = await sourcesOf(client, flags);
   try {
@@ -129,8 +131,11 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
     }
     progress.end();
     const lacking = files.filter(({ complete }) => !complete).map(({ partition }) => partition);
+    // An earlier release must not restore strong keys as plain ones.
+    if (strong !== undefined) features.add(STRONG);
     const manifest: BackupManifest = {
       ...formatWith([...features].sort()),
+      ...(strong && { strong }),
       cluster,
       n,
       partitions,

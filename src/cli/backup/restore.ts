@@ -11,6 +11,7 @@ import { nodeDigest } from '../../adapters/node-digest.ts';
 import type { RingOwners } from '../../node/admin/operator-commands.ts';
 import { filledSiteOf, nodesOfSite } from './asked-site.ts';
 import { manifestOf, partitionsIn, readRecordsFile } from './backup-files.ts';
+import { prepareStrongKeys } from './strong-keys.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
@@ -49,6 +50,7 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
   const total = files.reduce((sum, { records }) => sum + records, 0);
   const site = await filledSiteOf(client);
   const ring = await ownersOf(client);
+  const hasStrong = await prepareStrongKeys(client, flags, manifest.strong);
   const { features } = manifest;
   if (features !== undefined) await ask(client, 'features.require', { features });
   const clients = await clientsOfTakers(client, flags);
@@ -78,6 +80,7 @@ const restore = async (client: Client, dir: string, flags: RestoreFlags): Promis
         site === undefined ? ['', 'replicas'] : [` into the site ${site}`, 'replicas and sites'];
       const lines = [
         `${progress.done}${lacking} records merged${where}; the other ${others} receive them in the background`,
+        ...(hasStrong ? ['strong keys were written only where they had no value'] : []),
         ...findings.map((finding) => `damaged: ${finding}`),
       ];
       process.stdout.write(`${lines.join('\n')}\n`);

@@ -72,7 +72,7 @@ export const addDataCommands = (program: Command): void => {
   const put = writeOptions(program.command('put').argument('<key>').argument('[value]'));
   withConnection(put, 'put cart:alice milk --w 2 --dw 1', 'put logo --file - < logo.png')
     .description(
-      'write a value; without --context or --lww it is kept beside existing values, as a sibling',
+      'write a value; without --context or --lww it is kept beside existing values, as a sibling, unless the key is strong',
     )
     .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
     .option(
@@ -273,10 +273,10 @@ export const valuesAsJson = (read: Values): object => {
   const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
   const values = encoding === undefined ? texts : read.values.map(base64);
   const degraded = read.degraded ? true : undefined;
-  const { state, content } = read;
+  const { state, content, version } = read;
   const collection = collectionOf(read);
   const typed = { type: content?.type, ...(collection && collectionAsJson(collection)) };
-  return { values, encoding, ...typed, state, context: base64(read.context), degraded };
+  return { values, encoding, ...typed, state, context: base64(read.context), degraded, version };
 };
 
 const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
@@ -351,11 +351,11 @@ const scan = async (client: Client, typed: string | undefined, flags: ScanFlags)
 };
 
 const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void> => {
-  const { outcome, acks, durable, context } = await applying;
-  if (flags.json === true) print({ outcome, acks, durable, context: base64(context) });
+  const { outcome, acks, durable, context, version } = await applying;
+  if (flags.json === true) print({ outcome, acks, durable, context: base64(context), version });
   else
     process.stdout.write(
-      `${outcome}: on ${acks.join(', ')}; on disk ${durable.join(', ') || '-'}\n`,
+      `${outcome}: on ${acks.join(', ')}; on disk ${durable.join(', ') || '-'}${version === undefined ? '' : `; version ${version}`}\n`,
     );
 };
 
@@ -369,7 +369,8 @@ const failure = (error: CoterieError, json: boolean): CommandFailure => {
   }
   const refused = usageCodes.has(code) ? EXIT.usage : EXIT.refused;
   const more =
-    missing.length > 0
+    // The message about a strong key names them already.
+    missing.length > 0 && details['strong'] !== true
       ? `missing: ${missing.join(', ')}`
       : TLS_ADVICE.find(([sign]) => sign.test(message))?.[1];
   return new CommandFailure(

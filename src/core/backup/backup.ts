@@ -15,6 +15,7 @@ import { uint32At } from '../base/bytes.ts';
 import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
 import { byteString, keyOfBytes } from '../base/ids.ts';
 import type { Key } from '../base/ids.ts';
+import { unescapeKey } from '../base/key-text.ts';
 import { isPackedRow, packedKey, taggedLength, unpackedRow, untagged } from '../base/row-keys.ts';
 import { parseJson } from '../input/json.ts';
 
@@ -45,10 +46,19 @@ export type BackupFile = {
   readonly complete: boolean;
 };
 
+export type BackupOfStrong = {
+  /** As escaped text. */
+  readonly prefixes: readonly string[];
+  /** The cluster's floor for new versions (RULES S8). */
+  readonly versionFloor: number;
+};
+
 export type BackupManifest = {
   readonly format: number;
   /** The cluster features that its records may need; absent in format 1. */
   readonly features?: readonly string[];
+  /** Absent unless its cluster had strong prefixes. */
+  readonly strong?: BackupOfStrong;
   readonly cluster: string;
   readonly n: number;
   readonly partitions: number;
@@ -129,6 +139,9 @@ export const parseManifest = (text: string): BackupManifest => {
       `the backup needs ${unknown.join(', ')}, which only a newer version reads`,
     );
   }
+  if (manifest.strong !== undefined && !isBackupOfStrong(manifest.strong)) {
+    throw new RangeError(`${MANIFEST}: expected strong to have prefixes and a versionFloor`);
+  }
   const { files, partitions } = manifest;
   if (!Number.isInteger(partitions) || !Array.isArray(files)) {
     throw new RangeError(`${MANIFEST}: expected partitions and files`);
@@ -146,6 +159,12 @@ export const parseManifest = (text: string): BackupManifest => {
   }
   return manifest;
 };
+
+const isBackupOfStrong = (strong: BackupOfStrong | null): boolean =>
+  Array.isArray(strong?.prefixes) &&
+  strong.prefixes.every((text) => typeof text === 'string' && unescapeKey(text)?.length) &&
+  Number.isSafeInteger(strong.versionFloor) &&
+  strong.versionFloor >= 0;
 
 /** What a node is to a partition while a page of it is read. */
 export type Standing = {

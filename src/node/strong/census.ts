@@ -18,7 +18,7 @@ type Dependencies = {
 type Surveys = ReadonlyMap<NodeId, Extract<CallAnswer, { readonly type: 'survey' }>>;
 
 /** `lost`: removed, or with another disk. `down`: no answer. `left`: there, with the same disk. */
-type Fates = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
+export type Fates = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
 
 export const withSurveys = (
   { self, calls, map, rows }: Dependencies,

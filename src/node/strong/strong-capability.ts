@@ -3,7 +3,7 @@ import { handling } from '../capability/capability.ts';
 import type { Capability } from '../capability/capability.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
-import { strongCommands } from './strong-commands.ts';
+import { prefixReports, strongCommands } from './strong-commands.ts';
 import type { StrongDependencies, StrongParts } from './strong-parts.ts';
 
 export const strongKeysCapability = (
@@ -85,6 +85,7 @@ export const strongKeysCapability = (
       diskDistrusted: () => shards.giveUpVotes(),
       stopping: () => calls.close(),
     },
+    status: () => ({ strong: prefixReports(strongKeys.prefixes) }),
     notes: () => {
       const [{ obstacle }, shardsDown] = [firstEpochs, unavailable()];
       return [

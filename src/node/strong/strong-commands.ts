@@ -1,18 +1,24 @@
 /** The admin commands behind `coterie strong` (RULES S1, S8). */
 import { CoterieError } from '../../core/base/errors.ts';
-import { bytesOfKey } from '../../core/base/ids.ts';
+import { showKey } from '../../core/base/ids.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { DATATYPES, STRONG } from '../../core/ring/features.ts';
 import { nameOfSite } from '../../core/ring/sites.ts';
+import type { Standing } from '../../core/strong/acceptor.ts';
 import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';
 import { raisedFloor } from '../../core/strong/prefixes.ts';
+import type { StrongPrefixes } from '../../core/strong/prefixes.ts';
 import { badArgument, keyOfItem } from '../../wire/fields.ts';
+import { decodeRegister } from '../../wire/strong-forms.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { StrongPrefixReport } from '../telemetry/status.ts';
 import { censusOf, withSurveys, withTheirDisks } from './census.ts';
+import type { Fates } from './census.ts';
 import type { Declarations, DeclarationsDependencies } from './declarations.ts';
 import type { FirstEpochs } from './first-epochs.ts';
 import type { Shards } from './shards.ts';
@@ -27,6 +33,46 @@ export type CommandsDependencies = DeclarationsDependencies & {
   readonly firstEpochs: FirstEpochs;
 };
 
+type Place = { readonly partition: number; readonly site: string };
+
+export type StrongStatus = {
+  readonly node: NodeId;
+  readonly prefixes: readonly StrongPrefixReport[];
+  readonly shards: number;
+  readonly withoutMajority: readonly (Place & Omit<Fates, 'left'>)[];
+  /** Why the first acceptors have not been agreed on. */
+  readonly noAcceptorsYet?: string;
+};
+
+export type Recovery = {
+  /** Those that get new acceptors. */
+  readonly shards: readonly (Place & Omit<Fates, 'down'>)[];
+  /** The acceptors of other shards without a majority, which have to be started or removed first. */
+  readonly waitingFor: readonly NodeId[];
+  readonly recovered: boolean;
+};
+
+/** What one node knows of a strong key, without its value. */
+export type StrongKeyReport = {
+  readonly site: string;
+  /** 0 before the first acceptors are agreed on. */
+  readonly epoch: number;
+  readonly acceptors: readonly NodeId[];
+  readonly standing: Standing;
+  /** The last proposal that this node has accepted, which need not be agreed. */
+  readonly accepted:
+    | 'nothing'
+    | 'damaged'
+    | { readonly epoch: number; readonly ballot: number; readonly version: number };
+};
+
+export const prefixReports = ({ declared, open }: StrongPrefixes): readonly StrongPrefixReport[] =>
+  [...declared, ...open].map(({ prefix, home }, at) => ({
+    prefix: showKey(prefix),
+    site: nameOfSite(home),
+    state: at < declared.length ? 'strong' : 'proposed',
+  }));
+
 /** A recovery skips so many epochs or more, to outrank any that the lost acceptors have agreed. */
 const RECOVERY_GAP = 2 ** 16;
 
@@ -35,19 +81,20 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
   return {
     'strong.status': (_, answer) =>
       withSurveys(dependencies, (surveys) => {
-        const { declared, open } = strongKeys.prefixes;
-        const prefixes = [...declared, ...open].map(({ prefix, home }, at) => ({
-          prefix: bytesOfKey(prefix),
-          site: nameOfSite(home),
-          state: at < declared.length ? 'strong' : 'proposed',
-        }));
+        const prefixes = prefixReports(strongKeys.prefixes);
         const withoutMajority = [...rows.epochs].flatMap(([shard, epoch]) => {
           const { lost, down, hasMajority } = censusOf(dependencies, shard, epoch, surveys);
           return hasMajority ? [] : [{ ...placeOf(shard), lost, down }];
         });
         const { obstacle } = firstEpochs;
         const waiting = obstacle === undefined ? {} : { noAcceptorsYet: obstacle };
-        answer({ node: self, prefixes, shards: rows.epochs.size, withoutMajority, ...waiting });
+        answer({
+          node: self,
+          prefixes,
+          shards: rows.epochs.size,
+          withoutMajority,
+          ...waiting,
+        } satisfies StrongStatus);
       }),
     'strong.add': (args, answer, timeoutMs) => {
       const prefix = keyOfItem(args['prefix'], 'the argument prefix');
@@ -76,13 +123,39 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
         refusal === undefined ? features.whenEnabled(STRONG, timeoutMs, add) : add(refusal),
       );
     },
+    /** Tells the floor of new versions. With `version` it first raises it above that. */
     'strong.floor': (args, answer) => {
-      const known = uintArgument(args, 'version') ?? 0;
-      if (strongKeys.prefixes.declared.length === 0) return answer({ node: self, version: 0 });
+      const known = uintArgument(args, 'version');
+      const { declared, versionFloor } = strongKeys.prefixes;
+      if (known === undefined || declared.length === 0)
+        return answer({ node: self, version: versionFloor });
       raiseFloor(dependencies, known, (version) => answer({ node: self, version }));
     },
+    'strong.explain': (args, answer) =>
+      answer({ strong: keyReportOf(dependencies, keyOfItem(args['key'], 'the argument key')) }),
     'strong.recover': recover(dependencies),
   };
+};
+
+const keyReportOf = (
+  { rows, shards, strongKeys }: CommandsDependencies,
+  key: Key,
+): StrongKeyReport | undefined => {
+  const shard = strongKeys.shardOf(key);
+  if (shard === undefined) return undefined;
+  const { number: epoch = 0, acceptors = [] } = shards.epochOf(shard) ?? {};
+  const { site } = placeOf(shard);
+  const about = {
+    site,
+    epoch,
+    acceptors: acceptors.map(({ node }) => node),
+    standing: shards.standingIn(shard),
+  };
+  const row = rows.rowOf(shard, key);
+  if (row === undefined) return { ...about, accepted: 'nothing' };
+  if (row === 'damaged' || row.isDoubtful) return { ...about, accepted: 'damaged' };
+  const { version } = decodeRegister(row.value).state;
+  return { ...about, accepted: { epoch: row.stamp.epoch, ballot: row.stamp.number, version } };
 };
 
 const recover =
@@ -137,7 +210,7 @@ const raiseFloor = (
   issue(map.nextEvent({ type: 'strong-floor', version }), () => done(version));
 };
 
-const placeOf = (shard: ShardId): { readonly partition: number; readonly site: string } => ({
+const placeOf = (shard: ShardId): Place => ({
   partition: partitionOfShard(shard),
   site: nameOfSite(homeOfShard(shard)),
 });

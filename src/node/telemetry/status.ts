@@ -98,6 +98,8 @@ export type Status = {
   /** Whether the others have refused this node since its start: its secret or certificate is wrong. */
   readonly shutOut: boolean;
   readonly features: FeaturesReport;
+  /** Absent in the answer of an earlier release. */
+  readonly strong?: readonly StrongPrefixReport[];
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
 };
@@ -131,6 +133,15 @@ export type WatchReport = {
   readonly sent: number;
   /** Watches that it has ended since the start, so that their clients had to start over. */
   readonly lost: number;
+};
+
+export type StrongPrefixReport = {
+  /** As escaped text. */
+  readonly prefix: string;
+  /** The name of its home site. */
+  readonly site: string;
+  /** `proposed`: it is being added, and its keys take no requests meanwhile. */
+  readonly state: 'strong' | 'proposed';
 };
 
 export type FeaturesReport = {

@@ -1,0 +1,107 @@
+/** `coterie strong`: lists and adds strong prefixes, and recovers keys whose majority is lost. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { Client } from '../../client/index.ts';
+import { bytesOfKey, showBytes } from '../../core/base/ids.ts';
+import type { Declaring } from '../../node/strong/declarations.ts';
+import type { Recovery, StrongStatus } from '../../node/strong/strong-commands.ts';
+import { parseStrongPrefixes } from '../../server/strong-prefixes.ts';
+import { print, withClient, withConnection } from '../data/data.ts';
+import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { Progress } from '../shared/progress.ts';
+import { asUsage } from '../shared/settings.ts';
+import { printable } from '../shared/terminal.ts';
+import { ask, showing, shows, statusOf } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { recoveryText, statusText } from './strong-text.ts';
+
+type AddFlags = OperatorFlags & KeyFlags & { readonly site?: string };
+type RecoverFlags = OperatorFlags & KeyFlags & { readonly key?: string; readonly yes?: boolean };
+
+const POLL_MS = 100;
+const POLLS_FOR_ACCEPTORS = 300;
+
+export const addStrongCommand = (program: Command): void => {
+  const strong = program
+    .command('strong')
+    .description('list and add the prefixes whose keys are linearizable')
+    .addHelpText('after', '\nExample:\n  coterie strong add lock:\n');
+  shows(strong.command('status', { isDefault: true }).alias('list'), 'strong status --watch')
+    .description('show the strong prefixes, and the partitions that have no majority (default)')
+    .action((flags: OperatorFlags) =>
+      showing(flags, (client) => ask<StrongStatus>(client, 'strong.status'), statusText),
+    );
+  withConnection(strong.command('add').argument('<prefixes...>'), 'strong add lock: user:')
+    .description('make prefixes strong, for good; all nodes must be up and hold no value there')
+    .option('--site <site>', 'their home site; required in a cluster of several')
+    .addOption(escapedOption())
+    .action((texts: readonly string[], flags: AddFlags) => {
+      const prefixes = prefixesIn(texts, flags);
+      return withClient(flags, async (client) => {
+        for (const prefix of prefixes) await add(client, prefix, flags);
+      });
+    });
+  withConnection(strong.command('recover'), 'strong recover', 'strong recover --yes')
+    .description(
+      'say what may be lost where a majority is gone for good; with --yes, go on without it',
+    )
+    .option('--key <key>', 'also the partition of this key, if most copies of it are damaged')
+    .addOption(sortOption())
+    .addOption(escapedOption())
+    .option('--yes', 'accept that acknowledged writes may be lost')
+    .action((flags: RecoverFlags) => withClient(flags, (client) => recover(client, flags)));
+};
+
+/** As after `--strong`, commas part them. With `--escaped` each is taken exactly. */
+const prefixesIn = (texts: readonly string[], flags: KeyFlags): readonly Uint8Array[] => {
+  if (flags.escaped === true) return texts.map((text) => keyFrom(text, flags));
+  const parted = texts.flatMap((text) => text.split(','));
+  return asUsage(() => parseStrongPrefixes(parted, 'strong add')).map((each) => bytesOfKey(each));
+};
+
+const add = async (client: Client, prefix: Uint8Array, { site, json }: AddFlags): Promise<void> => {
+  const { sites = [] } = await statusOf(client);
+  if (site === undefined && sites.length > 1) {
+    throw usage(`--site: name the home site, one of ${sites.map(({ name }) => name).join(', ')}`);
+  }
+  const args = { prefix, ...(site !== undefined && { site }) };
+  const progress = new Progress('percent searched for values', 100, json !== true);
+  try {
+    for (let polls = 1; ; polls++) {
+      const step = await ask<Declaring>(client, 'strong.add', args);
+      if (step.state === 'strong') break;
+      progress.step(Math.floor(100 * step.progress) - progress.done);
+      if (step.progress === 1 && polls % POLLS_FOR_ACCEPTORS === 0)
+        await refuseWithoutAcceptors(client);
+      await sleep(POLL_MS);
+    }
+  } finally {
+    progress.clear();
+  }
+  if (json === true) print({ prefix: showBytes(prefix), state: 'strong' });
+  else process.stdout.write(`${showBytes(prefix)} is strong\n`);
+};
+
+/** The first acceptors need all members, so a node that is down would keep the command waiting. */
+const refuseWithoutAcceptors = async (client: Client): Promise<void> => {
+  const { noAcceptorsYet } = await ask<StrongStatus>(client, 'strong.status');
+  if (noAcceptorsYet === undefined) return;
+  throw new CommandFailure(
+    `strong keys have no acceptors yet: ${noAcceptorsYet}; run it again`,
+    EXIT.unknown,
+  );
+};
+
+const recover = async (client: Client, flags: RecoverFlags): Promise<void> => {
+  const key = flags.key !== undefined && { key: keyOrRowFrom(flags.key, flags) };
+  const args = { ...key, confirmed: flags.yes === true };
+  const recovery = await ask<Recovery>(client, 'strong.recover', args);
+  if (flags.json === true) print(recovery);
+  else process.stdout.write(printable(recoveryText(recovery)));
+  if (recovery.shards.length > 0 && !recovery.recovered) {
+    throw new CommandFailure('nothing was changed: to go on, add --yes', EXIT.refused);
+  }
+  if (recovery.waitingFor.length > 0) throw new CommandFailure('', EXIT.refused);
+};
