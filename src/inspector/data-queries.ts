@@ -7,6 +7,8 @@ import { byteString, bytesOfString, showBytes } from '../core/base/ids.ts';
 import { unescapeKey } from '../core/base/key-text.ts';
 import { boundAfter } from '../core/base/sort-range.ts';
 import { summaryOfContent } from '../core/datatypes/summary.ts';
+import { peekContext } from '../core/record/context.ts';
+import { versionIn } from '../core/strong/register.ts';
 import type { TypedContent } from '../wire/client-messages.ts';
 import { badArgument } from '../wire/fields.ts';
 import { ENTRIES_MAX, FOUND_MAX, PAGE_ROWS, VALUE_BYTES_MAX } from './data/data-messages.ts';
@@ -174,11 +176,13 @@ const labelOf = (sort: Uint8Array): string | undefined => {
 };
 
 export const keyResultOf = (key: KeyInput, seen: Values, values: 'shown' | 'hidden'): KeyResult => {
+  const strongVersion = versionIn(peekContext(seen.context) ?? { vector: [] });
   const about = {
     label: Array.isArray(key) ? labelOf(key[1]) : undefined,
     state: seen.state,
     context: base64Of(seen.context),
     degraded: seen.degraded,
+    ...(strongVersion > 0 && { strongVersion }),
   };
   if (seen.content) return { ...about, ...typedResultOf(seen.content, values, ENTRIES_MAX) };
   const share = Math.min(VALUE_BYTES_MAX, Math.floor(KEY_RESULT_BYTES_MAX / seen.values.length));

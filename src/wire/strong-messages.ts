@@ -55,7 +55,12 @@ export type Declined = {
 
 export type StrongReply = Decided | Declined | FailedReply;
 
-type Asking = InShard & { readonly request: RequestId; readonly epoch: number };
+type Asking = InShard & {
+  readonly request: RequestId;
+  readonly epoch: number;
+  /** The recorded request that it belongs to. */
+  readonly cause?: string;
+};
 
 export type AcceptorQuestion =
   | (Asking & { readonly type: 'strong.read'; readonly wantsState: boolean })
@@ -179,7 +184,7 @@ export const shardKey: Form<Key> = {
 
 const { shard, stamp, ballot, floor } = forms;
 const inShard = { shard, key: shardKey };
-const asking = { request: uint, ...inShard, epoch: uint };
+const asking = { request: uint, ...inShard, epoch: uint, cause: optional(text) };
 
 const command = variants<StrongCommand>({
   get: {},

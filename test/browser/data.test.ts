@@ -33,6 +33,7 @@ data.before(async () => {
       bootstrap: 'open,closed,blind',
       seeds: Object.values(nodes).map(({ url }) => url),
       partitions: 16,
+      strong: ['strong:'],
       admin: '127.0.0.1:0',
       logLevel: 'silent',
       ...options,
@@ -271,6 +272,40 @@ data('an operation that is passed to its owner is one request, with its steps', 
   });
   await rows.filter({ hasText: 'operation' }).filter({ hasText: 'operated' }).first().click();
   await page.getByText('operation coordinator').first().waitFor();
+});
+
+data('a strong key shows its version, and refuses an edit that was overtaken', async () => {
+  await db.put('strong:k', 'first', { timeoutMs: 30_000 });
+  await visit('open', { key: 'strong:k' });
+  await says('value', 'strong, version 1');
+  await button('edit').click();
+  await db.put('strong:k', 'second');
+  await says('value', 'A strong key refuses that');
+  await button('save').click();
+  await says('value', 'has changed since it was read');
+  await button('cancel').click();
+  await button('edit').click();
+  await page.getByLabel('new value').fill('third');
+  await button('save').click();
+  await says('value', 'strong, version 3');
+  assert.deepEqual(await stored('strong:k'), ['third']);
+});
+
+data('a strong put leads to its round, with both phases and their ballot', async () => {
+  await page.goto(`${nodes.closed.inspectorUrl}#requests`);
+  const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
+  const row = panel('requests').locator('tr', { hasText: 'strong put' }).first();
+  // The page may not be connected to all nodes yet.
+  for (let each = 0; (await button('open round 1', panel('story')).count()) === 0; each++) {
+    assert.ok(each < 100, 'a recorded round');
+    await page.mouse.move(0, 0);
+    await db.put(`strong:${each}`, 'its secret', { traceparent });
+    await row.click({ timeout: 500 }).catch(() => undefined);
+  }
+  await button('open round 1', panel('story')).click();
+  await says('story', /prepare · ballot \d+.*promised.*accept · ballot \d+.*accepted/s);
+  await says('story', 'votes 2 of majority = 2');
+  assert.ok(!frames.join().includes('its secret'));
 });
 
 data.run();

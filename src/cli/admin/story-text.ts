@@ -32,11 +32,18 @@ const PHRASES: Readonly<Record<string, string>> = {
   'event batch.started': 'a shared coordinator started',
   'event batch.answered': 'the batch has an outcome for it',
   'event after patience': 'still waiting after patienceMs',
+  'state choosing': 'choosing the proposer',
+  'state preparing': 'phase 1: waiting for promises',
+  'state accepting': 'phase 2: waiting for acceptances',
+  'did strong.request': 'queued here for a round',
+  'sent strong.request': 'handed to the proposer',
   'ended done': 'finished',
 };
 
 /** Where a machine means something else by the same name. */
 const OWN_PHRASES: Readonly<Record<string, string>> = {
+  'strong-request state awaiting': 'waiting for its round',
+  'strong-request event batch.started': 'its round started',
   'operation state awaiting': 'waiting for it to be applied and replicated',
 };
 

@@ -65,6 +65,8 @@ export type KeyResult = {
   readonly state: 'found' | 'deleted' | 'never-seen';
   readonly context: string;
   readonly degraded: boolean;
+  /** Only of a strong key that has been written. */
+  readonly strongVersion?: number;
   /** The bytes of each sibling. */
   readonly sizes: readonly number[];
   /** Each sibling, or its beginning. Only with `--show-values`. */

@@ -24,6 +24,8 @@ export const messageFacts = (message: PeerMessage): { readonly facts?: Facts } =
       return { facts: { role: message.role, bytes: message.record?.length ?? 0 } };
     case 'refused':
       return { facts: { code: message.code } };
+    case 'strong.objected':
+      return { facts: { objection: message.objection, promised: message.promised } };
     default:
       return {};
   }

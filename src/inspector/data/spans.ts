@@ -34,13 +34,16 @@ export type OtlpTraces = {
   }[];
 };
 
-const GOOD = ['operated', 'applied', 'value', 'reached', 'done'];
+const GOOD = ['operated', 'applied', 'value', 'reached', 'done', 'written', 'agreed'];
 /** The machine that asks a replica, by the message it sends. */
 const ASKED_BY: Readonly<Record<string, string>> = {
   write: 'put',
   sync: 'put',
   read: 'get',
   relay: 'put',
+  'strong.read': 'strong-request',
+  'strong.prepare': 'consensus',
+  'strong.accept': 'consensus',
 };
 
 /** `records` of any nodes and requests, in any order; those without a request are left out. */
@@ -72,7 +75,8 @@ const spansOfRequest = (
   const traceId = client?.traceId ?? hexHash(cause, 4);
   const idOf = (node: string, role: string): string => hexHash(`${cause} ${node} ${role}`, 2);
   const forward = records.find(
-    ({ type, what }) => type === 'born' && (what === 'forward' || what === 'operation'),
+    ({ type, what }) =>
+      type === 'born' && ['forward', 'operation', 'strong-request'].includes(what),
   );
   const relays = new Set(records.filter(({ what }) => what === 'pass on').map(({ node }) => node));
   const spans: [string, Span][] = [];

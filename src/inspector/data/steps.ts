@@ -33,6 +33,11 @@ const ANSWERS: Readonly<Record<string, readonly string[]>> = {
   refused: ['replica.refused'],
   forwarded: ['put.answered'],
   operated: ['operation.answered'],
+  'strong.seen': ['acceptor.seen'],
+  'strong.promised': ['acceptor.promised'],
+  'strong.accepted': ['acceptor.accepted'],
+  'strong.objected': ['acceptor.objected'],
+  'strong.reply': ['strong.answered'],
   'site.answer': ['site.answered', 'replica.refused'],
 };
 
@@ -84,7 +89,9 @@ const isAnswer = (said: InspectionRecord, heard: InspectionRecord): boolean =>
   heard.type === 'event' &&
   heard.node === said.peer &&
   ANSWERS[said.what]?.includes(heard.what) === true &&
-  heard.facts?.['node'] === said.node &&
+  heard.facts !== undefined &&
+  // The event for a proposer's reply does not name its sender.
+  (heard.facts['node'] === said.node || said.what === 'strong.reply') &&
   // For a forwarded put, `durable` lists nodes.
   (typeof heard.facts['durable'] !== 'boolean' ||
     heard.facts['durable'] === said.facts?.['durable']);
@@ -167,15 +174,18 @@ export const stepsOf = (
       // The pages of scans and ranges are asked for without a cause, so no replica records that.
       const isTold =
         what !== 'list' && what !== 'read rows' && (what !== 'written' || !unawaited.has(node));
-      const lost = over && isTold && tellers.has(peer);
+      // A round ends with its majority, and does not record the later votes.
+      const isLateVote = actor === 'replica' && what.startsWith('strong.');
+      const lost = over && isTold && !isLateVote && tellers.has(peer);
       const certainty = heard !== undefined ? 'known' : lost ? 'lost' : 'assumed';
       const kind = ANSWERS[what] === undefined ? 'arrow' : 'reply-arrow';
       steps.push({
         ...base,
         ...shown,
+        ...(what.startsWith('strong.') && { facts: { ...heard?.facts, ...facts } }),
         kind,
         to: peer,
-        label: arrowLabel(what, facts),
+        label: arrowLabel(what.replace('strong.', ''), facts),
         certainty,
         ...(heard === undefined ? {} : { endMs: Math.max(time(heard), base.atMs) }),
       });
@@ -219,7 +229,7 @@ const eventStep = (
   if (what.startsWith('after ')) return { ...base, kind: 'timer', label: inPlainWords(what) };
   const from = facts?.['node'];
   if (typeof from === 'string' && from !== node) {
-    const label = arrowLabel(what.replace('replica.', ''), facts);
+    const label = arrowLabel(what.replace(/^(replica|acceptor)\./, ''), facts);
     const arrow = { kind: 'reply-arrow', from, to: node, label, certainty: 'assumed' } as const;
     return { ...base, ...shown, ...arrow };
   }
@@ -232,6 +242,8 @@ const arrowLabel = (what: string, facts: Facts | undefined): string => {
     facts?.['hintFor'] === undefined ? '' : `hint for ${String(facts['hintFor'])}`,
     facts?.['want'] === 'header' ? 'header only' : '',
     facts?.['code'] === undefined ? '' : String(facts['code']),
+    facts?.['ballot'] === undefined ? '' : `ballot ${String(facts['ballot'])}`,
+    String(facts?.['objection'] ?? ''),
     facts?.['holds'] === 'nothing' ? 'nothing here' : '',
   ].filter((note) => note !== '');
   return notes.length === 0 ? what : `${what} · ${notes.join(' · ')}`;

@@ -44,7 +44,8 @@ export const takeStory = (rows: Map<string, StoryRow>, summary: StorySummary): v
   const { machine: name, cause } = summary;
   // An operation that is passed on has one machine at the client's node, and one where it is applied.
   const isEntry =
-    name === 'forward' || (name === 'operation' && cause.startsWith(`${summary.node}.`));
+    name === 'forward' ||
+    ((name === 'operation' || name === 'strong-request') && cause.startsWith(`${summary.node}.`));
   row.parts[isEntry ? 'forward' : name === 'all-sites' ? 'allSites' : 'own'] = summary;
   // One machine tells where the request was coordinated, a later one what its client was told and when.
   const { forward, allSites, own = allSites ?? summary } = row.parts;

@@ -89,17 +89,17 @@ const replicaBars = (steps: readonly Step[]): readonly Bar[] =>
   steps.flatMap((asked, step): Bar[] => {
     const { kind, what, from, to, atMs, endMs } = asked;
     if (kind !== 'arrow' || to === undefined || from === CLIENT) return [];
-    if (what === 'forward' || what === 'operate') return [];
+    if (what === 'forward' || what === 'operate' || what === 'strong.request') return [];
     const needsDisk = what === 'sync' || isDurable(asked);
-    const answer = steps
-      .slice(step)
-      .find(
-        (each) =>
-          each.kind === 'reply-arrow' &&
-          each.from === to &&
-          each.to === from &&
-          isDurable(each) === needsDisk,
-      );
+    const answer = steps.slice(step).find(
+      (each) =>
+        each.kind === 'reply-arrow' &&
+        each.from === to &&
+        each.to === from &&
+        // A late promise may come after the accept was sent.
+        (what !== 'strong.accept' || !each.what.endsWith('promised')) &&
+        isDurable(each) === needsDisk,
+    );
     if (answer === undefined) return [];
     const recorded = needsDisk ? DISK_LABEL : `handling ${what}`;
     const roundTrip = needsDisk ? 'disk and round trip' : `${what}, round trip`;

@@ -42,7 +42,7 @@ export const OpenKey = (props: {
   const isWriting = useRef(false);
   const body = useRef<HTMLDivElement>(null);
   const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
-  const { sizes = [], values, typed, context = '' } = result ?? {};
+  const { sizes = [], values, typed, strongVersion, context = '' } = result ?? {};
   const begin = (next: Draft | undefined): void => {
     setDraft(next);
     setRefusal(undefined);
@@ -71,6 +71,7 @@ export const OpenKey = (props: {
           {name.sort === undefined ? 'Key' : 'Row'}{' '}
           <code title={name.sort}>{result?.label ?? name.sort ?? name.key}</code>{' '}
           {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
+          {strongVersion ? <span class="tag">strong, version {strongVersion}</span> : null}{' '}
           {result?.degraded ? <span class="tag slow">too few owners in reach</span> : null}
         </>
       }
@@ -94,7 +95,12 @@ export const OpenKey = (props: {
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
         {draft === undefined || draft.context === context || typed !== undefined ? null : (
-          <p class="note">It has changed since you began. What was written meanwhile will stay.</p>
+          <p class="note">
+            It has changed since you began.{' '}
+            {strongVersion
+              ? 'A strong key refuses that: cancel, and begin again.'
+              : 'What was written meanwhile will stay.'}
+          </p>
         )}
         {draft?.type === 'edit' ? (
           <Editor

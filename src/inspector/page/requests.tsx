@@ -140,12 +140,14 @@ const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
   const born = births.find(({ what }) => what !== 'forward') ?? births[0];
   const reply = records.find(({ type, what }) => type === 'did' && what === 'reply');
   const value = String(born?.facts?.['value'] ?? '');
+  const command = born?.facts?.['command'];
   const machine = summary?.machine ?? born?.what ?? '?';
   const node = summary?.node ?? born?.node ?? cause.split('.')[0]!;
   return {
     cause,
     startMs,
-    operation: value === 'tombstone' ? 'delete' : machine,
+    operation:
+      command !== undefined ? `strong ${command}` : value === 'tombstone' ? 'delete' : machine,
     key: summary?.key ?? String(born?.facts?.['key'] ?? ''),
     node,
     replyMs: summary?.replyMs ?? (reply === undefined ? undefined : reply.atMs - startMs),

@@ -125,6 +125,7 @@ export const Story = ({
             </p>
           ) : null}
           <Failure steps={steps} />
+          <Rounds steps={steps} />
           <Scrubber steps={steps} at={at} onSelect={onSelect} />
           <div class="story">
             {drawing.value === 'sequence' ? (
@@ -146,6 +147,23 @@ const Failure = ({ steps }: { readonly steps: readonly Step[] }) => {
   return message === undefined ? null : (
     <p class="note failed">
       {outcome}: {message}
+    </p>
+  );
+};
+
+/** Leads from a strong request to those of its rounds that were kept. */
+const Rounds = ({ steps }: { readonly steps: readonly Step[] }) => {
+  void tick.value;
+  const causes = steps
+    .filter(({ what, actor }) => what === 'batch.started' && actor.startsWith('strong-request'))
+    .map(({ facts }) => String(facts?.['story']))
+    .filter((cause) => stories.has(cause));
+  return causes.length === 0 ? null : (
+    <p class="data-bar">
+      Phases and ballots:
+      {causes.map((cause, at) => (
+        <button onClick={() => selectStory(cause)}>open round {at + 1}</button>
+      ))}
     </p>
   );
 };
@@ -228,6 +246,7 @@ const Quorum = ({ facts }: { readonly facts: Step['facts'] }) => {
     ['acked', 'w'],
     ['durable', 'dw'],
     ['answers', 'r'],
+    ['votes', 'majority'],
   ] as const;
   return (
     <dl class="quorum">
@@ -239,7 +258,8 @@ const Quorum = ({ facts }: { readonly facts: Step['facts'] }) => {
         return (
           <div data-count={name}>
             <dt>
-              {name} <b>{got.length}</b> of {wish.toUpperCase()} = {wanted}
+              {name} <b>{got.length}</b> of {wish === 'majority' ? wish : wish.toUpperCase()} ={' '}
+              {wanted}
             </dt>
             <dd>
               {Array.from({ length: slots }, (_, i) => (

@@ -49,7 +49,7 @@ export class Ear implements CoordinatorWatch {
     tell({ type: 'born', what: machine, facts });
     const { ports } = input as { readonly ports: object };
     const within = (task: () => void): void => recorder.within(this.#cause, task);
-    this.input = { ...input, ports: listenedPorts(ports, recorder.self, tell, within) };
+    this.input = { ...input, ports: listenedPorts(ports, input, recorder.self, tell, within) };
     this.inspect = translator(tell);
   }
 
@@ -100,7 +100,7 @@ export class Ear implements CoordinatorWatch {
 
   #why(): StorySummary['why'] | undefined {
     const { type, record } = (this.#reply ?? {}) as { type?: string; record?: RecordOfKey };
-    if (type === undefined || type === 'failed') return 'failed';
+    if (type === undefined || type === 'failed' || type === 'no majority') return 'failed';
     // Mostly there is one sibling, and no need to see whether it is live.
     if (type === 'value' && record !== undefined && record.siblings.length > 1) {
       if (liveSiblings(record).length > 1) return 'siblings';

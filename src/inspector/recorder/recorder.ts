@@ -67,7 +67,13 @@ const NEAR_MS = 1000;
 const HOT_KEYS_TURNS = 12;
 
 /** Messages for which the receiver starts a coordinator. */
-const ROUTED: ReadonlySet<string> = new Set(['forward', 'operate', 'site.read', 'site.write']);
+const ROUTED: ReadonlySet<string> = new Set([
+  'forward',
+  'operate',
+  'site.read',
+  'site.write',
+  'strong.request',
+]);
 
 export type RecorderParts = {
   readonly self: NodeId;
@@ -230,7 +236,12 @@ export class Recorder implements Watch {
     const ear = new Ear(this, machine, request, input as object, cause, sampled);
     // What is forwarded is counted where it is coordinated, and a batch by its requests.
     const isCounted = machine !== 'forward' && machine !== 'all-sites' && batch === undefined;
-    if (this.isWatched && isCounted && !goesElsewhere(input as object, this.#self)) {
+    if (
+      this.isWatched &&
+      isCounted &&
+      !wasPassedOn(input as object) &&
+      !goesElsewhere(input as object, this.#self)
+    ) {
       const key = keyOf(input as object);
       if (key !== undefined) this.#hotKeys.touch(key);
     }
@@ -433,6 +444,10 @@ const secondHalfOf = (cause: string): string => `${cause} all-sites`;
 /** Whether the input is that of an operation which another node is to apply. */
 const goesElsewhere = (input: object, self: NodeId): boolean =>
   ((input as { readonly nodes?: readonly NodeId[] }).nodes?.[0] ?? self) !== self;
+
+/** Whether the input is that of a strong request which another node has counted. */
+const wasPassedOn = (input: object): boolean =>
+  ((input as { readonly hops?: number }).hops ?? 0) > 0;
 
 /** A scan has none. */
 const keyOf = (input: object): Key | undefined => {

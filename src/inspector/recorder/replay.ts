@@ -19,6 +19,8 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   'batched-put': ['reply'],
   'batched-get': ['reply'],
   operation: ['submit', 'reply'],
+  'strong-request': ['read', 'conclude', 'choose', 'submit', 'reply'],
+  consensus: ['prepare', 'apply', 'accept', 'reply'],
   scan: ['list', 'reply'],
   range: ['readRows', 'checkHealth', 'repair', 'reply'],
 };
@@ -44,7 +46,7 @@ export const replay = ({
     records.push({ seq: records.length, atMs, node, actor, cause, ...happening });
   };
   const silent = Object.fromEntries(ports.map((name) => [name, () => undefined]));
-  const listened = listenedPorts(silent, node, tell, (task) => task());
+  const listened = listenedPorts(silent, input, node, tell, (task) => task());
   tell({ type: 'born', what: machine, facts: inputFacts(input).facts });
   const actor = createActor(logic, {
     input: { ...input, ports: listened },

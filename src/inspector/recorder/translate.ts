@@ -2,7 +2,10 @@
 import type { InspectionEvent } from 'xstate';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import type { Stamp } from '../../core/strong/ballots.ts';
 import type { Facts, InspectionRecord } from '../data/records.ts';
+import { stampFacts, strongCalls, strongInputFacts, voteFacts } from './strong-facts.ts';
+import type { CallParts } from './strong-facts.ts';
 
 /** A record before the recorder numbers it. */
 export type Happening = Omit<InspectionRecord, 'seq' | 'atMs' | 'node' | 'actor'>;
@@ -25,7 +28,7 @@ export const translator = (tell: (happening: Happening) => void) => {
     const { value, context } = snapshot as { value?: unknown; context?: object };
     if (value === undefined) return;
     const state = stateText(value);
-    const facts = tallyFacts(context);
+    const facts = tallyFacts(context) ?? voteFacts(context);
     const line = `${state} ${JSON.stringify(facts)}`;
     if (line === told) return;
     told = line;
@@ -74,6 +77,7 @@ const factsOf = (event: Record<string, unknown>): Facts | undefined => {
     else if (value instanceof Uint8Array) facts[`${name}Bytes`] = value.length;
     else if (name === 'record') Object.assign(facts, recordFacts(value));
     else if (name === 'reply' || name === 'failure') Object.assign(facts, replyFacts(value));
+    else if (name === 'stamp') Object.assign(facts, stampFacts(value as Stamp));
     else if (name === 'quorum') Object.assign(facts, quorumFacts(value));
     else if (name === 'message') facts['message'] = String((value as { type?: unknown }).type);
   }
@@ -94,8 +98,9 @@ const quorumFacts = (quorum: unknown): Facts => {
 /** The answer to a request, in few words. */
 export const replyFacts = (reply: unknown): Facts => {
   const { type, code, message, acks, durable, record, degraded } = reply as Record<string, unknown>;
+  const decided = (reply as { readonly outcome?: { readonly type?: string } }).outcome?.type;
   return {
-    outcome: String(code ?? type),
+    outcome: String(code ?? (decided === 'state' ? 'value' : decided) ?? type),
     ...(message === undefined ? {} : { message: String(message) }),
     ...(Array.isArray(acks) ? { acks: acks as string[] } : {}),
     ...(Array.isArray(durable) ? { durable: durable as string[] } : {}),
@@ -129,6 +134,7 @@ type Ports = { readonly [name: string]: (...given: never[]) => void };
 /** `ports` that tell of each call, then make it within `within`. */
 export const listenedPorts = (
   ports: object,
+  input: object,
   self: string,
   tell: (happening: Happening) => void,
   within: (task: () => void) => void,
@@ -137,24 +143,21 @@ export const listenedPorts = (
     Object.entries(ports as Ports).map(([name, port]) => [
       name,
       (...given: never[]) => {
-        tell(callHappening(name, given, self));
+        const calls = strongCalls(input, name, given) ?? [callParts(name, given)];
+        for (const call of calls) tell(callHappening(call, self));
         within(() => port(...given));
       },
     ]),
   );
 
 /** A port call as a happening: `sent` to another node, or done here. */
-const callHappening = (name: string, given: readonly unknown[], self: string): Happening => {
-  const [what, peer, facts] = callParts(name, given);
+const callHappening = ([what, peer, facts]: CallParts, self: string): Happening => {
   const shown = facts === undefined ? {} : { facts };
   if (peer === undefined || peer === self) return { type: 'did', what, ...shown };
   return { type: 'sent', what, peer, ...shown };
 };
 
-const callParts = (
-  name: string,
-  given: readonly unknown[],
-): readonly [string, string | undefined, Facts | undefined] => {
+const callParts = (name: string, given: readonly unknown[]): CallParts => {
   switch (name) {
     case 'write': {
       const to = given[3] as { readonly node: string; readonly hintFor?: string };
@@ -207,7 +210,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     readonly routes?: readonly { readonly site: string }[];
   };
   const one = put?.key ?? key;
-  const shown = one === undefined ? `partition ${partition}` : showKey(one);
+  const shown = one === undefined ? `partition ${partition}` : showKey(one) || '(next epoch)';
   const slots = tally?.['slots'] as readonly { readonly owner: string }[] | undefined;
   const candidates = tally?.['candidates'] as readonly string[] | undefined;
   return {
@@ -222,6 +225,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       ...(coordinators === undefined ? {} : { coordinators }),
       ...(routes === undefined ? {} : { sites: routes.map(({ site }) => site) }),
       ...tallyFacts(input as object),
+      ...strongInputFacts(input as object),
     },
   };
 };
