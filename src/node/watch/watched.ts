@@ -4,6 +4,7 @@ import { sortOf } from '../../core/base/row-keys.ts';
 import { isInRange } from '../../core/base/sort-range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
+import { STRONG_ACTOR } from '../../core/strong/register.ts';
 import type { WatchGroupRequest, WatchRequest } from '../../wire/client-messages.ts';
 import type { WatchRead } from '../../wire/watch-messages.ts';
 import type { ReadRows } from './subscriptions.ts';
@@ -25,7 +26,9 @@ export type Watched = {
 export const watchedBy = (request: WatchRequest | WatchGroupRequest): Watched =>
   request.type === 'watch' ? new WatchedKey(request) : new WatchedGroup(request);
 
-const putsOf = (siblings: readonly Sibling[]): string => siblings.map(({ putId }) => putId).join();
+/** The states of a strong key share one put id, so their versions tell them apart (S9). */
+const putsOf = (siblings: readonly Sibling[]): string =>
+  siblings.map(({ dot, putId }) => (dot.actor === STRONG_ACTOR ? dot.n : putId)).join();
 
 class WatchedKey implements Watched {
   readonly topic: Key;

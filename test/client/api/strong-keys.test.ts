@@ -164,4 +164,23 @@ story(
   },
 );
 
+story('watchers of a key and of its group see each agreed state', async ({ connect }) => {
+  const { client } = connect(0);
+  const key = ['s:g', 'row'];
+  const watches = [client.watch(key), client.watchGroup('s:g')];
+  const next = () => times(2, async (i) => (await watches[i].next()).value.texts?.());
+  await next();
+  for (const [write, texts] of [
+    [() => client.put(key, 'a'), ['a']],
+    [() => client.put(key, 'b'), ['b']],
+    [() => client.delete(key), []],
+    [() => client.increment(key), ['1']],
+    [() => client.increment(key, 1, { ttlMs: 500 }), ['2']],
+    [() => undefined, []],
+  ]) {
+    await write();
+    assert.deepEqual(await next(), [texts, texts]);
+  }
+});
+
 strong.run();
