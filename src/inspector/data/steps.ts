@@ -228,7 +228,7 @@ const eventStep = (
   const shown = facts === undefined ? {} : { facts };
   if (what.startsWith('after ')) return { ...base, kind: 'timer', label: inPlainWords(what) };
   const from = facts?.['node'];
-  if (typeof from === 'string' && from !== node) {
+  if (typeof from === 'string' && from !== node && what !== 'proposer.chosen') {
     const label = arrowLabel(what.replace(/^(replica|acceptor)\./, ''), facts);
     const arrow = { kind: 'reply-arrow', from, to: node, label, certainty: 'assumed' } as const;
     return { ...base, ...shown, ...arrow };

@@ -1,5 +1,6 @@
 /** A machine's statechart, with the states it is in lit. */
 import charts from 'charts';
+import { useEffect, useRef } from 'preact/hooks';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
 import { inPlainWords } from '../data/words.ts';
 
@@ -16,6 +17,16 @@ export const MachineChart = ({
   /** The last event: its arrow is highlighted. */
   readonly event?: string | undefined;
 }) => {
+  const figure = useRef<HTMLElement>(null);
+  // A chart that is wider than its panel scrolls sideways to the present state.
+  useEffect(() => {
+    const [frame, box] = [figure.current, figure.current?.querySelector('.lit')].map((each) =>
+      each?.getBoundingClientRect(),
+    );
+    if (frame && box && (box.left < frame.left || box.right > frame.right)) {
+      figure.current!.scrollLeft += (box.left + box.right - frame.left - frame.right) / 2;
+    }
+  }, [machine, state]);
   const chart: Chart | undefined = charts[machine];
   if (chart === undefined) return <p class="muted">No chart of {machine} is in this page.</p>;
   const lit = new Set((state ?? '').split(', '));
@@ -25,7 +36,7 @@ export const MachineChart = ({
   const sharedIds = new Set(chart.states.filter(({ shared }) => shared).map(({ id }) => id));
   const width = Math.max(chart.width, 240);
   return (
-    <figure class="chart" data-machine={machine} data-state={state}>
+    <figure ref={figure} class="chart" data-machine={machine} data-state={state}>
       <svg
         viewBox={`-4 -4 ${width + 8} ${chart.height + 8}`}
         style={{
