@@ -49,6 +49,14 @@ groups:
         annotations:
           summary: '{{ $labels.node }} cannot reach {{ $labels.peer }}, though both run'
           description: 'Check the network between them, and restart no other node meanwhile. coterie status --every-node names all such links.'
+      - alert: CoterieStrongKeysUnavailable
+        expr: coterie_strong_shards_unavailable > 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: '{{ $labels.node }} has no majority for the strong keys of {{ $value }} partitions'
+          description: 'They can be neither read nor written there. coterie strong names the missing nodes.'
       - alert: CoterieQuorumNotMet
         expr: sum by (node) (rate(coterie_request_duration_seconds_count{outcome="QUORUM_NOT_MET"}[5m])) > 0
         # As long as the range: a single request that asks for too much wakes nobody.

@@ -63,7 +63,7 @@ const openPage = async (): Promise<Place> => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   cleanups.push(() => new Promise((resolve) => server.close(resolve)));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const cluster = await LiveCluster.start(3, ['--origins', origin]);
+  const cluster = await LiveCluster.start(3, ['--origins', origin, '--strong', 'lock:']);
   cleanups.push(() => cluster.end());
   await cluster.until(({ nodes }) => nodes.every(({ address }) => address !== ''));
   const profile = mkdtempSync(join(tmpdir(), 'coterie-chromium-'));
@@ -107,6 +107,21 @@ it('counts in 64 bits, and watches a set', async ({ page, urls }) => {
     return [String(total), members, code];
   }, urls);
   assert.deepEqual(seen, [String(2n ** 62n), ['grün'], 'WRONG_TYPE']);
+});
+
+it('holds a lease until the end of a block', async ({ page, urls }) => {
+  // As text, since the compiler would rewrite `await using`.
+  const seen = await page.evaluate(`(async () => {
+    await using db = coterie.connect(${JSON.stringify(urls)}, { timeoutMs: 20000 });
+    const take = () => db.lease('lock:page', { ttlMs: 60000, timeoutMs: 0 });
+    let first, refusal;
+    {
+      await using lease = (first = await take());
+      refusal = await take().catch((error) => error.details.held);
+    }
+    return [refusal, first.signal.aborted, (await take()).token > first.token];
+  })()`);
+  assert.deepEqual(seen, [true, true, true]);
 });
 
 it('asks a node by message whether it is there, as a page can send no pings', async ({

@@ -70,6 +70,15 @@ rule('a single request without a quorum wakes nobody, a node without one does', 
   fires: ['node="n2"'],
 });
 
+rule('a majority that is missing for a moment wakes nobody, one that stays away does', {
+  alert: 'CoterieStrongKeysUnavailable',
+  series: {
+    'coterie_strong_shards_unavailable{node="n1"}': '0x60 8 0x60',
+    'coterie_strong_shards_unavailable{node="n2"}': '0x60 8x60',
+  },
+  fires: ['node="n2"'],
+});
+
 rule('damage that only the scrubber sees is told', {
   alert: 'CoterieDamagedRows',
   series: {

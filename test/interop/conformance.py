@@ -740,6 +740,37 @@ def record_values(record):
 
 
 @check
+async def a_strong_key_is_a_lock_with_growing_tokens():
+    db, other, key = await connect(0), await connect(1), fresh("strong")
+    assert db.welcome[7]["strong"] == (await db.ask(RING, {}))[7]["strong"] == [b"strong:"]
+    mine, theirs = Put(key, b"mine"), Put(key, b"theirs")
+    token, context = await db.put_strong(mine, ifAbsent=True, expires=1, ttl=600000)
+    assert (await other.put_strong(mine, ifAbsent=True, expires=1, ttl=600000))[0] == token
+    assert (await other.ask(GET, key, {}))[5]["version"] == token
+    for agreed in (None, True):
+        failed = await failure(other.put(theirs, ifAbsent=True), "CONDITION_NOT_MET", "refused")
+        assert failed.details.get("agreed") is agreed
+    await failure(db.ask(REPLICA_GET, key, {}), "BAD_ARGUMENT")
+    await db.put(Put(key, None, [context]))
+    assert (await other.put_strong(Put(key, b"theirs"), ifAbsent=True))[0] > token
+    await failure(db.put(Put(key, None, [context])), "CONDITION_NOT_MET", "refused")
+    await db.close()
+    await other.close()
+
+
+@check
+async def only_a_strong_key_recognises_a_repeated_operation():
+    db, key = await connect(0), fresh("strong")
+    name = [os.urandom(8), int(time.time() * 1000)]
+    for attempt in (1, 2):
+        assert await db.operate(key, ["incr"], id=[*name, attempt]) == [1]
+    assert await db.operate(key, ["incr"]) == [2]
+    await failure(db.operate(key, ["incr"], id=[*name, 0]), "BAD_ARGUMENT")
+    await failure(db.operate(fresh("plain"), ["incr"], id=[*name, 2]), "RETRY_TOO_OLD", "unknown")
+    await db.close()
+
+
+@check
 async def a_stopping_node_says_so_and_others_go_on():
     leaving, staying, key = await connect(2), await connect(0), fresh("leaving")
     await leaving.put(Put(key, b"before"), w=3)
@@ -776,6 +807,8 @@ async def too_few_nodes_are_told_from_an_unknown_outcome():
     failed = await failure(db.put(Put(key, b"two"), w=2), "QUORUM_NOT_MET", "refused", True)
     assert (failed.details["wanted"], failed.details["got"]) == (2, 1)
     await failure(db.ask(GET, key, {"r": 2}), "QUORUM_NOT_MET", "refused", True)
+    failed = await failure(db.put(Put(fresh("strong"), b"one"), w=1), "QUORUM_NOT_MET", "refused")
+    assert failed.details["strong"] is True
     acks, _, _ = await db.put(Put(key, b"one"), w=1)
     assert acks == ["n1"]
     await host("start", "n2")

@@ -147,6 +147,12 @@ class Client:
         assert reply[0] == APPLIED
         return reply[2], reply[3], reply[4]
 
+    async def put_strong(self, put, **options):
+        """(version, context) of a strong key; call it again to retry."""
+        reply = await self.ask(PUT, *put.fields(), options)
+        assert reply[0] == APPLIED
+        return reply[5]["version"], reply[4]
+
     async def operate(self, key, *commands, **options):
         """The results. Integers become int; an error stays ["error", text]."""
         reply = await self.ask(OPERATE, key, [list(command) for command in commands], options)

@@ -45,7 +45,12 @@ const carryOut = async (cluster: LiveCluster, action: string, node: string): Pro
 
 python('passes the conformance list, and every frame obeys protocol.cddl', async () => {
   // On a busy machine nodes would take fewer requests at once than their limits say.
-  const cluster = await LiveCluster.start(3, ['--throttle-late-ms', '10000']);
+  const cluster = await LiveCluster.start(3, [
+    '--throttle-late-ms',
+    '10000',
+    '--strong',
+    'strong:',
+  ]);
   const script = `${ROOT}/test/interop/conformance.py`;
   const child = spawn('/usr/bin/python3', [script, ...cluster.urls], {
     stdio: ['pipe', 'pipe', 'inherit'],

@@ -136,6 +136,21 @@ const checkTypedKeys = async (old, urls) => {
   }
 };
 
+/** An older client that was connected before the prefix became strong reads each write at once. */
+const checkStrongKeys = async (old, urls) => {
+  assert.equal((await today.cli(['strong', 'add', 'strong:', '--url', urls[0]])).code, 0);
+  await using db = (await today.load('./client')).connect(urls);
+  const patient = { timeoutMs: 20_000 };
+  const { context } = await old.put('strong:k', '0', { ifAbsent: true, ...patient });
+  for (let count = 1; count <= 20; count++) {
+    await db.put('strong:k', `${count}`, patient);
+    assert.equal((await old.get('strong:k', { r: 1, ...patient })).text(), `${count}`);
+  }
+  await assert.rejects(old.put('strong:k', 'stale', { context }), { code: 'CONDITION_NOT_MET' });
+  await old.delete('strong:k');
+  assert.equal((await db.get('strong:k')).state, 'deleted');
+};
+
 for (const commit of RELEASES) {
   const release = buildRelease(commit);
 
@@ -148,6 +163,7 @@ for (const commit of RELEASES) {
           await writeSample(db, library);
           await checkSample(db, library);
           await checkTypedKeys(db, urls);
+          await checkStrongKeys(db, urls);
         } finally {
           await db.close();
         }
