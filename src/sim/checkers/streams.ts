@@ -42,6 +42,8 @@ export class StreamChecks {
   readonly #parts: StreamChecksParts;
   /** By receiver, source and partition. The first comparison counts, since a stream may resume. */
   readonly #owed = new Map<string, Owed>();
+  /** A cursor is checked when it moves. It stays in its row even if its source has lost its disk. */
+  readonly #positions = new Map<string, string>();
 
   constructor(parts: StreamChecksParts) {
     this.#parts = parts;
@@ -83,8 +85,15 @@ export class StreamChecks {
     const { digest, world } = this.#parts;
     const op = ops.find(({ table, key }) => table === 'meta' && sameBytes(key, META.cursors));
     if (op?.type !== 'put' || host.node === undefined) return;
-    for (const { source, partition, view, after } of decodeCursors(digest, op.value)) {
-      const owed = this.#owed.get(nameOf(host.id, source, partition));
+    for (const { source, sourceGeneration, partition, view, after } of decodeCursors(
+      digest,
+      op.value,
+    )) {
+      const stream = nameOf(host.id, source, partition);
+      const position = `${view} ${sourceGeneration} ${after.join()}`;
+      if (this.#positions.get(stream) === position) continue;
+      this.#positions.set(stream, position);
+      const owed = this.#owed.get(stream);
       const isVoid = host.node.ringView.seenAs(partitionId(partition)) !== view;
       if (owed?.view !== view || isVoid) continue;
       for (const [text, writes] of owed.writes) {
