@@ -263,9 +263,11 @@ export class Node {
     const { self } = this.#parts;
     if (this.#supervisor.getSnapshot().status !== 'active') return;
     const nodes = this.#components.ring.nodes();
+    // Leavers that own nothing may still be the acceptors of one epoch (S6), so they dial each other.
+    const dialled = nodes.includes(self) ? nodes : [...nodes, ...this.#components.ring.leavers()];
     for (const { node, address } of this.#components.map.book.announcements) {
       if (node === self) continue;
-      if (nodes.includes(node) && !this.#components.ring.isRemoved(node)) {
+      if (dialled.includes(node) && !this.#components.ring.isRemoved(node)) {
         this.#components.peers.keepConnected(address, node);
       } else if (nodes.length > 0) this.#components.peers.forget(node);
     }

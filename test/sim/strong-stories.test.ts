@@ -162,6 +162,34 @@ stories('the keys follow their partitions to other nodes, and the old ones leave
   for (const key of keys) assert.deepEqual(get(4, key).texts, [key]);
 });
 
+stories('acceptors that own nothing any more find each other, and hand over', () => {
+  const { world, put, get } = strong({ nodes: 6, founders: 3 });
+  put(0, 'kept');
+  const founders = world.hosts.slice(0, 3);
+  for (const a of founders) for (const b of founders) world.network.cut(a.name, b.name);
+  for (const { id } of world.hosts.slice(3)) {
+    world.hosts[0].node.changeMembership({ type: 'join', node: id, zone: 'default', weight: 1 });
+  }
+  for (const { id } of founders) world.hosts[0].node.changeMembership({ type: 'leave', node: id });
+  until(world, 'the moves', () => founders.every(({ node }) => !node.ringView.isListed()), 300_000);
+  for (const { name } of founders) world.network.resetAllOf(name);
+  world.clock.advance(5000);
+  world.network.heal();
+  until(world, 'the leaving', () => founders.every(({ node }) => node.state === 'left'));
+  assert.deepEqual(get(4).texts, ['kept']);
+});
+
+stories('a request passes over a first acceptor that reaches no majority', () => {
+  const { world, owners, at, put } = strong({ nodes: 4 });
+  for (const { name } of owners.slice(1)) {
+    world.network.cut(owners[0].name, name);
+    world.network.cut(name, owners[0].name);
+  }
+  world.clock.advance(10_000);
+  const outsider = world.hosts.find((host) => !owners.includes(host));
+  assert.equal(codeOf(put(at(outsider), 'v')), 'applied');
+});
+
 const LOSSES = {
   wiped: () => (disk) => disk.wipe(),
   copied: ({ disk }) => disk.snapshot().bind(undefined, 'copied'),

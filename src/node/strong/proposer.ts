@@ -177,12 +177,17 @@ export class Proposer {
     const { nursery, shards, state, store } = this.#dependencies;
     const standing = shards.standingIn(shard);
     const isStopping = state() === 'draining' || state() === 'stopped';
+    const declined = {
+      type: 'declined',
+      wasProposed: false,
+      isLost: standing === 'other-disk',
+    } as const;
     if (standing !== 'voting' || isStopping || store.refusalOf('delete') !== undefined) {
-      return { type: 'declined', wasProposed: false, isLost: standing === 'other-disk' };
+      return declined;
     }
     const epoch = shards.epochOf(shard)!;
-    const inReach = shards.inReach(epoch);
-    if (inReach.length < majorityOf(epoch.acceptors.length)) return noMajority(epoch, inReach);
+    // Another acceptor may reach more of them.
+    if (shards.inReach(epoch).length < majorityOf(epoch.acceptors.length)) return declined;
     return nursery.isFull ? overloaded(nursery.alive) : undefined;
   }
 
