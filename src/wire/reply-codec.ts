@@ -134,7 +134,16 @@ const fieldsOf = (
       return [OPS['admin-is'], id, withoutGaps(reply.result), {}];
     case 'failed': {
       const { code, message, details } = reply;
-      return [OPS.failed, id, code, message, { ...details, ...marksOf(code, details) }, {}];
+      // The node may know that no retry can help, whatever the code says.
+      const final = details['retryable'] === false && { retryable: false };
+      return [
+        OPS.failed,
+        id,
+        code,
+        message,
+        { ...details, ...marksOf(code, details), ...final },
+        {},
+      ];
     }
     case 'done':
       return [OPS.done, id, {}];

@@ -7,7 +7,7 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
-import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
+import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
 import * as forms from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { StalledCopy } from '../../wire/strong-messages.ts';
@@ -58,6 +58,11 @@ export class EpochChanges {
     return [...this.#stalled.values()].filter(
       ({ shard, epoch }) => shards.standingIn(shard, epoch) === 'copying',
     );
+  }
+
+  /** Whether its node has another disk by now. False until that node, which is asked, has told. */
+  isLost({ node, disk }: Acceptor): boolean {
+    return (this.#diskOf(node) ?? disk) !== disk;
   }
 
   /** `node` may have another disk by now. */

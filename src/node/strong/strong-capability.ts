@@ -3,6 +3,7 @@ import { handling } from '../capability/capability.ts';
 import type { Capability } from '../capability/capability.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
+import type { Acceptor } from '../../core/strong/epochs.ts';
 import { prefixReports, strongCommands } from './strong-commands.ts';
 import type { StrongDependencies, StrongParts } from './strong-parts.ts';
 
@@ -13,9 +14,16 @@ export const strongKeysCapability = (
   const { acceptor, calls, changes, firstEpochs, requests, rows, searches, shards } = strong;
   const isRunning = (): boolean =>
     strongKeys.prefixes.declared.length > 0 && state() !== 'draining' && state() !== 'stopped';
+  // Only fellow acceptors are asked for their disks, so that a status opens no links to all nodes.
+  const votersAmong = (acceptors: readonly Acceptor[]): number => {
+    const isOwn = acceptors.some(({ node }) => node === dependencies.self);
+    return acceptors.filter(
+      (each) => shards.isInReach(each.node) && !(isOwn && changes.isLost(each)),
+    ).length;
+  };
   const unavailable = (): number =>
     [...rows.epochs.values()].filter(
-      (epoch) => shards.inReach(epoch).length < majorityOf(epoch.acceptors.length),
+      ({ acceptors }) => votersAmong(acceptors) < majorityOf(acceptors.length),
     ).length;
   const agreeOnFirstEpochs = (): void => {
     if (isRunning()) firstEpochs.step();
@@ -85,7 +93,7 @@ export const strongKeysCapability = (
       diskDistrusted: () => shards.giveUpVotes(),
       stopping: () => calls.close(),
     },
-    status: () => ({ strong: prefixReports(strongKeys.prefixes) }),
+    status: () => ({ strong: prefixReports({ ...dependencies, shards }) }),
     notes: () => {
       const [{ obstacle }, shardsDown] = [firstEpochs, unavailable()];
       return [

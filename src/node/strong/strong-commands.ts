@@ -1,15 +1,14 @@
 /** The admin commands behind `coterie strong` (RULES S1, S8). */
 import { CoterieError } from '../../core/base/errors.ts';
-import { showKey } from '../../core/base/ids.ts';
+import { partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { DATATYPES, STRONG } from '../../core/ring/features.ts';
 import { nameOfSite } from '../../core/ring/sites.ts';
 import type { Standing } from '../../core/strong/acceptor.ts';
-import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
+import { homeOfShard, partitionOfShard, shardId } from '../../core/strong/epochs.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';
 import { raisedFloor } from '../../core/strong/prefixes.ts';
-import type { StrongPrefixes } from '../../core/strong/prefixes.ts';
 import { badArgument, keyOfItem } from '../../wire/fields.ts';
 import { decodeRegister } from '../../wire/strong-forms.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
@@ -66,12 +65,25 @@ export type StrongKeyReport = {
     | { readonly epoch: number; readonly ballot: number; readonly version: number };
 };
 
-export const prefixReports = ({ declared, open }: StrongPrefixes): readonly StrongPrefixReport[] =>
-  [...declared, ...open].map(({ prefix, home }, at) => ({
+export const prefixReports = (
+  dependencies: Pick<CommandsDependencies, 'map' | 'shards' | 'strongKeys'>,
+): readonly StrongPrefixReport[] => {
+  const { declared, open } = dependencies.strongKeys.prefixes;
+  return [...declared, ...open].map(({ prefix, home }, at) => ({
     prefix: showKey(prefix),
-    site: nameOfSite(home),
+    site: presentHome(dependencies, shardId(partitionId(0), home)),
     state: at < declared.length ? 'strong' : 'proposed',
   }));
+};
+
+/** The home site or, once that has gone, the one that took its place. */
+const presentHome = (
+  { map, shards }: Pick<CommandsDependencies, 'map' | 'shards'>,
+  shard: ShardId,
+): string => {
+  const [owner] = shards.ownersOf(shard);
+  return (owner && map.ring.siteNameOf(owner)) ?? placeOf(shard).site;
+};
 
 /** A recovery skips so many epochs or more, to outrank any that the lost acceptors have agreed. */
 const RECOVERY_GAP = 2 ** 16;
@@ -81,7 +93,7 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
   return {
     'strong.status': (_, answer) =>
       withSurveys(dependencies, (surveys) => {
-        const prefixes = prefixReports(strongKeys.prefixes);
+        const prefixes = prefixReports(dependencies);
         const withoutMajority = [...rows.epochs].flatMap(([shard, epoch]) => {
           const { lost, down, hasMajority } = censusOf(dependencies, shard, epoch, surveys);
           return hasMajority ? [] : [{ ...placeOf(shard), lost, down }];
@@ -138,13 +150,13 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
 };
 
 const keyReportOf = (
-  { rows, shards, strongKeys }: CommandsDependencies,
+  { map, rows, shards, strongKeys }: CommandsDependencies,
   key: Key,
 ): StrongKeyReport | undefined => {
   const shard = strongKeys.shardOf(key);
   if (shard === undefined) return undefined;
   const { number: epoch = 0, acceptors = [] } = shards.epochOf(shard) ?? {};
-  const { site } = placeOf(shard);
+  const site = presentHome({ map, shards }, shard);
   const about = {
     site,
     epoch,
