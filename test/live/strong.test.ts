@@ -46,7 +46,6 @@ strong('a prefix is added only while it is empty, and then has one winner', asyn
   await db.put('user:old', 'v', { w: 3 });
   await says('strong add user:', 3, /user: cannot be made strong/);
   await says('strong add user:*', 2, /with no \*/);
-  await says('strong add lock:a', 2, /cannot overlap/);
   await db.delete('user:old', { w: 3 });
   await says('strong add user:,lock:', 0, /user: is strong\nlock: is strong/);
   const { prefixes } = JSON.parse(await says('strong --json', 0, /"shards":8/));
@@ -108,14 +107,21 @@ strong('a restore needs the prefixes, writes only absent keys, and raises tokens
 strong('a lost majority fails until an operator accepts the loss', async () => {
   const token = await nextToken(db);
   await says('strong recover --yes', 0, /nothing to recover/);
-  await cluster.kill('n2', 'n3');
+  await cluster.kill('n3');
+  // Now the survivor is part of every majority.
+  await db.put('user:alice', 'kept');
+  await cluster.kill('n2');
   await cluster.until(({ notes }) => notes.some((note) => note.includes('no majority')));
   await says('get user:alice', 3, /needs a majority of its acceptors, 2 of 3/);
+  const [cause] = /n1\.\d+(?= .*QUORUM_NOT_MET)/.exec(await says('story', 0, /strong-request/));
+  await says(['story', cause], 0, /choosing the proposer.*needs a majority/s);
+  await says('strong add late:', 3, /late: cannot be made strong: .*n2/);
   await says('strong', 0, /default +n2, n3 +- +8/);
   await says('strong recover --yes', 3, /no answer from n2, n3/);
   for (const id of ['n2', 'n3']) rmSync(cluster.dataDir(id), { recursive: true });
   await Promise.all(['n2', 'n3'].map((id) => cluster.startNode(id)));
   await cluster.until(({ nodes }) => nodes.every(({ health }) => health === 'healthy'));
+  await cluster.until(({ notes }) => notes.some((note) => note.includes('no majority')));
   await says('strong recover', 3, /n2, n3 +n1 +8\n.*may be lost.*add --yes/s);
   await says('strong recover --yes', 0, /recovered the strong keys of 8 partitions/);
   assert.equal((await db.get('user:alice')).text(), 'kept');

@@ -1,38 +1,17 @@
 /** Rows that were stored once open whole, from a data directory and from a backup of format 2. */
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import * as library from '../../src/client/index.ts';
-import { startNode } from '../../src/index.ts';
 import { suite } from '../suite.ts';
-import { ROOT, buildAt, keptOf } from './build.ts';
+import { keptOf } from './build.ts';
 import { checkRows, textsIn } from './sample-rows.ts';
+import { inScratch, run } from './scratch.ts';
 
 const rows = suite('stored rows');
 const kept = keptOf('rows');
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'));
-
-const run = async (...args) => {
-  const { code, stdout, stderr } = await buildAt(ROOT).cli(args);
-  assert.equal(code, 0, stdout + stderr);
-};
-
-/** Runs `body` with an empty folder and a way to start a node in it. */
-const inScratch = async (body) => {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-rows-'));
-  let node;
-  try {
-    await body(
-      dir,
-      async (options) => (node = await startNode({ logLevel: 'silent', ...options })),
-    );
-  } finally {
-    await node?.stop();
-    rmSync(dir, { recursive: true, force: true });
-  }
-};
 
 rows('a data directory opens whole, and takes its cursors and contexts', () =>
   inScratch(async (dataDir, start) => {
