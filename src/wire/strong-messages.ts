@@ -115,6 +115,8 @@ export type CallAnswer =
       readonly disk: string;
       readonly history: Uint8Array;
       readonly stalled: readonly StalledCopy[];
+      /** The shards in which its vote on the next epoch is damaged. */
+      readonly doubtful: readonly ShardId[];
     }
   | {
       readonly type: 'first';
@@ -212,6 +214,7 @@ const answer = variants<CallAnswer>({
     disk: text,
     history: bytes,
     stalled: list(object<StalledCopy>({ shard, silent: list(node) })),
+    doubtful: list(shard),
   },
   first: { promised: ballot, accepted: optional(forms.firstEpochs) },
   search: { progress: finite, hasFound: flag },

@@ -1,5 +1,9 @@
 /** Seeds that once failed, each with what it found; a cause that was understood has a story too. */
-export const CORPUS: readonly { readonly seed: number; readonly found: string }[] = [
+export const CORPUS: readonly {
+  readonly seed: number;
+  readonly found: string;
+  readonly strong?: true;
+}[] = [
   { seed: 1, found: 'a node that forgot a peer dialled it again when the connection broke' },
   { seed: 10, found: 'a coordinator acknowledged a put it had only read of' },
   { seed: 15, found: 'the second of two changes at one node had the name of the first' },
@@ -52,5 +56,10 @@ export const CORPUS: readonly { readonly seed: number; readonly found: string }[
   {
     seed: 153146027,
     found: 'a node that had slept let an older last-write-wins put drop a newer one',
+  },
+  {
+    seed: 7321053,
+    strong: true,
+    found: 'no recovery saw that a vote on the next epoch was damaged',
   },
 ];

@@ -19,6 +19,8 @@ const RARE: readonly string[] = [
   'old-backup',
   'clock refused',
   'expired value forgotten',
+  'strong row reaped',
+  'prefix made strong',
 ];
 
 swarm('a batch of clusters under faults keeps every promise and visits every path', () => {
@@ -42,12 +44,12 @@ for (const [seed, n] of [1, 2, 4, 5].entries()) {
   });
 }
 
-for (const { seed, found } of CORPUS) {
+for (const { seed, found, strong } of CORPUS) {
   // The batch has it.
   if (seed < FIRST_SEED + BATCH) continue;
   swarm(`seed ${seed} stays mended: ${found}`, () => {
     // N was always 3 when they were found.
-    const { broken } = runSeed({ seed, n: 3, digest: nodeDigest });
+    const { broken } = runSeed({ seed, n: 3, strong, digest: nodeDigest });
     assert.equal(broken, undefined, broken?.message);
   });
 }

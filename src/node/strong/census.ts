@@ -17,7 +17,7 @@ type Dependencies = {
 /** By each node that has answered. */
 type Surveys = ReadonlyMap<NodeId, Extract<CallAnswer, { readonly type: 'survey' }>>;
 
-/** `lost`: removed, or with another disk. `down`: no answer. `left`: there, with the same disk. */
+/** `lost`: removed, with another disk, or unable to vote on the next epoch. `down`: no answer. */
 export type Fates = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
 
 export const withSurveys = (
@@ -41,26 +41,28 @@ export const censusOf = (
   { acceptors, sources }: Epoch,
   surveys: Surveys,
 ): Fates & { readonly hasMajority: boolean } => {
-  const fates = fatesOf(dependencies, acceptors, surveys);
+  const fates = fatesOf(dependencies, shard, acceptors, surveys);
   const stalled = fates.left.flatMap((node) =>
     surveys.get(node)!.stalled.filter((each) => each.shard === shard),
   );
   const hasMajority = fates.left.length - stalled.length >= majorityOf(acceptors.length);
   if (hasMajority || stalled.length === 0) return { ...fates, hasMajority };
   const down = [...new Set([...fates.down, ...stalled.flatMap(({ silent }) => silent)])];
-  return { ...fatesOf(dependencies, sources, surveys), down, hasMajority };
+  return { ...fatesOf(dependencies, shard, sources, surveys), down, hasMajority };
 };
 
 const fatesOf = (
   { map }: Dependencies,
+  shard: ShardId,
   acceptors: readonly Acceptor[],
   surveys: Surveys,
 ): Fates => {
   const fates = { lost: [] as NodeId[], down: [] as NodeId[], left: [] as NodeId[] };
   for (const { node, disk } of acceptors) {
-    const told = surveys.get(node)?.disk;
+    const told = surveys.get(node);
+    const isLeft = told?.disk === disk && !told.doubtful.includes(shard);
     const isDown = told === undefined && !map.ring.isRemoved(node);
-    fates[told === disk ? 'left' : isDown ? 'down' : 'lost'].push(node);
+    fates[isLeft ? 'left' : isDown ? 'down' : 'lost'].push(node);
   }
   return fates;
 };

@@ -65,6 +65,15 @@ export class EpochChanges {
     return (this.#diskOf(node) ?? disk) !== disk;
   }
 
+  /** The shards in which this node abstains on the next epoch. */
+  get doubtful(): readonly ShardId[] {
+    const { rows, shards } = this.#dependencies;
+    return [...rows.votes.keys()].filter((shard) => {
+      const row = shards.standingIn(shard) === 'voting' ? rows.rowOf(shard, SUCCESSOR) : undefined;
+      return row === 'damaged' || row?.isDoubtful === true;
+    });
+  }
+
   /** `node` may have another disk by now. */
   forgetDiskOf(node: NodeId): void {
     this.#disks.delete(node);

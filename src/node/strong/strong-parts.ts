@@ -76,7 +76,8 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
     if (call.type === 'search') return searches.report(call.proposal, answer);
     if (call.type !== 'survey') return firstEpochs.vote(call, answer);
     const [{ disk }, history] = [rows, dependencies.map.historyDigest()];
-    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled: changes.stalled }));
+    const { stalled, doubtful } = changes;
+    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled, doubtful }));
   };
   const calls = new Calls(stored, serve);
   const all = { ...stored, acceptor, requests, calls };
