@@ -30,6 +30,11 @@ export type OperationCommand = Operation & {
   readonly timeoutMs: number;
 };
 
+export type ForwardedOperation = OperationCommand & {
+  /** From a complete owner: its record without the values, or no bytes if it has none. */
+  readonly header?: Uint8Array | undefined;
+};
+
 export type OperatedReply = {
   readonly type: 'operated';
   /** One for each command that ran. An error among them has changed nothing. */
@@ -43,7 +48,7 @@ export type OperatedReply = {
 export type OperationReply = OperatedReply | FailedReply;
 
 export type OperationMessage =
-  | (OperationCommand & {
+  | (ForwardedOperation & {
       readonly type: 'operate';
       readonly request: RequestId;
       /** The recorded request that it belongs to. */
@@ -106,6 +111,7 @@ export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMes
     dw: optional(uint),
     scope: optional(oneOf('site', 'all')),
     cause: optional(text),
+    header: optional(bytes),
   },
   operated: {
     request: uint,

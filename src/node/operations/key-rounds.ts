@@ -89,6 +89,13 @@ export class KeyRounds {
     }
   }
 
+  /** For a key of which this node holds what a read would find. It overtakes no other operation. */
+  addWithoutRead(waiting: Waiting): void {
+    if (this.#queues.has(waiting.operation.key)) return this.add(waiting);
+    const round = [waiting];
+    this.#attempt(round, () => this.#apply(round, undefined));
+  }
+
   #next(key: Key): void {
     const { nursery, router } = this.#dependencies;
     const queue = this.#queues.get(key)!.filter(({ request }) => this.#isAwaited(request));
@@ -110,7 +117,7 @@ export class KeyRounds {
     });
   }
 
-  #apply(all: Round, read: GetReply): void {
+  #apply(all: Round, read: GetReply | undefined): void {
     const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const round = all.filter(({ request }) => this.#isAwaited(request));
@@ -118,11 +125,11 @@ export class KeyRounds {
     const { key, r, scope } = round[0]!.operation;
     const defaults = defaultsOf(prefixDefaults, key);
     const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
-    if (read.type === 'failed' && mustRead) return this.#failAll(round, refused(read));
+    if (read?.type === 'failed' && mustRead) return this.#failAll(round, refused(read));
     if (nursery.isFull) return this.#failAll(round, overloaded(nursery.alive));
 
     const putId = hexOf(random.bytes(8)) as PutId;
-    const known = read.type === 'failed' ? EMPTY_RECORD : read.record;
+    const known = read === undefined || read.type === 'failed' ? EMPTY_RECORD : read.record;
     const operations = round.map(({ operation }) => operation);
     const change = (state: State, { nowMs, id, writer, mark }: StateWrite): Outcome => {
       // Field by field: two spreads cost more than a SET itself.
@@ -139,7 +146,7 @@ export class KeyRounds {
     const { outcome, minted } = replica.mintState({ key, putId }, known, change);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
-    const degraded = read.type === 'failed' || read.degraded === true;
+    const degraded = read?.type === 'failed' || read?.degraded === true;
     const answer = (): void =>
       round.forEach((waiting, at) => {
         const results = outcome.results[at]!;

@@ -12,6 +12,7 @@ import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { DATATYPES } from '../../core/ring/features.ts';
 import type {
+  ForwardedOperation,
   OperationCommand,
   OperationMessage,
   OperationReply,
@@ -34,14 +35,17 @@ import { KeyRounds } from './key-rounds.ts';
 import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
+import { isQuorumWith, ownHeaderOf } from './sender-copy.ts';
+import type { SenderCopyDependencies } from './sender-copy.ts';
 
-export type OperationsDependencies = KeyRoundsDependencies & {
-  readonly clocks: Pick<PeerClocks, 'nowMs'>;
-  readonly admission: Pick<AdmissionDesk, 'timed'>;
-  readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
-  readonly state: () => NodeState;
-  readonly send: (to: NodeId, message: OperationMessage) => void;
-};
+export type OperationsDependencies = KeyRoundsDependencies &
+  SenderCopyDependencies & {
+    readonly clocks: Pick<PeerClocks, 'nowMs'>;
+    readonly admission: Pick<AdmissionDesk, 'timed'>;
+    readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
+    readonly state: () => NodeState;
+    readonly send: (to: NodeId, message: OperationMessage) => void;
+  };
 
 type Hear = (reply: OperationReply) => void;
 
@@ -79,11 +83,14 @@ export class Operations {
   }
 
   /** An operation that another node wants applied here. A duplicate of its message is ignored. */
-  forwarded(from: NodeId, request: RequestId, operation: OperationCommand, hear: Hear): void {
+  forwarded(from: NodeId, request: RequestId, operation: ForwardedOperation, hear: Hear): void {
     if (this.#taken.seen(from, request)) return;
     const refusal = this.#stateRefusal();
-    if (refusal === undefined) this.#start(operation, [this.#dependencies.self], hear);
-    else hear(refusal);
+    if (refusal !== undefined) return hear(refusal);
+    const ports = isQuorumWith(from, operation, this.#dependencies)
+      ? this.#portsWithoutRead
+      : this.#ports;
+    this.#start(operation, [this.#dependencies.self], ports, hear);
   }
 
   answered(node: NodeId, request: RequestId, reply: OperationReply): void {
@@ -114,7 +121,7 @@ export class Operations {
   }
 
   #route(operation: OperationCommand, hear: Hear): void {
-    this.#start(operation, this.#appliersOf(operation.key), hear);
+    this.#start(operation, this.#appliersOf(operation.key), this.#ports, hear);
   }
 
   /** Owners by rank, slow ones too, so that all nodes choose the same. Then the fallbacks. */
@@ -129,7 +136,12 @@ export class Operations {
     ];
   }
 
-  #start(operation: OperationCommand, nodes: readonly NodeId[], hear: Hear): void {
+  #start(
+    operation: OperationCommand,
+    nodes: readonly NodeId[],
+    ports: OperationPorts,
+    hear: Hear,
+  ): void {
     const { admission, clock, nursery, router } = this.#dependencies;
     const { key } = operation;
     const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
@@ -139,7 +151,7 @@ export class Operations {
     }
     const request = this.#replies.expect(admission.timed('write', hear));
     const dueMs = clock.monotonicMs() + operation.timeoutMs;
-    const input: OperationInput = { request, key, operation, nodes, dueMs, ports: this.#ports };
+    const input: OperationInput = { request, key, operation, nodes, dueMs, ports };
     const onCrash = (): void => this.#replies.answer(request, crashed('unknown'));
     nursery.bear(request, { logic: operationMachine, input, onCrash });
   }
@@ -158,8 +170,15 @@ export class Operations {
       }
       const { key, commands, stopsAtError, r, w, dw, scope } = operation;
       const type = 'operate';
-      send(to, { type, request, key, commands, stopsAtError, timeoutMs, r, w, dw, scope });
+      const header = ownHeaderOf(key, this.#dependencies);
+      send(to, { type, request, key, commands, stopsAtError, timeoutMs, r, w, dw, scope, header });
     },
     reply: (request, reply) => this.#replies.answer(request, reply),
+  };
+
+  readonly #portsWithoutRead: OperationPorts = {
+    submit: (request, operation, _, dueMs) =>
+      this.#rounds.addWithoutRead({ request, operation, dueMs }),
+    reply: this.#ports.reply,
   };
 }
