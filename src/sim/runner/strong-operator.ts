@@ -7,9 +7,11 @@ import { demand } from '../runtime/invariants.ts';
 import type { Host } from '../world/world.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideDependencies } from './side-workload.ts';
+import type { Stepper } from './stepper.ts';
 
 type Recovery = {
   readonly recovered: boolean;
+  readonly waitingFor: readonly string[];
   readonly shards: readonly { readonly partition: number }[];
 };
 
@@ -24,6 +26,7 @@ export class StrongOperator {
   readonly #dependencies: SideDependencies;
   readonly #random: Random;
   #duty: 'add' | 'recover' | 'none' = 'add';
+  #isAllWell = false;
 
   constructor(dependencies: SideDependencies) {
     this.#dependencies = dependencies;
@@ -64,23 +67,33 @@ export class StrongOperator {
     const { world, scenario, history, judge, count } = this.#dependencies;
     const args = { confirmed: true, ...(key !== undefined && { key: bytesOfString(key) }) };
     const { nowMs } = world.clock;
-    this.#ask<Recovery>(this.#anyHost(), 'strong.recover', args, ({ recovered, shards }) => {
-      if (!recovered) return;
-      const partitions = shards.map(({ partition }) => partition);
-      world.say(`operator recovers the strong keys of partitions ${partitions.join()}`);
-      count('strong keys recovered');
-      for (const each of partitions)
-        this.recoveredMs.set(each, this.recoveredMs.get(each) ?? nowMs);
-      const losses = history.losses.filter(({ of }) => of === 'disk').length + world.damagedRows;
-      // With three acceptors or more, it takes two losses.
-      const tolerated = scenario.n === 3 && scenario.founders >= 3 && !scenario.layout ? 1 : 0;
-      judge.check(() =>
-        demand(losses > tolerated, 'strong keys return', '', () => `after ${losses} losses`),
-      );
-    });
+    this.#ask<Recovery>(
+      this.#anyHost(),
+      'strong.recover',
+      args,
+      ({ recovered, shards, waitingFor }) => {
+        this.#isAllWell = shards.length + waitingFor.length === 0;
+        if (!recovered) return;
+        const partitions = shards.map(({ partition }) => partition);
+        world.say(`operator recovers the strong keys of partitions ${partitions.join()}`);
+        count('strong keys recovered');
+        for (const each of partitions)
+          this.recoveredMs.set(each, this.recoveredMs.get(each) ?? nowMs);
+        const losses = history.losses.filter(({ of }) => of === 'disk').length + world.damagedRows;
+        // With three acceptors or more, it takes two losses.
+        const tolerated = scenario.n === 3 && scenario.founders >= 3 && !scenario.layout ? 1 : 0;
+        judge.check(() =>
+          demand(losses > tolerated, 'strong keys return', '', () => `after ${losses} losses`),
+        );
+      },
+    );
   }
 
-  stop(): void {
+  /** Waits until every partition has a majority, also those without keys. Throws InvariantBroken. */
+  finish(stepper: Stepper): void {
+    this.#isAllWell = false;
+    this.recover();
+    stepper.advanceUntil('all strong keys have a majority', () => this.#isAllWell);
     this.#duty = 'none';
   }
 

@@ -84,7 +84,7 @@ export class StrongWorkload implements SideWorkload {
 
   settle(stepper: Stepper): void {
     for (const key of this.#keys) this.#askInCalm(stepper, key, getCall(keyOfText(key.name)));
-    this.#operator.stop();
+    this.#operator.finish(stepper);
   }
 
   /** Each key is read and written once more, and then all its owners must publish that state. */
