@@ -114,7 +114,11 @@ strong('a lost majority fails until an operator accepts the loss', async () => {
   await cluster.until(({ notes }) => notes.some((note) => note.includes('no majority')));
   await says('get user:alice', 3, /needs a majority of its acceptors, 2 of 3/);
   const [cause] = /n1\.\d+(?= .*QUORUM_NOT_MET)/.exec(await says('story', 0, /strong-request/));
-  await says(['story', cause], 0, /choosing the proposer.*needs a majority/s);
+  // Without the long timeout, for which it would wait for the nodes that are down.
+  assert.match(
+    (await cli(['story', cause], cluster.urls[0])).stdout,
+    /choosing the proposer.*needs a majority/s,
+  );
   await says('strong add late:', 3, /late: cannot be made strong: .*n2/);
   await says('strong', 0, /default +n2, n3 +- +8/);
   await says('strong recover --yes', 3, /no answer from n2, n3/);
