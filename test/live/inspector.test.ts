@@ -231,14 +231,13 @@ inspector('a failed request leaves its story without sampling', async ({ nodes, 
     const all = [...viewer.gauges.values()];
     return all.length === 4 && all.every(({ sampleEvery }) => sampleEvery === 0);
   });
-  // No disk syncs on three nodes within a millisecond.
-  await nodes[0]!
-    .client()
-    .put('kept', 'y', { w: 3, dw: 3, timeoutMs: 1 })
-    .catch(() => undefined);
-  await viewer.until('the failure is listed', () =>
-    viewer.stories.some(({ why, key }) => why === 'failed' && key === 'kept'),
-  );
+  const isListed = () => viewer.stories.some(({ why, key }) => why === 'failed' && key === 'kept');
+  const client = nodes[0]!.client();
+  // Three disks seldom sync within a millisecond. But it may be over before the put is sent.
+  for (let tries = 0; tries < 10 && !isListed(); tries++) {
+    await client.put('kept', 'y', { w: 3, dw: 3, timeoutMs: 1 }).catch(() => undefined);
+  }
+  await viewer.until('the failure is listed', isListed);
   const { cause, node, machine } = viewer.stories.find(
     ({ why, key }) => why === 'failed' && key === 'kept',
   )!;
