@@ -2,6 +2,7 @@
  * A cluster of many real processes on this machine: how long it takes to form, whether it serves
  * while nodes are killed and restarted one after the other, and what it costs when idle.
  */
+import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
@@ -33,7 +34,7 @@ export type ManyFound = {
 type Tally = { operations: number; failed: number; slowestMs: number };
 
 const SEEDS = 3;
-const STARTING_AT_ONCE = 8;
+const STARTING_AT_ONCE = availableParallelism() + 1;
 const DEAD_MS = 500;
 const BETWEEN_OPERATIONS_MS = 20;
 const IDLE_MS = 10_000;

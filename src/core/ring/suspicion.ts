@@ -130,9 +130,9 @@ export const nearAmong = (
 const MEASURE_MS = 1000;
 
 /**
- * Whom to ping on a tick. A peer that is in use or suspect is pinged as soon as it is quiet. Of the
- * other neighbours only `budget` are, in rotation, so that an idle node's pings do not grow with the
- * cluster.
+ * Whom to ping on a tick. A peer that is in use is pinged as soon as it is quiet, and less often once
+ * it has owed an answer for a second. Of the others one suspect and `budget` neighbours are, in
+ * rotation, so that a node's pings grow neither with the cluster nor with its overload.
  */
 export const toPing = (
   signs: readonly PeerSigns[],
@@ -141,16 +141,18 @@ export const toPing = (
   budget: number,
 ): readonly NodeId[] => {
   const open = signs.filter(({ link }) => link === 'open');
-  const urgent = open.filter(({ node, interest, heardMs, pingedMs }) =>
-    interest === 'in-use'
-      ? heardMs >= tickMs || pingedMs >= MEASURE_MS
-      : table.get(node) === 'suspect' && pingedMs >= MEASURE_MS,
-  );
-  const inTurn = open
-    .filter((each) => each.interest === 'neighbour' && each.pingedMs >= MEASURE_MS)
-    .filter((each) => !urgent.includes(each))
+  const urgent = open.filter(({ interest, heardMs, pingedMs, askedMs }) => {
+    const isQuiet = heardMs >= tickMs && askedMs < MEASURE_MS;
+    return interest === 'in-use' && (isQuiet || pingedMs >= MEASURE_MS);
+  });
+  const due = open
+    .filter(({ interest, pingedMs }) => interest !== 'in-use' && pingedMs >= MEASURE_MS)
     .sort((a, b) => b.pingedMs - a.pingedMs);
-  return [...urgent, ...inTurn.slice(0, budget)].map(({ node }) => node);
+  const suspect = due.find(({ node }) => table.get(node) === 'suspect');
+  const inTurn = due.filter((each) => each.interest === 'neighbour' && each !== suspect);
+  return [...urgent, ...(suspect ? [suspect] : []), ...inTurn.slice(0, budget)].map(
+    ({ node }) => node,
+  );
 };
 
 export type HealthTable = ReadonlyMap<NodeId, Health>;

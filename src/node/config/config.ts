@@ -431,7 +431,7 @@ export const LIMITS = {
   redialMaxMs: ms(
     1000,
     [1, 600_000],
-    'Longest delay between attempts to reconnect to a node. It grows in proportion while more than `neighbours` nodes are unreachable.',
+    'Longest delay between attempts to reconnect to a node. It grows in proportion beyond ten peers, and while more than `neighbours` nodes are unreachable.',
   ),
   helloTimeoutMs: ms(
     5000,

@@ -11,6 +11,7 @@ import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { Ring } from '../ring/rings.ts';
 import { gauge } from '../telemetry/metric-kinds.ts';
+import { Probes } from './probes.ts';
 
 type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'trace' | 'tell' | 'events'> & {
   readonly peers: Peers;
@@ -48,6 +49,10 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
     // The members do not dial a node that is not in their ring.
     if (!ring.isListed()) peers.keepOpen(lists().judged);
   };
+  const probes = new Probes(
+    (node) => ring.healthOf(node) === 'healthy',
+    (node) => peers.probe(node),
+  );
   return {
     actors: {
       failureDetector: {
@@ -77,7 +82,7 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
     },
     messages: {
       'peer.down': (_, { node }) => {
-        if (node !== self && ring.healthOf(node) === 'healthy') peers.probe(node);
+        if (lists().judged.includes(node)) probes.reported(node);
       },
     },
     on: {
@@ -85,6 +90,7 @@ export const failureDetector = (dependencies: Dependencies): Capability => {
       housekeeping: () => {
         watchNeighbours();
         peers.closeIdle();
+        probes.round();
       },
     },
     metrics: () => [

@@ -17,9 +17,13 @@ export type DiallerDependencies = {
   readonly config: Config;
   /** Whether `node` has a link, or had one that was closed because it was idle. */
   readonly isInReach: (node: NodeId) => boolean;
+  readonly countInReach: () => number;
   readonly hasLinks: () => boolean;
   readonly dial: (route: Route) => Connection;
 };
+
+/** All nodes together dial a missing one about as often as so many would. */
+const DIALLERS_AT_FULL_SPEED = 10;
 
 export class Dialler {
   readonly #dependencies: DiallerDependencies;
@@ -50,7 +54,8 @@ export class Dialler {
       route = routeTo(address, node);
       this.#routes.set(address, route);
       // The larger id of a pair waits a little, so that usually only one connection is made.
-      this.#dialLater(route, node !== undefined && node < self ? config.redialMaxMs / 2 : 0);
+      const turn = node !== undefined && node < self ? 0.5 : 0;
+      this.#dialLater(route, config.redialMaxMs * (turn + this.#slowdown() - 1));
     } else if (node !== undefined && route.node !== node) {
       route.node = node;
       if (isAtRest(route)) this.#redial(route);
@@ -125,10 +130,20 @@ export class Dialler {
     if (this.#routes.get(route.address) !== route) return;
     const { config, random } = this.#dependencies;
     const waiting = this.routes.filter(({ attempts }) => attempts > 0).length;
-    const longestMs = config.redialMaxMs * Math.max(1, waiting / config.neighbours);
-    const ceilingMs = Math.min(longestMs, config.redialMinMs * 2 ** Math.min(route.attempts++, 30));
+    const slowdown = this.#slowdown();
+    const longestMs = config.redialMaxMs * Math.max(slowdown, waiting / config.neighbours);
+    const growth = (2 * slowdown) ** Math.min(route.attempts++, 30);
+    const ceilingMs = Math.min(longestMs, config.redialMinMs * growth);
     if (route.state !== 'own') route.state = 'idle';
     this.#dialLater(route, ceilingMs * (0.5 + random.fraction() / 2));
+  }
+
+  /**
+   * A node that starts greets everybody itself. If hundreds dialled it at full speed as well, it would
+   * answer too late, and they would all dial again.
+   */
+  #slowdown(): number {
+    return Math.max(1, this.#dependencies.countInReach() / DIALLERS_AT_FULL_SPEED);
   }
 
   #routesOf(node: NodeId): readonly Route[] {

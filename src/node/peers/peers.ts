@@ -70,6 +70,7 @@ export class Peers {
     this.#dialler = new Dialler({
       ...parts,
       isInReach: (node) => this.isInReach(node),
+      countInReach: () => this.#links.size + this.#idle.size,
       hasLinks: () => this.#links.size > 0,
       dial: (route) => this.#dial(route),
     });

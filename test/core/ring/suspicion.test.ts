@@ -108,4 +108,14 @@ beliefs('peers in use are always pinged, neighbours within the budget, and other
   assert.equal(pinged(9), 'used1,used2,slow,first,later');
 });
 
+beliefs('a tick pings one of many suspects, and not a peer that has long owed an answer', () => {
+  const slow = [2000, 3000, 1000].map((pingedMs) =>
+    signs({ node: `s${pingedMs}`, interest: 'none', pingedMs }),
+  );
+  const peers = [...slow, signs({ node: 'late', heardMs: 2000, askedMs: 2000, pingedMs: 500 })];
+  assert.deepEqual(toPing(peers, new Map(peers.map(({ node }) => [node, 'suspect'])), 250, 0), [
+    's3000',
+  ]);
+});
+
 beliefs.run();
