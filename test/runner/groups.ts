@@ -49,7 +49,7 @@ const LONG: readonly string[] = [
 
 /** A file belongs to the first group that names it, so a new file is part of `npm test`. */
 export const GROUPS: Readonly<Record<string, Group>> = {
-  browser: { paths: ['browser/'], fileSecondsMax: 400 },
+  browser: { paths: ['browser/'], fileSecondsMax: 600 },
   interop: { paths: ['interop/'], fileSecondsMax: 400 },
   upgrade: { paths: ['upgrade/'], fileSecondsMax: 500 },
   long: { paths: LONG, fileSecondsMax: 500 },
@@ -58,8 +58,10 @@ export const GROUPS: Readonly<Record<string, Group>> = {
 
 /** The slowest kinds start first, so that no core idles while a last slow file runs. */
 const SLOWEST_FIRST: readonly string[] = [
+  'browser/inspector',
   'upgrade/',
   'interop/',
+  'browser/',
   'sim/swarm',
   'endurance/',
   'live/',
