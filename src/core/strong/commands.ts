@@ -92,7 +92,9 @@ export const applyCommands = (
   const state = key.finish();
   if (!mustWrite && state === before.state) return { register: before, outcomes };
   // A new row carries the floor: a round that skips phase 1 does not hear those of the others.
-  const kept = state.version === 0 ? { version: floor.version, writtenAt: nowMs } : state;
+  // Its version is a new one, since that of the floor may be published with another time (S9).
+  const needsFloor = state.version === 0 && floor.version > 0;
+  const kept = needsFloor ? { version: floor.version + 1, writtenAt: nowMs } : state;
   return { register: { state: kept, recent: shortened({ writes, forgotten }, nowMs) }, outcomes };
 };
 

@@ -94,7 +94,8 @@ test('after reaping, versions go on from the floor and old repeats are not appli
   assert.deepEqual(apply(EMPTY_REGISTER, queue, { floor }).outcomes, expected);
   // The round after a write-back may skip phase 1, at a proposer that has not reaped.
   const { register } = apply(EMPTY_REGISTER, [first({ type: 'write-back' })], { floor });
-  assert.deepEqual(apply(register, queue).outcomes, expected);
+  assert.equal(register.state.version, 8, 'the reaped delete may still be published as 7');
+  assert.deepEqual(apply(register, queue).outcomes, expected.with(2, written(9)));
 });
 
 test('expiry is a write, so a slower clock does not bring the value back', () => {
