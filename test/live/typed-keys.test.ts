@@ -9,6 +9,7 @@ import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { suite } from '../suite.ts';
 import { MAIN, cli, startCli } from './harness.ts';
+import { until } from './lone-node.ts';
 
 const typed = suite('typed keys at real nodes');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-typed-'));
@@ -23,6 +24,9 @@ typed.before(async () => {
   }
   db = nodes[0].client();
   await db.increment('ready', 1, { w: 3, timeoutMs: 30_000 });
+  await until('all owners answer reads', () =>
+    nodes.every((node) => node.status().incomplete === 0),
+  );
 });
 
 typed.after(async () => {
