@@ -451,10 +451,16 @@ export type Reaping =
   /** All nodes agreed to these entries of the batch: owners forget those that have not changed. */
   | { readonly type: 'forget'; readonly batch: number; readonly agreed: readonly number[] };
 
-/** Times are included only to measure how far the nodes' clocks are apart. */
+/** Wall times are included only to measure how far the nodes' clocks are apart. */
 export type Heartbeat =
-  | { readonly type: 'ping'; readonly sentAtMs?: number }
-  | { readonly type: 'pong'; readonly sentAtMs?: number; readonly wallMs?: number };
+  | { readonly type: 'ping'; readonly sentAtMs?: number; readonly askedAtMs?: number }
+  | {
+      readonly type: 'pong';
+      readonly sentAtMs?: number;
+      readonly wallMs?: number;
+      /** That of its ping, by the asker's monotonic clock. An older node does not return it. */
+      readonly askedAtMs?: number;
+    };
 
 /** An offer to close a link that the sender does not need; `agreed`: its last message on the link. */
 export type LinkIdle = { readonly type: 'link.idle'; readonly agreed: boolean };

@@ -5,7 +5,7 @@ import { keyOfText } from '../../src/core/base/ids.ts';
 import { World } from '../../src/sim/world/world.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { REAPING, cluster, codeOf, until } from './cluster.ts';
+import { REAPING, cluster, clusterOf, codeOf, until } from './cluster.ts';
 
 const stories = suite('idle links');
 
@@ -132,6 +132,20 @@ stories('an operator enables a held feature over idle links, but not past a sile
   world.clock.advance(6000);
   world.network.heal();
   assert.deepEqual(enable(), [false, ['probe']]);
+});
+
+stories('peers in a far site stay healthy while their links close and open again', () => {
+  const sites = ['eu', 'eu', 'eu', 'eu', 'us', 'us', 'us', 'us'];
+  const config = { neighbours: 2, linkIdleMs: 100 };
+  const { world } = clusterOf({ seed: 1, nodes: 8, sites, siteDelayMs: 150, config });
+  world.clock.advance(10_000);
+  const from = world.transcript.length;
+  for (let ms = 0; ms < 30_000; ms += 100) {
+    world.clock.advance(100);
+    for (const host of world.hosts)
+      assert.ok(allSee(world, host, 'healthy'), `${host.id} at ${ms}`);
+  }
+  assert.ok(said(world, 'peer.linked', from).length > 20);
 });
 
 stories.run();

@@ -88,9 +88,9 @@ export class PeerClocks {
   }
 
   /** Only a ping with a time is answered with one. */
-  answerTo({ sentAtMs }: Extract<Heartbeat, { type: 'ping' }>): Heartbeat {
-    if (sentAtMs === undefined) return { type: 'pong' };
-    return { type: 'pong', sentAtMs, wallMs: this.#clock.wallMs() };
+  answerTo(ping: Extract<Heartbeat, { type: 'ping' }>): Heartbeat {
+    if (ping.sentAtMs === undefined) return { ...ping, type: 'pong' };
+    return { ...ping, type: 'pong', wallMs: this.#clock.wallMs() };
   }
 
   /** Assumes that the peer read its clock halfway between the question and now. */

@@ -112,7 +112,7 @@ export class PeerLink {
 
   /** Queues `message` for the next flush. */
   queue(message: PeerMessage, nowMs: number): void {
-    this.outbox.push(message);
+    this.outbox.push(timed(message, nowMs));
     if (!INCIDENTAL.has(message.type)) {
       this.#usedAtMs = nowMs;
       this.#isInUse = true;
@@ -148,7 +148,7 @@ export class PeerLink {
     if (this.#words.isCutOff) return 'pass-over';
     this.#heardAtMs = nowMs;
     this.#askedAtMs = undefined;
-    if (message.type === 'pong') this.#answered(nowMs);
+    if (message.type === 'pong') this.#answered(message.askedAtMs ?? nowMs, nowMs);
     if (message.type === 'round.at') {
       this.#isIntroduced = true;
       if (isOlder(message, this.#words.newest)) return 'pass-over';
@@ -157,8 +157,9 @@ export class PeerLink {
     return this.#isIntroduced ? 'hand-on' : 'pass-over';
   }
 
-  #answered(nowMs: number): void {
-    if (this.#pingAtMs === undefined) return;
+  /** On a long link several pings are under way, and the pong of an earlier one must not count. */
+  #answered(askedAtMs: number, nowMs: number): void {
+    if (this.#pingAtMs === undefined || askedAtMs < this.#pingAtMs) return;
     this.#roundTrips.push(nowMs - this.#pingAtMs);
     if (this.#roundTrips.length > ROUND_TRIPS) this.#roundTrips.shift();
     this.#pingAtMs = undefined;
@@ -200,6 +201,10 @@ export class PeerLink {
     return withoutLink(this.node, 'idle', silentMs, msSince(this.#askedAtMs, nowMs));
   }
 }
+
+/** Gives a ping the time by which its pong is recognised. */
+export const timed = (message: PeerMessage, nowMs: number): PeerMessage =>
+  message.type === 'ping' ? { ...message, askedAtMs: nowMs } : message;
 
 const msSince = (atMs: number | undefined, nowMs: number): number => nowMs - (atMs ?? nowMs);
 

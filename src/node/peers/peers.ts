@@ -22,7 +22,7 @@ import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
 import { Dialler } from './dialler.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
-import { PeerLink, say, unlinked } from './peer-link.ts';
+import { PeerLink, say, timed, unlinked } from './peer-link.ts';
 import { dialFailed, dialLed } from './peer-route.ts';
 import type { Route } from './peer-route.ts';
 import type { PeersParts, Reply } from './peers-parts.ts';
@@ -480,7 +480,7 @@ export class Peers {
     this.#met.add(node);
     this.#parts.met(node);
     for (const word of this.#parts.firstWords(node)) say(connection, word);
-    for (const digest of this.#parts.digests()) say(connection, digest);
+    for (const digest of this.#parts.digests()) say(connection, timed(digest, nowMs));
     this.#links.set(node, link);
     this.#idle.delete(node);
     for (const message of earlier?.outbox.splice(0) ?? []) link.queue(message, nowMs);

@@ -69,6 +69,21 @@ links('words that have changed are said again, also while an older ping is under
   assert.equal(types(say({ type: 'ping' }, wordOf(2))), 'ping');
 });
 
+links('the pong of an earlier ping neither times nor confirms a later one', () => {
+  const { link, say } = linked();
+  link.heard(wordOf(1), 0);
+  const pingAt = (nowMs, word) => ({ ...say({ type: 'ping' }, word, nowMs).at(-1), type: 'pong' });
+  const [first, second] = [pingAt(0, wordOf(1)), pingAt(250, wordOf(1))];
+  link.heard(first, 300);
+  const third = pingAt(500, wordOf(2));
+  link.heard(second, 550);
+  assert.equal(link.signs(550, false).roundTripMs, 300);
+  assert.equal(types(say({ type: 'pong' }, wordOf(2))), 'round.at,pong');
+  link.heard(third, 790);
+  assert.equal(link.signs(790, false).roundTripMs, 290);
+  assert.equal(types(say({ type: 'pong' }, wordOf(2))), 'pong');
+});
+
 links('nothing is taken from a peer before its first word', () => {
   const { link } = linked();
   assert.equal(link.heard({ type: 'pong' }, 0), 'pass-over');
