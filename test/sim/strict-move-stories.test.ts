@@ -362,4 +362,24 @@ strict(
   },
 );
 
+strict('what only a dropped leaver still has is hidden until it hands over (C9), not lost', () => {
+  const { world, put, get } = cluster();
+  const [leaver, behind, wiped] = world.hosts;
+  const mendBehind = world.cutOff([behind]);
+  assert.equal(codeOf(put(0, 'kept', { w: 2, dw: 2, strict: true }, 500)), 'applied');
+  mendBehind();
+  const mend = world.cutOff([leaver]);
+  wiped.node.changeMembership({ type: 'leave', node: leaver.id });
+  world.clock.advance(100);
+  assert.deepEqual(behind.node.ringView.ownersOf(keyOfText('k')).toSorted(), ['n2', 'n3']);
+  world.crash(wiped);
+  world.wipe(wiped);
+  world.start(wiped);
+  world.clock.advance(20_000);
+  assert.deepEqual(get(1).texts, []);
+  mend();
+  world.clock.advance(20_000);
+  assert.deepEqual(get(1).texts, ['kept']);
+});
+
 strict.run();

@@ -104,9 +104,9 @@ export class Holdings {
       const isOfOnlySite = world.siteAddedMs.size === 1 && lastingSites(world).length === 1;
       return acks.length >= w || (isEarlier && isOfOnlySite && world.sitesGivenUp.size === 0);
     };
-    const strict = writes.filter(
-      (write) => write.strict && write.w >= w && isOwed(write) && !history.isForgiven(write),
-    );
+    const strict = writes
+      .filter((write) => write.strict && write.w >= w && isOwed(write))
+      .filter((write) => !history.isForgiven(write) && !this.#isLeftToLeavers(write, site));
     if (strict.length === 0) return;
     const owners = rings.in(site).ownersNow(key);
     const readable = servingHosts(world).filter(({ id, node, isRolledBack }) => {
@@ -131,5 +131,17 @@ export class Holdings {
         () => `${lacking.length} complete owners of ${owners.join()} lack ${write.name}`,
       );
     }
+  }
+
+  /** C9: leavers were dropped without successors, and the owners that kept the write lost their disks. */
+  #isLeftToLeavers(write: WriteFate, site: string): boolean {
+    const { history, rings } = this.#parts;
+    const lists = rings.in(site).ownersEver(write.key);
+    const most = Math.max(...lists.map(({ length }) => length));
+    return lists.some((owners) => {
+      const kept = write.acks.filter((node) => owners.includes(node));
+      const isLost = kept.every((node) => history.mayHaveLost(node, write, 'disk'));
+      return owners.length < most && kept.length > 0 && isLost;
+    });
   }
 }
