@@ -39,7 +39,7 @@ export class Published {
   /** Stores a state that this node has accepted. `round`: the reap round of its proposal (A9). */
   store(key: Key, state: StrongState, round: Round): void {
     const { rounds, store } = this.#dependencies;
-    if (round < rounds.floor || !this.#isHeldHere(key)) return;
+    if (round < rounds.floor || !this.#isKeptHere(key)) return;
     const slot = store.open(key);
     // The scrub or the next read gives the damaged record up, and it is refilled.
     if (slot.held === 'corrupt') return;
@@ -72,7 +72,7 @@ export class Published {
 
   /** Whether this node should have a later record of `key`, if `state` is agreed. */
   isBehind(key: Key, state: StrongState): boolean {
-    if (!this.#isHeldHere(key)) return false;
+    if (!this.#isKeptHere(key)) return false;
     const held = this.#dependencies.replica.read(key);
     return held === undefined ? state.value !== undefined : versionIn(held) < state.version;
   }
@@ -108,9 +108,13 @@ export class Published {
     store.change(() => store.put(slot, { record: { ...record, siblings }, me }));
   }
 
-  #isHeldHere(key: Key): boolean {
-    const { ring, strongKeys, takesPart } = this.#dependencies;
-    if (strongKeys.shardOf(key) === undefined) return false;
-    return takesPart() && ring.isHolder(ring.placeOf(key).partition);
+  /**
+   * A former holder may still be an acceptor. It keeps its record up to date until it has handed it
+   * over, or `needsRow` would take a row that was deleted and reaped meanwhile for a lost one.
+   */
+  #isKeptHere(key: Key): boolean {
+    const { ring, store, strongKeys, takesPart } = this.#dependencies;
+    if (strongKeys.shardOf(key) === undefined || !takesPart()) return false;
+    return ring.isHolder(ring.placeOf(key).partition) || typeof store.open(key).held !== 'string';
   }
 }
