@@ -8,10 +8,7 @@ import type { NodeBasics } from '../capability/capability.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { Shards } from './shards.ts';
 
-export type CallsDependencies = Pick<
-  NodeBasics,
-  'self' | 'clock' | 'send' | 'nextNumber' | 'state'
-> & {
+export type CallsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'send' | 'nextNumber'> & {
   readonly map: Pick<ClusterMap, 'ring' | 'mayReturn' | 'historyDigest'>;
   readonly shards: Pick<Shards, 'isInReach'>;
 };
@@ -35,6 +32,7 @@ export class Calls {
   readonly #dependencies: CallsDependencies;
   readonly #serve: Serve;
   readonly #pending = new Map<RequestId, Pending>();
+  #isClosed = false;
 
   constructor(dependencies: CallsDependencies, serve: Serve) {
     this.#dependencies = dependencies;
@@ -44,6 +42,7 @@ export class Calls {
   /** Calls `done` in a later turn, with `not now` if no answer comes, unless the node has stopped. */
   ask(node: NodeId, call: Call, done: (answer: CallAnswer) => void): void {
     const { self, clock, nextNumber, send, shards } = this.#dependencies;
+    if (this.#isClosed) return;
     const request = nextNumber();
     const delayMs = shards.isInReach(node) ? CALL_MS_MAX : 0;
     const timer = clock.setTimeout(() => this.answered(node, request, NOT_NOW), delayMs);
@@ -89,12 +88,11 @@ export class Calls {
   }
 
   answered(from: NodeId, request: RequestId, answer: CallAnswer): void {
-    const { clock, state } = this.#dependencies;
     const pending = this.#pending.get(request);
     if (pending?.node !== from) return;
     this.#pending.delete(request);
-    clock.clearTimeout(pending.timer);
-    if (state() !== 'draining' && state() !== 'stopped') pending.done(answer);
+    this.#dependencies.clock.clearTimeout(pending.timer);
+    pending.done(answer);
   }
 
   /** The link to `node` is gone, and with it the answers. */
@@ -103,6 +101,7 @@ export class Calls {
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const { timer } of this.#pending.values()) this.#dependencies.clock.clearTimeout(timer);
     this.#pending.clear();
   }

@@ -11,6 +11,7 @@ import { applyCommands, isRead } from '../../core/strong/commands.ts';
 import type { Applied, Queued, Terms } from '../../core/strong/commands.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import { highestOf, isAgreed } from '../../core/strong/tally.ts';
+import type { Timer } from '../../ports/clock.ts';
 import { causeOf } from '../../ports/watch.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { decodeRegister, encodeRegister } from '../../wire/strong-forms.ts';
@@ -66,7 +67,7 @@ export type Submitted = Omit<Queued, 'wasProposed'> & {
 
 export type ProposerCounts = Readonly<Record<'rounds' | 'failed' | 'commands', number>>;
 
-type Queue = InShard & { waiting: Submitted[]; failures: number };
+type Queue = InShard & { waiting: Submitted[]; failures: number; backoff?: Timer | undefined };
 
 /** This node's ballot in one epoch of a shard. */
 type Term = Ballot & { readonly epoch: number };
@@ -161,8 +162,23 @@ export class Proposer {
     }
   }
 
+  /** Call when the node begins to stop: the requests that wait for another try are declined now. */
+  stop(): void {
+    for (const queue of this.#queues.values()) {
+      if (queue.backoff === undefined) continue;
+      this.#dependencies.clock.clearTimeout(queue.backoff);
+      this.#next(queue);
+    }
+  }
+
+  get #isStopping(): boolean {
+    const { state } = this.#dependencies;
+    return state() === 'draining' || state() === 'stopped';
+  }
+
   #next(queue: Queue): void {
     const { shard, key } = queue;
+    queue.backoff = undefined;
     const known = this.#dependencies.shards.epochOf(shard)?.number ?? 0;
     const isOutdated = ({ epoch = known }: Submitted): boolean => epoch !== known;
     this.#refuseAll(queue.waiting.filter(isOutdated), OTHER_EPOCH);
@@ -174,15 +190,14 @@ export class Proposer {
   }
 
   #refusal(shard: ShardId): StrongReply | undefined {
-    const { nursery, shards, state, store } = this.#dependencies;
+    const { nursery, shards, store } = this.#dependencies;
     const standing = shards.standingIn(shard);
-    const isStopping = state() === 'draining' || state() === 'stopped';
     const declined = {
       type: 'declined',
       wasProposed: false,
       isLost: standing === 'other-disk',
     } as const;
-    if (standing !== 'voting' || isStopping || store.refusalOf('delete') !== undefined) {
+    if (standing !== 'voting' || this.#isStopping || store.refusalOf('delete') !== undefined) {
       return declined;
     }
     const epoch = shards.epochOf(shard)!;
@@ -336,8 +351,9 @@ export class Proposer {
     if (left.length < majorityOf(epoch.acceptors.length)) {
       this.#refuseAll(members, noMajority(epoch, left, lasting));
     } else queue.waiting.unshift(...members);
+    if (this.#isStopping) return this.#next(queue);
     const mostMs = Math.min(BACKOFF_MS.first * 2 ** queue.failures++, BACKOFF_MS.most);
-    clock.setTimeout(() => this.#next(queue), random.fraction() * mostMs);
+    queue.backoff = clock.setTimeout(() => this.#next(queue), random.fraction() * mostMs);
   }
 
   #refuseAll(members: readonly Submitted[], reply: StrongReply): void {

@@ -91,7 +91,10 @@ export const strongKeysCapability = (
         strong.published.changed(key);
       },
       diskDistrusted: () => shards.giveUpVotes(),
-      stopping: () => calls.close(),
+      stopping: () => {
+        calls.close();
+        requests.proposer.stop();
+      },
     },
     status: () => ({ strong: prefixReports({ ...dependencies, shards }) }),
     notes: () => {
