@@ -91,6 +91,7 @@ const wireEvent = variants<WireEvent>({
   'strong-declare': { ...head, id: text, ...strongPrefix },
   'strong-withdraw': { ...head, id: text },
   'strong-floor': { ...head, version: uint },
+  'strong-founded': { ...head, home: siteId },
 });
 
 export const event: Form<MembershipEvent> = {

@@ -94,8 +94,8 @@ export type StalledCopy = { readonly shard: ShardId; readonly silent: readonly N
 
 /** The questions of the rarer procedures. Each may be asked again. */
 export type Call =
-  /** For a node's disk, and for what it knows of the membership. */
-  | { readonly type: 'survey' }
+  /** For a node's disk, and for what it knows of the membership. `digest`: of the asker's epochs. */
+  | { readonly type: 'survey'; readonly digest?: number | undefined }
   | { readonly type: 'first.prepare'; readonly home: string; readonly ballot: Ballot }
   | { readonly type: 'first.accept'; readonly home: string; readonly proposal: FirstEpochs }
   /** How far the search for values under a proposed prefix has come. */
@@ -117,6 +117,8 @@ export type CallAnswer =
       readonly stalled: readonly StalledCopy[];
       /** The shards in which its vote on the next epoch is damaged. */
       readonly doubtful: readonly ShardId[];
+      /** All that it knows, if the question has a digest that differs from its own. */
+      readonly epochs: readonly ShardEpoch[];
     }
   | {
       readonly type: 'first';
@@ -201,7 +203,7 @@ const command = variants<StrongCommand>({
 const outcome = variants<Outcome>({ ...forms.EFFECT_SHAPES, state: { state: forms.strongState } });
 
 const call = variants<Call>({
-  survey: {},
+  survey: { digest: optional(uint) },
   'first.prepare': { home: siteId, ballot },
   'first.accept': { home: siteId, proposal: forms.firstEpochs },
   search: { proposal: text },
@@ -215,6 +217,7 @@ const answer = variants<CallAnswer>({
     history: bytes,
     stalled: list(object<StalledCopy>({ shard, silent: list(node) })),
     doubtful: list(shard),
+    epochs: forms.shardEpochs,
   },
   first: { promised: ballot, accepted: optional(forms.firstEpochs) },
   search: { progress: finite, hasFound: flag },

@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { whyNotLinearizable } from '../../src/sim/checkers/register-model.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
@@ -297,6 +298,93 @@ stories('with a majority lost the keys wait for an operator, and tokens go on gr
   assert.equal(admin(0, 'strong.recover', { confirmed: true }).recovered, true);
   assert.deepEqual(get(1).texts, ['kept']);
   assert.ok(put(1, 'next').version > version + 2 ** 31);
+});
+
+stories('nodes that have all lost their epochs agree on no others without an operator', () => {
+  const { world, put, get, read, admin } = strong();
+  const { version } = put(0, 'kept');
+  for (const host of world.hosts) world.crash(host);
+  world.hosts[0].disk.wipe();
+  for (const { disk } of world.hosts.slice(1)) LOSSES['whose votes are damaged']()(disk);
+  for (const host of world.hosts) world.start(host);
+  world.clock.advance(20_000);
+  assert.equal(read(0).type, 'failed');
+  assert.equal(put(0, 'second owner', { onlyIf: 'absent' }).details.outcome, 'refused');
+  assert.equal(admin(0, 'strong.status').withoutMajority.length, 8);
+  assert.match(world.hosts[0].node.status().notes.join(), /8 partitions have no majority/);
+
+  world.crash(world.hosts[2]);
+  const waiting = admin(0, 'strong.recover', { confirmed: true });
+  assert.deepEqual([waiting.recovered, waiting.waitingFor], [false, ['n3']]);
+  world.hosts[0].node.changeMembership({ type: 'remove', node: 'n3' });
+  world.clock.advance(3000);
+  assert.equal(admin(0, 'strong.recover', { confirmed: true }).recovered, true);
+  assert.deepEqual(get(1).texts, ['kept']);
+  assert.ok(put(1, 'next').version > version + 2 ** 31);
+});
+
+stories('a node that has yet to hear of the epochs recovers nothing', () => {
+  const config = { gossipIntervalMs: 60_000 };
+  const { world, owners, at, ask, restart } = strong({ n: 1, partitions: 1, config });
+  const other = world.hosts.find((host) => host !== owners[0]);
+  restart(other, LOSSES['whose votes are damaged']());
+  world.clock.advance(200);
+  const admin = (command, args) =>
+    ask(at(other), { type: 'admin', command, args, timeoutMs: 5000 }, 100).result;
+  assert.equal(admin('strong.explain', { key: bytesOf('k') }).strong.epoch, 0);
+  assert.deepEqual(admin('strong.recover', { confirmed: true }).shards, []);
+  assert.equal(admin('strong.explain', { key: bytesOf('k') }).strong.epoch, 1);
+});
+
+stories('an acceptor that owns the key no more takes its reaped row for no damage', () => {
+  const { world, owners, at, put, get, rowsAt } = strong({ n: 1, config: REAPING });
+  const [former] = owners;
+  put(0, 'old');
+  // The new owner is cut off as it steps in, so the acceptor and its record stay.
+  const isOwner = ({ id, node }) => node.ringView.ownersOf(KEY).includes(id);
+  world.observe(({ type }) => {
+    if (type !== 'committed' || isOwner(former)) return;
+    for (const { name } of world.hosts.filter(isOwner)) world.network.cut(name, former.name);
+  });
+  for (const { id } of world.hosts.filter((host) => host !== former)) {
+    former.node.changeMembership({ type: 'set-weight', node: id, weight: 100 });
+  }
+  until(world, 'the move', () => !isOwner(former));
+  assert.equal(codeOf(put(at(former), '', { value: 'tombstone' })), 'applied');
+  until(world, 'the reaping', () => rowsAt(former).length === 0);
+  assert.deepEqual(get(at(former)).texts, []);
+});
+
+stories('a proposer that is stopped while it backs off leaves no timer', () => {
+  const { world, owners, putOf } = strong();
+  const [proposer, ...others] = owners;
+  for (const { disk } of others) disk.faults.freeBytes = DEFAULT_CONFIG.replica.freeBytesMin - 1;
+  world.clock.advance(2000);
+  let isStopped = false;
+  // Each failed round doubles the pause before the next.
+  const fail = (left) =>
+    world.ask(proposer, putOf(0, 'v'), ({ message }) => {
+      assert.match(message, /has a full disk/);
+      if (left > 0) return fail(left - 1);
+      proposer.node.stop(() => (isStopped = true));
+    });
+  fail(6);
+  until(world, 'the stop', () => isStopped, 10_000, 1);
+  assert.equal(proposer.clock.pending, 0);
+});
+
+stories('the status of a stopped node asks no other node for its disk', () => {
+  const { world, owners } = strong();
+  const [{ node, clock, name }] = owners;
+  // A new link may lead to another disk.
+  world.network.resetAllOf(name);
+  const isLinked = () => owners.every(({ id }) => node.ringView.healthOf(id) === 'healthy');
+  until(world, 'the reset', () => !isLinked(), 1000, 1);
+  until(world, 'the new links', isLinked, 1000, 1);
+  node.stop(() => undefined);
+  world.clock.advance(100);
+  node.status();
+  assert.equal(clock.pending, 0);
 });
 
 stories('when the home site is lost, a recovery takes the published states', () => {

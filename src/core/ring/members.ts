@@ -24,6 +24,8 @@ type StrongChange =
   | ({ readonly type: 'strong-propose'; readonly id: string } & StrongPrefix)
   | ({ readonly type: 'strong-declare'; readonly id: string } & StrongPrefix)
   | { readonly type: 'strong-withdraw'; readonly id: string }
+  /** The first epochs of the site `home` are agreed (S2). */
+  | { readonly type: 'strong-founded'; readonly home: string }
   /** New versions of strong keys are above this one. */
   | { readonly type: 'strong-floor'; readonly version: number };
 

@@ -10,6 +10,8 @@ export type StrongPrefixes = {
   readonly open: readonly Proposal[];
   /** How many proposals there were in all. */
   readonly proposals: number;
+  /** The home sites whose first epochs have been agreed. */
+  readonly founded: ReadonlySet<string>;
   /** Every new version is above it. */
   readonly versionFloor: number;
 };
@@ -18,16 +20,18 @@ export const strongPrefixesIn = (history: History): StrongPrefixes => {
   const declared: StrongPrefix[] = [];
   const proposals: Proposal[] = [];
   const ended = new Set<string>();
+  const founded = new Set<string>();
   let versionFloor = 0;
   for (const event of history) {
     if (event.type === 'create') declared.push(...(event.strong ?? []));
     if (event.type === 'strong-propose') proposals.push(event);
     if (event.type === 'strong-declare') declared.push({ prefix: event.prefix, home: event.home });
     if (event.type === 'strong-declare' || event.type === 'strong-withdraw') ended.add(event.id);
+    if (event.type === 'strong-founded') founded.add(event.home);
     if (event.type === 'strong-floor') versionFloor = Math.max(versionFloor, event.version);
   }
   const open = proposals.filter(({ id }) => !ended.has(id));
-  return { declared, open, proposals: proposals.length, versionFloor };
+  return { declared, open, proposals: proposals.length, founded, versionFloor };
 };
 
 export const coveringOf = <Prefix extends StrongPrefix>(

@@ -1,17 +1,23 @@
 /** Finds out for an operator which shards have lost their majority, and to what (RULES S8). */
 import type { NodeId } from '../../core/base/ids.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
+import { firstEpoch } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
+import type { ShardEpoch } from '../../wire/strong-forms.ts';
 import type { CallAnswer } from '../../wire/strong-messages.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Calls } from './calls.ts';
-import type { StrongStore } from './strong-store.ts';
+import type { Shards } from './shards.ts';
 
 type Dependencies = {
   readonly self: NodeId;
   readonly map: Pick<ClusterMap, 'ring'>;
   readonly calls: Calls;
-  readonly rows: StrongStore;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly strongKeys: StrongKeys;
+  readonly shards: Shards;
 };
 
 /** By each node that has answered. */
@@ -20,27 +26,59 @@ type Surveys = ReadonlyMap<NodeId, Extract<CallAnswer, { readonly type: 'survey'
 /** `lost`: removed, with another disk, or unable to vote on the next epoch. `down`: no answer. */
 export type Fates = Readonly<Record<'lost' | 'down' | 'left', readonly NodeId[]>>;
 
-export const withSurveys = (
-  { self, calls, map, rows }: Dependencies,
-  then: (surveys: Surveys) => void,
+export type ShardCensus = ShardEpoch & Fates & { readonly hasMajority: boolean };
+
+/** Asks all nodes, adopts the epochs that they know, and then judges each shard. */
+export const takeCensus = (
+  dependencies: Dependencies,
+  then: (census: readonly ShardCensus[], surveys: Surveys) => void,
 ): void => {
-  const named = [...rows.epochs.values()].flatMap(({ acceptors, sources }) =>
-    [...acceptors, ...sources].map(({ node }) => node),
+  const { self, calls, map, shards, strongKeys } = dependencies;
+  if (strongKeys.prefixes.declared.length === 0) return then([], new Map());
+  const named = shards.epochs.flatMap(({ epoch }) =>
+    [...epoch.acceptors, ...epoch.sources].map(({ node }) => node),
   );
-  if (named.length === 0) return then(new Map());
-  const nodes = [...new Set([self, ...map.ring.nodes(), ...named])];
-  calls.askAll(nodes, { type: 'survey' }, (answers) =>
-    then(new Map([...answers].flatMap(([node, it]) => (it.type === 'survey' ? [[node, it]] : [])))),
+  const nodes = [...new Set([self, ...map.ring.nodes(), ...map.ring.leavers(), ...named])];
+  calls.askAll(nodes, { type: 'survey', digest: shards.digest }, (answers) => {
+    const surveys: Surveys = new Map(
+      [...answers].flatMap(([node, it]) => (it.type === 'survey' ? [[node, it]] : [])),
+    );
+    for (const { epochs } of surveys.values()) shards.adopt(epochs);
+    const known = shards.epochs.map((each) => ({
+      ...each,
+      ...censusOf(dependencies, each.shard, each.epoch, surveys),
+    }));
+    const lost = shards.unknown.map((shard) => censusWithoutEpoch(dependencies, shard, surveys));
+    then([...known, ...lost], surveys);
+  });
+};
+
+/**
+ * No node that has answered knows an epoch of the shard, but any other may. The owners stand in for
+ * its acceptors, and the time in seconds for its number, which was surely lower.
+ */
+const censusWithoutEpoch = (
+  { clocks, map: { ring }, shards }: Dependencies,
+  shard: ShardId,
+  surveys: Surveys,
+): ShardCensus => {
+  const owners = shards.ownersOf(shard);
+  const number = Math.floor(clocks.nowMs() / 1000);
+  const epoch = { ...firstEpoch(withTheirDisks(owners, surveys)), number };
+  const down = [...new Set([...ring.nodes(), ...ring.leavers()])].filter(
+    (node) => !surveys.has(node) && !ring.isRemoved(node),
   );
+  const lost = owners.filter((node) => !down.includes(node));
+  return { shard, epoch, lost, down, left: [], hasMajority: false };
 };
 
 /** Of the acceptors or, if those cannot copy their rows, of their sources. */
-export const censusOf = (
+const censusOf = (
   dependencies: Dependencies,
   shard: ShardId,
   { acceptors, sources }: Epoch,
   surveys: Surveys,
-): Fates & { readonly hasMajority: boolean } => {
+): Omit<ShardCensus, keyof ShardEpoch> => {
   const fates = fatesOf(dependencies, shard, acceptors, surveys);
   const stalled = fates.left.flatMap((node) =>
     surveys.get(node)!.stalled.filter((each) => each.shard === shard),

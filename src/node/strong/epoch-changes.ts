@@ -6,7 +6,7 @@
  *   holds rows, and is named no more ───▶ deletes them once a majority votes in the new epoch
  */
 import type { NodeId } from '../../core/base/ids.ts';
-import { nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
+import { homeOfShard, nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
 import * as forms from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
@@ -131,7 +131,9 @@ export class EpochChanges {
   }
 
   #copy(shard: ShardId, epoch: number): void {
-    if (this.#count('copying') >= COPIES_MAX) return;
+    // S2: no vote comes before the event that rules out other first epochs.
+    const isFounded = this.#dependencies.strongKeys.prefixes.founded.has(homeOfShard(shard));
+    if ((epoch === 1 && !isFounded) || this.#count('copying') >= COPIES_MAX) return;
     this.#busy.set(shard, 'copying');
     this.#overdue.delete(shard);
     new ShardCopy(this.#dependencies, shard, (isCopied, silent) => {

@@ -1,21 +1,28 @@
-/** All members agree on the first epochs of a home site, by Paxos with all as the quorum (RULES S2). */
+/**
+ * All members agree on the first epochs of a home site, by Paxos with all as the quorum. An event
+ * then records that they have, so that nodes which lose their epochs never agree on others (RULES S2).
+ */
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { MembershipEvent } from '../../core/ring/members.ts';
 import { NO_BALLOT, compareBallots } from '../../core/strong/ballots.ts';
 import { firstEpoch, shardId } from '../../core/strong/epochs.ts';
 import type { Acceptor } from '../../core/strong/epochs.ts';
 import type { FirstEpochs as Proposal } from '../../wire/strong-forms.ts';
 import type { Call, CallAnswer } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Calls } from './calls.ts';
 import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
 
-export type FirstEpochsDependencies = Pick<NodeBasics, 'self' | 'trace'> & {
+export type FirstEpochsDependencies = Pick<NodeBasics, 'self' | 'state' | 'trace'> & {
   readonly start: StartId;
   readonly ring: RingView;
+  readonly map: Pick<ClusterMap, 'nextEvent' | 'isIssuing'>;
+  readonly issue: (event: MembershipEvent) => void;
   readonly strongKeys: StrongKeys;
   readonly rows: StrongStore;
   readonly shards: Shards;
@@ -34,22 +41,18 @@ export class FirstEpochs {
     this.#dependencies = dependencies;
   }
 
-  /** What kept this node's last proposal from being made, while one is needed. */
+  /** What keeps some home site from getting its first epochs. */
   get obstacle(): string | undefined {
-    return this.#homeWithout() === undefined
-      ? undefined
-      : (this.#obstacle ?? 'they are being agreed');
-  }
-
-  /** Whether this node knows no epochs of `home`. */
-  lacks(home: string): boolean {
-    return this.#dependencies.shards.epochOf(shardId(partitionId(0), home)) === undefined;
+    const isAwaited = this.#homes().some((home) => !this.#isFounded(home));
+    return isAwaited ? (this.#obstacle ?? 'they are being agreed') : undefined;
   }
 
   /** The first member proposes, if some home site has no epochs. All members have to answer anyway. */
   step(): void {
     const { self, calls, ring } = this.#dependencies;
-    const home = this.#homeWithout();
+    this.#recordFounding();
+    const lacking = this.#homes().filter((each) => this.#lacks(each));
+    const home = lacking.find((each) => !this.#isFounded(each)) ?? lacking[0];
     if (home === undefined || this.#isProposing) return;
     const down = ring
       .nodes()
@@ -86,15 +89,33 @@ export class FirstEpochs {
 
   /** Drops the votes that known epochs have made needless. */
   tidy(): void {
-    const { rows, strongKeys } = this.#dependencies;
-    for (const { home } of strongKeys.prefixes.declared) {
-      if (!this.lacks(home)) rows.setFirstVote(home, undefined);
+    for (const home of this.#homes()) {
+      if (!this.#lacks(home)) this.#dependencies.rows.setFirstVote(home, undefined);
     }
   }
 
-  #homeWithout(): string | undefined {
-    return this.#dependencies.strongKeys.prefixes.declared.find(({ home }) => this.lacks(home))
-      ?.home;
+  #homes(): readonly string[] {
+    return this.#dependencies.strongKeys.prefixes.declared.map(({ home }) => home);
+  }
+
+  /** Whether this node knows no epochs of `home`. */
+  #lacks(home: string): boolean {
+    return this.#dependencies.shards.epochOf(shardId(partitionId(0), home)) === undefined;
+  }
+
+  #isFounded(home: string): boolean {
+    return this.#dependencies.strongKeys.prefixes.founded.has(home);
+  }
+
+  /** The first member issues the event, once the epochs are on its disk. */
+  #recordFounding(): void {
+    const { self, issue, map, ring, rows, state } = this.#dependencies;
+    const home = this.#homes().find((each) => !this.#isFounded(each) && !this.#lacks(each));
+    if (home === undefined || ring.members()[0]?.id !== self) return;
+    rows.whenAllDurable(() => {
+      if (state() !== 'serving' || this.#isFounded(home) || map.isIssuing('strong-founded')) return;
+      issue(map.nextEvent({ type: 'strong-founded', home }));
+    });
   }
 
   #prepare(home: string, disks: ReadonlyMap<NodeId, string>): void {
@@ -105,6 +126,8 @@ export class FirstEpochs {
       const [earlier] = votes
         .flatMap(({ accepted }) => accepted ?? [])
         .sort((a, b) => compareBallots(b.ballot, a.ballot));
+      // Keys may have been written under epochs that all have lost: that takes an operator (S8).
+      if (earlier === undefined && this.#isFounded(home)) return this.#end(undefined);
       const table = earlier?.table ?? this.#tableOf(home, disks);
       if (table.some(({ length }) => length === 0)) return this.#end('the site is being filled');
       this.#ask(nodes, { type: 'first.accept', home, proposal: { ballot, table } }, ballot, () =>
@@ -151,6 +174,7 @@ export class FirstEpochs {
         epoch: firstEpoch(acceptors),
       })),
     );
+    this.#recordFounding();
   }
 
   #end(obstacle: string | undefined): void {

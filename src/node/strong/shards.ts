@@ -1,9 +1,10 @@
 /** What this node knows of the shards: their epochs, which it gossips, and who is in reach (RULES S2). */
 import { fnv1a } from '../../core/base/fnv.ts';
+import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { standingOf } from '../../core/strong/acceptor.ts';
 import type { Standing } from '../../core/strong/acceptor.ts';
-import { homeOfShard, partitionOfShard } from '../../core/strong/epochs.ts';
+import { homeOfShard, partitionOfShard, shardId } from '../../core/strong/epochs.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import type { ShardEpoch } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
@@ -11,10 +12,12 @@ import type { StrongMessage } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { StoredRow, StrongStore } from './strong-store.ts';
 
 export type ShardsDependencies = Pick<NodeBasics, 'self' | 'send' | 'trace'> & {
   readonly ring: RingView;
+  readonly strongKeys: StrongKeys;
   readonly peers: Pick<Peers, 'isInReach' | 'broadcast' | 'anyLinked'>;
   readonly rows: StrongStore;
 };
@@ -32,6 +35,26 @@ export class Shards {
   constructor(dependencies: ShardsDependencies, listeners: ShardListeners) {
     this.#dependencies = dependencies;
     this.#listeners = listeners;
+  }
+
+  get epochs(): readonly ShardEpoch[] {
+    return [...this.#dependencies.rows.epochs].map(([shard, epoch]) => ({ shard, epoch }));
+  }
+
+  /** Equal on nodes that know the same epochs. */
+  get digest(): number {
+    return (this.#digest ??= [...this.#dependencies.rows.epochs].reduce(
+      (sum, [shard, { number }]) => (sum + fnv1a(`${number} ${shard}`)) >>> 0,
+      0,
+    ));
+  }
+
+  /** The shards that have had an epoch, by the history, and of which this node knows none. */
+  get unknown(): readonly ShardId[] {
+    const { ring, rows, strongKeys } = this.#dependencies;
+    return [...strongKeys.prefixes.founded]
+      .flatMap((home) => ring.inForce.table.map((_, at) => shardId(partitionId(at), home)))
+      .filter((shard) => !rows.epochs.has(shard));
   }
 
   epochOf(shard: ShardId): Epoch | undefined {
@@ -124,21 +147,13 @@ export class Shards {
   gossip(): void {
     const { peers, send } = this.#dependencies;
     const peer = peers.anyLinked;
-    if (peer !== undefined) send(peer, { type: 'strong.digest', digest: this.#digestNow() });
+    if (peer !== undefined) send(peer, { type: 'strong.digest', digest: this.digest });
   }
 
   hear(message: EpochGossip, reply: (message: EpochGossip) => void): void {
     const isDigest = message.type === 'strong.digest';
     if (!isDigest) this.adopt(message.epochs);
-    if (isDigest ? message.digest === this.#digestNow() : !message.wantsAll) return;
-    const epochs = [...this.#dependencies.rows.epochs].map(([shard, epoch]) => ({ shard, epoch }));
-    reply({ type: 'strong.epochs', epochs, wantsAll: isDigest });
-  }
-
-  #digestNow(): number {
-    return (this.#digest ??= [...this.#dependencies.rows.epochs].reduce(
-      (sum, [shard, { number }]) => (sum + fnv1a(`${number} ${shard}`)) >>> 0,
-      0,
-    ));
+    if (isDigest ? message.digest === this.digest : !message.wantsAll) return;
+    reply({ type: 'strong.epochs', epochs: this.epochs, wantsAll: isDigest });
   }
 }

@@ -22,6 +22,7 @@ export const strongKeysCapability = (
     ).length;
   };
   const unavailable = (): number =>
+    shards.unknown.length +
     [...rows.epochs.values()].filter(
       ({ acceptors }) => votersAmong(acceptors) < majorityOf(acceptors.length),
     ).length;

@@ -16,7 +16,7 @@ import type { AdminCommand, AdminCommands } from '../capability/admin-commands.t
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { StrongPrefixReport } from '../telemetry/status.ts';
-import { censusOf, withSurveys, withTheirDisks } from './census.ts';
+import { takeCensus, withTheirDisks } from './census.ts';
 import type { Fates } from './census.ts';
 import type { Declarations, DeclarationsDependencies } from './declarations.ts';
 import type { FirstEpochs } from './first-epochs.ts';
@@ -89,21 +89,20 @@ const presentHome = (
 const RECOVERY_GAP = 2 ** 16;
 
 export const strongCommands = (dependencies: CommandsDependencies): AdminCommands => {
-  const { self, declarations, features, firstEpochs, map, rows, strongKeys } = dependencies;
+  const { self, declarations, features, firstEpochs, map, strongKeys } = dependencies;
   return {
     'strong.status': (_, answer) =>
-      withSurveys(dependencies, (surveys) => {
+      takeCensus(dependencies, (census) => {
         const prefixes = prefixReports(dependencies);
-        const withoutMajority = [...rows.epochs].flatMap(([shard, epoch]) => {
-          const { lost, down, hasMajority } = censusOf(dependencies, shard, epoch, surveys);
-          return hasMajority ? [] : [{ ...placeOf(shard), lost, down }];
-        });
+        const withoutMajority = census.flatMap(({ shard, lost, down, hasMajority }) =>
+          hasMajority ? [] : [{ ...placeOf(shard), lost, down }],
+        );
         const { obstacle } = firstEpochs;
         const waiting = obstacle === undefined ? {} : { noAcceptorsYet: obstacle };
         answer({
           node: self,
           prefixes,
-          shards: rows.epochs.size,
+          shards: census.length,
           withoutMajority,
           ...waiting,
         } satisfies StrongStatus);
@@ -123,8 +122,8 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
       const add = (refusal?: CoterieError): void => {
         try {
           const step = refusal ?? declarations.add(wanted);
-          const isEarly =
-            'state' in step && step.state === 'strong' && firstEpochs.lacks(wanted.home);
+          const isFounded = strongKeys.prefixes.founded.has(wanted.home);
+          const isEarly = 'state' in step && step.state === 'strong' && !isFounded;
           answer(isEarly ? { state: 'checking', progress: 1 } : step);
         } catch (error) {
           if (!(error instanceof CoterieError)) throw error;
@@ -179,14 +178,8 @@ const recover =
     if (key !== undefined && named === undefined) {
       throw badArgument('the argument key', 'a strong key', args['key']);
     }
-    withSurveys(dependencies, (surveys) => {
-      const stuck = [...rows.epochs]
-        .map(([shard, epoch]) => ({
-          shard,
-          epoch,
-          ...censusOf(dependencies, shard, epoch, surveys),
-        }))
-        .filter(({ shard, hasMajority }) => shard === named || !hasMajority);
+    takeCensus(dependencies, (census, surveys) => {
+      const stuck = census.filter(({ shard, hasMajority }) => shard === named || !hasMajority);
       const forced = stuck.flatMap((each) => {
         const acceptors = withTheirDisks(shards.ownersOf(each.shard), surveys);
         // An acceptor that is only down may have the latest rows, and a recovery needs new ones.

@@ -9,6 +9,7 @@ import { Declarations } from './declarations.ts';
 import { EpochChanges } from './epoch-changes.ts';
 import type { EpochChangesDependencies } from './epoch-changes.ts';
 import { FirstEpochs } from './first-epochs.ts';
+import type { FirstEpochsDependencies } from './first-epochs.ts';
 import { PrefixSearches } from './prefix-search.ts';
 import type { SearchDependencies } from './prefix-search.ts';
 import { Published } from './published.ts';
@@ -50,6 +51,7 @@ export type StrongDependencies = Omit<
     RequestsDependencies &
     ClientsDependencies &
     CallsDependencies &
+    FirstEpochsDependencies &
     EpochChangesDependencies &
     SweepDependencies &
     SearchDependencies &
@@ -77,7 +79,8 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
     if (call.type !== 'survey') return firstEpochs.vote(call, answer);
     const [{ disk }, history] = [rows, dependencies.map.historyDigest()];
     const { stalled, doubtful } = changes;
-    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled, doubtful }));
+    const epochs = (call.digest ?? shards.digest) === shards.digest ? [] : shards.epochs;
+    rows.whenAllDurable(() => answer({ type: 'survey', disk, history, stalled, doubtful, epochs }));
   };
   const calls = new Calls(stored, serve);
   const all = { ...stored, acceptor, requests, calls };

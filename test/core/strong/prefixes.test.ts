@@ -18,6 +18,7 @@ test('a proposal is open until it is declared or withdrawn, in any order of the 
     ...['a', 'b', 'c'].map((id) => event('propose', id)),
     event('declare', 'a'),
     event('withdraw', 'b'),
+    { type: 'strong-founded', home: 'eu' },
     ...[9, 4].map((version) => ({ type: 'strong-floor', version })),
   ];
   fc.assert(
@@ -28,6 +29,7 @@ test('a proposal is open until it is declared or withdrawn, in any order of the 
           declared: [inEu('lock:'), inEu('a:')],
           open: [event('propose', 'c')],
           proposals: 3,
+          founded: new Set(['eu']),
           versionFloor: 9,
         },
       );
