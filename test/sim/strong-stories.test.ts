@@ -191,6 +191,19 @@ stories('a request passes over a first acceptor that reaches no majority', () =>
   assert.equal(codeOf(put(at(outsider), 'v')), 'applied');
 });
 
+stories('removed acceptors whose links are still open hold up no request and no epoch', () => {
+  const { world, owners, at, put, admin } = strong({ nodes: 5, n: 5 });
+  const asked = at(owners[4]);
+  for (const host of owners.slice(0, 2)) {
+    world.killForGood(host);
+    owners[4].node.changeMembership({ type: 'remove', node: host.id });
+  }
+  world.clock.advance(10_000);
+  assert.equal(codeOf(put(asked, 'v', { timeoutMs: 500 })), 'applied');
+  const { acceptors } = admin(asked, 'strong.explain', { key: bytesOf('k') }).strong;
+  assert.equal(acceptors.length, 3);
+});
+
 const LOSSES = {
   wiped: () => (disk) => disk.wipe(),
   copied: ({ disk }) => disk.snapshot().bind(undefined, 'copied'),

@@ -76,11 +76,17 @@ export class Shards {
     );
   }
 
-  /** The acceptors that are in reach, in their order. */
+  /**
+   * The acceptors that are in reach, in their order. Those that have gone from the ring come last:
+   * nobody notices that one of them is dead until its link closes.
+   */
   inReach({ acceptors }: Epoch): readonly NodeId[] {
-    const nodes: NodeId[] = [];
-    for (const { node } of acceptors) if (this.isInReach(node)) nodes.push(node);
-    return nodes;
+    const inRing = this.#dependencies.ring.nodes();
+    const [first, last]: [NodeId[], NodeId[]] = [[], []];
+    for (const { node } of acceptors) {
+      if (this.isInReach(node)) (inRing.includes(node) ? first : last).push(node);
+    }
+    return last.length === 0 ? first : [...first, ...last];
   }
 
   /** Whom the ring wants as acceptors: the owners in the home site or, if that has gone, the first. */
