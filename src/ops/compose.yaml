@@ -26,6 +26,7 @@ x-node: &node
 
 x-environment: &environment
   COTERIE_LISTEN: 0.0.0.0:7400
+  # Take it out once you have run `coterie strong add`.
   COTERIE_BOOTSTRAP: n1,n2,n3
   COTERIE_SEED: ws://n1:7400,ws://n2:7400,ws://n3:7400
   COTERIE_SECRET_FILE: /run/secrets/secret

@@ -94,6 +94,7 @@ spec:
             # Zones place data, so founders agree on them here: coterie-0@zone-a,coterie-1@zone-b,…
             # where the zone of each volume is known. A node that joins later is given its own by whoever
             # lets it in: coterie node join coterie-3 --zone zone-a
+            # Take it out once you have run `coterie strong add`.
             - { name: COTERIE_BOOTSTRAP, value: 'coterie-0,coterie-1,coterie-2' }
             - name: COTERIE_SEED
               value: ws://coterie-0.coterie:7400,ws://coterie-1.coterie:7400,ws://coterie-2.coterie:7400

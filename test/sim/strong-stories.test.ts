@@ -430,6 +430,32 @@ stories('a prefix becomes strong only if it is empty and all members answer', ()
   assert.match(add(made, 0, 'k2').message, /cannot overlap/);
 });
 
+stories(
+  'wiped founders that are cut off forget an added prefix only with the founding list',
+  () => {
+    for (const as of ['newcomer', 'founder']) {
+      const made = strong({ strong: [] });
+      const { world, put, get, admin, cutOff } = made;
+      add(made, 0, 'k');
+      put(0, 'agreed');
+      const mend = cutOff(world.hosts[2]);
+      for (const host of world.hosts.slice(0, 2)) world.crash(host);
+      for (const host of world.hosts.slice(0, 2)) {
+        host.disk.wipe();
+        world.start(host, as);
+      }
+      world.clock.advance(3000);
+      assert.equal(codeOf(put(0, 'plain')), as === 'founder' ? 'applied' : 'NOT_READY');
+      assert.equal(put(0, 'plain', { onlyIf: 'absent' }).type, 'failed');
+      mend();
+      world.clock.advance(20_000);
+      assert.equal(admin(0, 'strong.recover', { confirmed: true }).recovered, true);
+      assert.deepEqual(get(0).texts, ['agreed']);
+      assert.equal(world.transcript.join().includes('strong.dropped'), as === 'founder');
+    }
+  },
+);
+
 stories('a proposal whose issuer restarts is withdrawn, and plain writes go on', () => {
   const { world, ask, put, restart } = strong({ strong: [] });
   const args = { prefix: bytesOf('k') };

@@ -10,6 +10,7 @@ import type { StorageOp } from '../../ports/storage.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import { livingOwners, servingHosts } from '../checkers/checks.ts';
 import type { Timed } from '../checkers/linearizability.ts';
+import { LostDeclarations } from '../checkers/lost-declarations.ts';
 import { expiryOf, lineOf, whyNotLinearizable } from '../checkers/register-model.ts';
 import type { RegisterOperation } from '../checkers/register-model.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
@@ -52,6 +53,7 @@ export class StrongWorkload implements SideWorkload {
   readonly #random: Random;
   readonly #tries: Tries;
   readonly #operator: StrongOperator;
+  readonly #lostDeclarations: LostDeclarations;
   readonly #keys: StrongKey[] = [];
   #open = 0;
   #startedMs = 0;
@@ -63,6 +65,7 @@ export class StrongWorkload implements SideWorkload {
     this.#random = world.random('strong keys');
     this.#tries = new Tries({ ...dependencies, random: this.#random });
     this.#operator = new StrongOperator(dependencies);
+    this.#lostDeclarations = new LostDeclarations(world, dependencies.history);
     world.observe((event) => {
       if (event.type === 'committing') for (const op of event.ops) this.#notePublished(op);
     });
@@ -181,8 +184,9 @@ export class StrongWorkload implements SideWorkload {
       plan,
       from: 0,
       build: requestOf,
-      done: (reply, _, mayBeWritten) => {
+      done: (last, _, mayBeWritten) => {
         this.#open -= 1;
+        const reply = last && this.#lostDeclarations.covers(last) ? undefined : last;
         if (reply?.type === 'value') {
           key.lastRead = { value: valueIn(reply.values), context: reply.context };
         }
