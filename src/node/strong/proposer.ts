@@ -182,7 +182,10 @@ export class Proposer {
     const known = this.#dependencies.shards.epochOf(shard)?.number ?? 0;
     const isOutdated = ({ epoch = known }: Submitted): boolean => epoch !== known;
     this.#refuseAll(queue.waiting.filter(isOutdated), OTHER_EPOCH);
-    queue.waiting = queue.waiting.filter(({ request }) => this.#isAwaited(request));
+    // A refusal may reach its request only after this call, so it does not end the wait yet.
+    queue.waiting = queue.waiting.filter(
+      (each) => !isOutdated(each) && this.#isAwaited(each.request),
+    );
     const refusal = queue.waiting.length === 0 ? undefined : this.#refusal(shard);
     if (queue.waiting.length > 0 && refusal === undefined) return this.#begin(queue);
     this.#queues.delete(`${shard}\0${key}`);
