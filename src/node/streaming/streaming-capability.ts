@@ -18,7 +18,7 @@ type Dependencies = Omit<StreamsParts, 'cursors' | 'tell'> &
   Pick<NodeBasics, 'events' | 'tell'> & { readonly map: ClusterMap; readonly storage: Storage };
 
 export const streaming = (dependencies: Dependencies): Capability => {
-  const { map, rebuild, takesPart, tell } = dependencies;
+  const { self, map, rebuild, ring, takesPart, tell } = dependencies;
   const streams = new Streams({
     ...dependencies,
     cursors: new Cursors(dependencies),
@@ -29,7 +29,9 @@ export const streaming = (dependencies: Dependencies): Capability => {
     actors: { streams: { ports: streams } },
     messages: {
       ...handling(['compare', 'page.ask'], (_, question, reply) => {
-        if (takesPart()) answerStreamQuestion(dependencies, question, reply);
+        // A leaver that has restarted outside the ring takes no part, but may still be a source (E5).
+        const isSource = takesPart() || ring.leavers().includes(self);
+        if (isSource) answerStreamQuestion(dependencies, question, reply);
       }),
       ...handling(['compared', 'page', 'stream.refused'], (from, answer) =>
         streams.answered(from, answer),
