@@ -146,7 +146,10 @@ export class AcceptorService {
     if (published.isBehind(key, state)) published.store(key, state, rounds.current);
     const forgotten = withDropped(recent.forgotten, recent.writes);
     const floor = { stamp, version: state.version, forgotten };
-    rows.setVotes(shard, afterReaping(rows.votes.get(shard)!, floor));
+    const votes = afterReaping(rows.votes.get(shard)!, floor);
+    // A former holder no longer updates its record, by which the row would then seem lost.
+    if (published.needsRow(key, votes.floor)) return;
+    rows.setVotes(shard, votes);
     rows.put(shard, key, undefined);
   }
 

@@ -39,7 +39,7 @@ export class Published {
   /** Stores a state that this node has accepted. `round`: the reap round of its proposal (A9). */
   store(key: Key, state: StrongState, round: Round): void {
     const { rounds, store } = this.#dependencies;
-    if (round < rounds.floor || !this.#isKeptHere(key)) return;
+    if (round < rounds.floor || !this.#isHeldHere(key)) return;
     const slot = store.open(key);
     // The scrub or the next read gives the damaged record up, and it is refilled.
     if (slot.held === 'corrupt') return;
@@ -72,7 +72,7 @@ export class Published {
 
   /** Whether this node should have a later record of `key`, if `state` is agreed. */
   isBehind(key: Key, state: StrongState): boolean {
-    if (!this.#isKeptHere(key)) return false;
+    if (!this.#isHeldHere(key)) return false;
     const held = this.#dependencies.replica.read(key);
     return held === undefined ? state.value !== undefined : versionIn(held) < state.version;
   }
@@ -82,7 +82,9 @@ export class Published {
     const { store, clocks } = this.#dependencies;
     const { held } = store.open(key);
     if (typeof held === 'string' || held.me?.actor !== STRONG_ACTOR) return false;
-    return held.me.n > floor.version || !isDead(held.record, clocks.nowMs());
+    if (held.me.n > floor.version) return true;
+    // A later state may have come by repair, from acceptors that have written the key anew.
+    return versionIn(held.record) === held.me.n && !isDead(held.record, clocks.nowMs());
   }
 
   /** Call for each changed record. S1: drops the plain values of a strong key. */
@@ -108,13 +110,9 @@ export class Published {
     store.change(() => store.put(slot, { record: { ...record, siblings }, me }));
   }
 
-  /**
-   * A former holder may still be an acceptor. It keeps its record up to date until it has handed it
-   * over, or `needsRow` would take a row that was deleted and reaped meanwhile for a lost one.
-   */
-  #isKeptHere(key: Key): boolean {
-    const { ring, store, strongKeys, takesPart } = this.#dependencies;
-    if (strongKeys.shardOf(key) === undefined || !takesPart()) return false;
-    return ring.isHolder(ring.placeOf(key).partition) || typeof store.open(key).held !== 'string';
+  #isHeldHere(key: Key): boolean {
+    const { ring, strongKeys, takesPart } = this.#dependencies;
+    if (strongKeys.shardOf(key) === undefined) return false;
+    return takesPart() && ring.isHolder(ring.placeOf(key).partition);
   }
 }
