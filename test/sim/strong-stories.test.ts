@@ -349,8 +349,8 @@ stories('a node that has yet to hear of the epochs recovers nothing', () => {
   assert.equal(admin('strong.explain', { key: bytesOf('k') }).strong.epoch, 1);
 });
 
-stories('an acceptor that owns the key no more takes its reaped row for no damage', () => {
-  const { world, owners, at, put, get, rowsAt } = strong({ n: 1, config: REAPING });
+stories('an acceptor that owns a deleted key no more does not take its row for lost', () => {
+  const { world, owners, at, put, get } = strong({ n: 1, config: REAPING });
   const [former] = owners;
   put(0, 'old');
   // The new owner is cut off as it steps in, so the acceptor and its record stay.
@@ -364,8 +364,38 @@ stories('an acceptor that owns the key no more takes its reaped row for no damag
   }
   until(world, 'the move', () => !isOwner(former));
   assert.equal(codeOf(put(at(former), '', { value: 'tombstone' })), 'applied');
-  until(world, 'the reaping', () => rowsAt(former).length === 0);
+  world.clock.advance(20_000);
   assert.deepEqual(get(at(former)).texts, []);
+});
+
+stories('an acceptor that has missed the first write of a reaped key still votes on it', () => {
+  const { world, owners, at, put, get, rowsAt, cutOff } = strong({ config: REAPING });
+  const [first, , behind] = owners;
+  put(0, '', { value: 'tombstone' });
+  until(world, 'the reaping', () => owners.every((host) => rowsAt(host).length === 0));
+  const mend = cutOff(behind);
+  assert.equal(codeOf(put(at(first), 'anew')), 'applied');
+  mend();
+  until(world, 'the repair', () => behind.node.recordOf(KEY)?.siblings[0].value.length === 4);
+  world.crash(first);
+  assert.deepEqual(get(at(behind)).texts, ['anew']);
+});
+
+stories('if a founder is lost before the first epochs, an operator can go on without it', () => {
+  const { world, put, admin } = strong();
+  for (const host of world.hosts) world.crash(host);
+  for (const host of world.hosts.slice(0, 2)) {
+    host.disk.wipe();
+    world.start(host);
+  }
+  world.clock.advance(3000);
+  assert.deepEqual(admin(0, 'strong.recover').shards, []);
+  world.hosts[0].node.changeMembership({ type: 'remove', node: 'n3' });
+  world.clock.advance(5000);
+  assert.match(admin(0, 'strong.status').noAcceptorsYet, /n3 was removed and may still return/);
+  assert.equal(admin(1, 'strong.recover', { confirmed: true }).recovered, true);
+  assert.equal(codeOf(put(0, 'v')), 'applied');
+  assert.equal(admin(0, 'strong.status').noAcceptorsYet, undefined);
 });
 
 stories('a proposer that is stopped while it backs off leaves no timer', () => {
@@ -412,6 +442,33 @@ stories('when the home site is lost, a recovery takes the published states', () 
   world.clock.advance(3000);
   assert.equal(admin(3, 'strong.recover', { confirmed: true }).recovered, true);
   assert.deepEqual(get(5).texts, ['from afar']);
+});
+
+stories('a leaving home site whose last acceptor has restarted can still be recovered from', () => {
+  const { world, owners, put, get, admin, restart } = strong({
+    nodes: 2,
+    n: 1,
+    sites: ['eu', 'us'],
+  });
+  const [[leaver], heir] = [owners, world.hosts[1]];
+  put(0, 'kept');
+  // The heir is named as the next acceptor, and loses its disk before it has copied anything.
+  let isNamed = false;
+  world.observe(({ type, text }) => {
+    if (type !== 'said' || isNamed || !text.startsWith('n1 debug strong.epochs')) return;
+    isNamed = true;
+    world.cutOff([heir]);
+  });
+  heir.node.changeMembership({ type: 'leave-site', site: 'eu' });
+  until(world, 'the next epoch', () => isNamed);
+  world.clock.advance(1000);
+  restart(heir, (disk) => disk.wipe());
+  restart(leaver, () => undefined);
+  world.network.heal();
+  world.clock.advance(10_000);
+  assert.equal(admin(1, 'strong.recover', { confirmed: true }).recovered, true);
+  until(world, 'the leaving', () => leaver.node.state === 'left');
+  assert.deepEqual(get(1).texts, ['kept']);
 });
 
 stories('a prefix becomes strong only if it is empty and all members answer', () => {

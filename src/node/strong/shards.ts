@@ -49,10 +49,15 @@ export class Shards {
     ));
   }
 
-  /** The shards that have had an epoch, by the history, and of which this node knows none. */
+  /**
+   * The shards without a known epoch that get no first one by themselves: they have had one, or a
+   * removed node that may return could know of one.
+   */
   get unknown(): readonly ShardId[] {
     const { ring, rows, strongKeys } = this.#dependencies;
-    return [...strongKeys.prefixes.founded]
+    const { declared, founded } = strongKeys.prefixes;
+    const mayReturn = ring.inForce.removed.some(({ how }) => how === 'may-return');
+    return [...(mayReturn ? new Set(declared.map(({ home }) => home)) : founded)]
       .flatMap((home) => ring.inForce.table.map((_, at) => shardId(partitionId(at), home)))
       .filter((shard) => !rows.epochs.has(shard));
   }
