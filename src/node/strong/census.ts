@@ -54,8 +54,8 @@ export const takeCensus = (
 };
 
 /**
- * No node that has answered knows an epoch of the shard, but any other may. The owners stand in for
- * its acceptors, and the time in seconds for its number, which was surely lower.
+ * No node that has answered knows an epoch of the shard, but a silent one may. A recovery goes on
+ * from a placeholder: it names the owners, and its number, the time in seconds, is above the lost one.
  */
 const censusWithoutEpoch = (
   { clocks, map: { ring }, shards }: Dependencies,
