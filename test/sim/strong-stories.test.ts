@@ -393,6 +393,7 @@ stories('if a founder is lost before the first epochs, an operator can go on wit
   world.hosts[0].node.changeMembership({ type: 'remove', node: 'n3' });
   world.clock.advance(5000);
   assert.match(admin(0, 'strong.status').noAcceptorsYet, /n3 was removed and may still return/);
+  assert.deepEqual(admin(1, 'strong.recover').shards[0].lost, ['n3']);
   assert.equal(admin(1, 'strong.recover', { confirmed: true }).recovered, true);
   assert.equal(codeOf(put(0, 'v')), 'applied');
   assert.equal(admin(0, 'strong.status').noAcceptorsYet, undefined);

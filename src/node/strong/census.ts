@@ -1,7 +1,7 @@
 /** Finds out for an operator which shards have lost their majority, and to what (RULES S8). */
 import type { NodeId } from '../../core/base/ids.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
-import { firstEpoch } from '../../core/strong/epochs.ts';
+import { firstEpoch, homeOfShard } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
 import type { ShardEpoch } from '../../wire/strong-forms.ts';
 import type { CallAnswer } from '../../wire/strong-messages.ts';
@@ -13,7 +13,7 @@ import type { Shards } from './shards.ts';
 
 type Dependencies = {
   readonly self: NodeId;
-  readonly map: Pick<ClusterMap, 'ring'>;
+  readonly map: Pick<ClusterMap, 'ring' | 'mayReturn'>;
   readonly calls: Calls;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly strongKeys: StrongKeys;
@@ -58,18 +58,23 @@ export const takeCensus = (
  * from a placeholder: it names the owners, and its number, the time in seconds, is above the lost one.
  */
 const censusWithoutEpoch = (
-  { clocks, map: { ring }, shards }: Dependencies,
+  { clocks, map, shards, strongKeys }: Dependencies,
   shard: ShardId,
   surveys: Surveys,
 ): ShardCensus => {
+  const { ring } = map;
   const owners = shards.ownersOf(shard);
   const number = Math.floor(clocks.nowMs() / 1000);
   const epoch = { ...firstEpoch(withTheirDisks(owners, surveys)), number };
   const down = [...new Set([...ring.nodes(), ...ring.leavers()])].filter(
     (node) => !surveys.has(node) && !ring.isRemoved(node),
   );
-  const lost = owners.filter((node) => !down.includes(node));
-  return { shard, epoch, lost, down, left: [], hasMajority: false };
+  const others = owners.filter((node) => !down.includes(node));
+  // Without a founding, the owners have lost nothing: they wait for the removed nodes.
+  const fates = strongKeys.prefixes.founded.has(homeOfShard(shard))
+    ? { lost: others, left: [] }
+    : { lost: map.mayReturn(), left: others.filter((node) => surveys.has(node)) };
+  return { shard, epoch, ...fates, down, hasMajority: false };
 };
 
 /** Of the acceptors or, if those cannot copy their rows, of their sources. */

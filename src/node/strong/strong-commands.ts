@@ -14,6 +14,7 @@ import { decodeRegister } from '../../wire/strong-forms.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
 import type { AdminCommand, AdminCommands } from '../capability/admin-commands.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { StrongPrefixReport } from '../telemetry/status.ts';
 import { takeCensus, withTheirDisks } from './census.ts';
@@ -24,6 +25,7 @@ import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
 
 export type CommandsDependencies = DeclarationsDependencies & {
+  readonly map: Pick<ClusterMap, 'mayReturn'>;
   readonly features: Pick<ClusterFeatures, 'whenEnabled'>;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly rows: StrongStore;

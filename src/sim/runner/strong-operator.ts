@@ -80,8 +80,9 @@ export class StrongOperator {
         for (const each of partitions)
           this.recoveredMs.set(each, this.recoveredMs.get(each) ?? nowMs);
         const losses = history.losses.filter(({ of }) => of === 'disk').length + world.damagedRows;
-        // With three acceptors or more, it takes two losses.
-        const tolerated = scenario.n === 3 && scenario.founders >= 3 && !scenario.layout ? 1 : 0;
+        // With three acceptors or more, it takes two losses. The first epochs need all members (S2).
+        const hasThree = scenario.n === 3 && scenario.founders >= 3 && !scenario.layout;
+        const tolerated = hasThree && this.isStrong ? 1 : 0;
         judge.check(() =>
           demand(losses > tolerated, 'strong keys return', '', () => `after ${losses} losses`),
         );
