@@ -155,8 +155,10 @@ const startOf = (pid: number): string | undefined => {
   const stat = readOr(`/proc/${pid}/stat`);
   if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  // A zombie holds nothing any more, though its pid still answers.
-  return fields[0] === 'Z' || fields[0] === 'X' ? 'ended' : fields[19];
+  // A zombie holds nothing any more, though its pid still answers. But the state is that of the main
+  // thread: files and sockets stay open until the other threads have ended too.
+  const [state, threads] = [fields[0], Number(fields[17])];
+  return (state === 'Z' || state === 'X') && threads <= 1 ? 'ended' : fields[19];
 };
 
 const readOr = (path: string): string | undefined => {

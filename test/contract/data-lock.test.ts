@@ -15,7 +15,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { DataDirectoryError, lockDataDirectory } from '../../src/adapters/data-lock.ts';
+import {
+  DataDirectoryError,
+  holderOfDataDirectory,
+  lockDataDirectory,
+} from '../../src/adapters/data-lock.ts';
 import type { DataDirectoryProblem } from '../../src/adapters/data-lock.ts';
 import { suite } from '../suite.ts';
 
@@ -129,6 +133,24 @@ inFolder(
     }
   },
 );
+
+inFolder('a killed process counts as the holder until its lock is free', async (dir) => {
+  for (let round = 0; round < 20; round++) {
+    const child = contender(dir);
+    try {
+      await message(child);
+      assert.deepEqual(await verdict(child), { type: 'has it' });
+      child.kill('SIGKILL');
+      // Only Linux tells a zombie from a living process. The loop keeps the child from being reaped.
+      if (process.platform !== 'linux') await ended(child);
+      const deadline = Date.now() + 10_000;
+      while (holderOfDataDirectory(dir) !== undefined) assert.ok(Date.now() < deadline);
+      lockDataDirectory(dir)();
+    } finally {
+      await ended(child);
+    }
+  }
+});
 
 inFolder('of many that rush for what a dead process left, one gets it', async (dir) => {
   mkdirSync(dir);
