@@ -294,16 +294,27 @@ data('a strong key shows its version, and refuses an edit that was overtaken', a
 data('a strong put leads to its round, with both phases and their ballot', async () => {
   await page.goto(`${nodes.closed.inspectorUrl}#requests`);
   const traceparent = `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`;
-  const row = panel('requests').locator('tr', { hasText: 'strong put' }).first();
-  // The page may not be connected to all nodes yet.
-  for (let each = 0; (await button('open round 1', panel('story')).count()) === 0; each++) {
-    assert.ok(each < 100, 'a recorded round');
+  const phases = /prepare · ballot \d+.*promised.*accept · ballot \d+.*accepted/s;
+  const openRoundOf = async (key) => {
+    const timeout = 3000;
+    await panel('requests')
+      .locator('tr', { hasText: `strong put${key}` })
+      .click({ timeout });
+    await button('open round 1', panel('story').filter({ hasText: key })).click({ timeout });
+    await panel('story').filter({ hasText: phases }).waitFor({ timeout });
+  };
+  // The page may not be connected to all nodes yet. Each try has a new key, since a second put of
+  // one key needs no prepare.
+  for (let each = 0; ; each++) {
     await page.mouse.move(0, 0);
     await db.put(`strong:${each}`, 'its secret', { traceparent });
-    await row.click({ timeout: 500 }).catch(() => undefined);
+    try {
+      await openRoundOf(`strong:${each}`);
+      break;
+    } catch (error) {
+      if (each === 9) throw error;
+    }
   }
-  await button('open round 1', panel('story')).click();
-  await says('story', /prepare · ballot \d+.*promised.*accept · ballot \d+.*accepted/s);
   await says('story', 'votes 2 of majority = 2');
   assert.ok(!frames.join().includes('its secret'));
 });
