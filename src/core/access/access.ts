@@ -30,16 +30,22 @@ export type TokenEntry = {
   readonly expiresAtMs: number | undefined;
 };
 
-/** What a request needs: `anyone` with a valid token, a role on a key, or a role on every key. */
+/**
+ * What a request needs: `anyone` with a valid token, a role on a key, a role on every key, or a
+ * role on some prefix, whichever that is.
+ */
 export type Need =
-  { readonly type: 'anyone' } | { readonly type: 'role'; readonly role: Role; readonly key?: Key };
+  | { readonly type: 'anyone' }
+  | { readonly type: 'role'; readonly role: Role; readonly key?: Key }
+  | { readonly type: 'some-prefix'; readonly role: Role };
 
 export const allows = (grants: readonly Grant[], need: Need): boolean =>
   need.type === 'anyone' ||
   grants.some(
     ({ role, prefix }) =>
       role === 'admin' ||
-      (ROLES.indexOf(role) >= ROLES.indexOf(need.role) && (need.key ?? '').startsWith(prefix)),
+      (ROLES.indexOf(role) >= ROLES.indexOf(need.role) &&
+        (need.type === 'some-prefix' || (need.key ?? '').startsWith(prefix))),
   );
 
 /** `role` or `role:prefix`. Throws RangeError. */

@@ -109,7 +109,7 @@ const denialBy = (
 ): CoterieError | undefined => {
   const need = needs.find((each) => !allows(grants, each));
   if (need === undefined) return undefined;
-  const wanted = need.type === 'role' ? need.role : 'access';
+  const wanted = need.type === 'anyone' ? 'access' : need.role;
   return new CoterieError('FORBIDDEN', `the token ${name} does not grant ${wanted} here`);
 };
 

@@ -15,7 +15,10 @@ import type { ScriptCache } from './script-cache.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Without `needs`, any client that was admitted may run it. */
-export type Plan =
+export type Plan = {
+  /** Called once the token has allowed the plan, also if a transaction only queues it. */
+  readonly allowed?: () => void;
+} & (
   | {
       /** Operations on keys. Their commands tell which grants they need. */
       readonly type: 'keys';
@@ -38,7 +41,8 @@ export type Plan =
       readonly type: 'barrier';
       readonly run: () => Result | Promise<Result>;
       readonly needs?: readonly Need[];
-    };
+    }
+);
 
 export type PortCommand = {
   /** How many arguments follow the name. */

@@ -6,6 +6,7 @@ import { flagOf, optionOf, wrongArity } from '../../core/datatypes/commands/spec
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
 import { onOneKey } from './key-commands.ts';
 import { checkFlushOptions } from './keyspace-commands.ts';
@@ -15,6 +16,11 @@ import type { Plan, PortCommand, PortCommands, RedisConnection, RedisServer } fr
 const failing = (text: string): Plan => local(() => errorOf(text));
 
 const WRITE_ALL: readonly Need[] = [{ type: 'role', role: 'write' }];
+const WRITE_SOME: readonly Need[] = [{ type: 'some-prefix', role: 'write' }];
+
+/** Remembers a source and returns its digest, or returns why it does not compile. */
+const load = (source: Uint8Array, { engine, scripts }: RedisServer): Result =>
+  engine?.check(source) ?? bytesOfString(scripts.add(source));
 
 const withoutKey = (source: Uint8Array, argv: Args, { engine, node }: RedisServer): Plan =>
   engine === undefined
@@ -46,11 +52,11 @@ const evaluate = (
 };
 
 const script = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
-  const { scripts, engine } = server;
+  const { scripts } = server;
   switch (optionOf(subcommand!)) {
     case 'load':
       if (args.length !== 1) throw new CommandError(wrongArity('script|load'));
-      return local(() => engine?.check(args[0]!) ?? bytesOfString(scripts.add(args[0]!)));
+      return { type: 'local', needs: WRITE_SOME, run: () => load(args[0]!, server) };
     case 'exists':
       if (args.length === 0) throw new CommandError(wrongArity('script|exists'));
       return local(() =>
@@ -80,11 +86,12 @@ const EVALUATING: Omit<PortCommand, 'plan'> = {
 export const SCRIPT_COMMANDS: PortCommands = {
   eval: {
     ...EVALUATING,
-    plan: (args, { server }) => {
-      // Clients send the source once, and its digest from then on.
-      server.scripts.add(args[0]!);
-      return evaluate('eval', args[0], args, server);
-    },
+    plan: (args, { server }) => ({
+      needs: WRITE_SOME,
+      ...evaluate('eval', args[0], args, server),
+      // Clients send the source once, and its digest from then on, even within one transaction.
+      allowed: () => void load(args[0]!, server),
+    }),
   },
   evalsha: {
     ...EVALUATING,

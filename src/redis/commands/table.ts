@@ -38,9 +38,11 @@ export const planOf = (
     const plan = checkedCommand(name, words, connection).plan(words.slice(1), connection);
     const denial = denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
+    plan.allowed?.();
     if (connection.transaction === undefined || NEVER_QUEUED.has(name)) return plan;
     connection.transaction.add(name, plan, words);
-    return QUEUED;
+    // EXEC counts only its keys against the token's rate, so a plan with other needs counts here.
+    return plan.needs === undefined ? QUEUED : { ...QUEUED, needs: plan.needs };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     return (name === 'exec' && words.length > 1 ? badExec : rejection)(error.message, connection);
