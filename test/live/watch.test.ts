@@ -200,4 +200,37 @@ watch('goes on at another node, with a reset, when its own is killed', async () 
   }
 });
 
+watch('moves away from a node that is cut off, or else says that it is degraded', async () => {
+  const cluster = await LiveCluster.start(3, ['--allow-faults', '--admin', '127.0.0.1:0']);
+  const signal = AbortSignal.timeout(30_000);
+  const reach = async (items, met) => {
+    for (let item = await next(items); item !== undefined; item = await next(items)) {
+      if (met(item)) return;
+    }
+    assert.fail(`waited in vain for ${met}`);
+  };
+  try {
+    await using db = connect(cluster.urls[0]);
+    await using strict = connect(cluster.urls[0]);
+    await using pinned = connect(cluster.urls[0], { addresses: 'given' });
+    await using writer = connect(cluster.urls[1], { addresses: 'given', timeoutMs: 20_000 });
+    const setLinks = async (type) => {
+      for (const peer of ['n2', 'n3']) await pinned.admin('fault.apply', { fault: { type, peer } });
+    };
+    const moving = [db.watch('k', { signal }), strict.watch('k', { signal, degraded: false })];
+    const emptyGroup = pinned.watchGroup('g', { signal });
+    await Promise.all([...moving, emptyGroup].map(next));
+    await setLinks('cut');
+    await writer.put('k', 'one');
+    await Promise.all([
+      ...moving.map((states) => reach(states, (state) => state.text() === 'one')),
+      reach(emptyGroup, ({ caughtUp, degraded }) => caughtUp && degraded),
+    ]);
+    await setLinks('heal');
+    await reach(emptyGroup, ({ caughtUp, degraded }) => caughtUp && !degraded);
+  } finally {
+    await cluster.end();
+  }
+});
+
 watch.run();

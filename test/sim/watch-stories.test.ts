@@ -118,19 +118,33 @@ stories('hears from another owner of a write that does not reach its anchor', ()
   assert.deepEqual(watcher.seen, ['-', 'one']);
 });
 
-stories('both sides of a cut go on, say so if degraded, and agree after it', () => {
+stories('ends when its node is cut off, goes on degraded, and ends again after the cut', () => {
   const { world, write, watchRoom, cut, pass } = setUp();
-  const [left, right] = [watchRoom(0), watchRoom(2)];
+  const [left, before] = [watchRoom(0), watchRoom(2)];
   cut(0, 2);
   cut(1, 2);
   pass(3000);
+  assert.deepEqual(before.seen, ['caught up', 'WATCH_LOST']);
+  const right = watchRoom(2);
   write(0, ['a'], 'milk');
   write(2, ['b'], 'eggs', { w: 1 });
   assert.deepEqual([left.last.degraded, right.last.degraded], [false, true]);
   world.network.heal();
   pass(15_000);
   assert.deepEqual(left.seen, ['caught up', 'a=milk', 'b=eggs']);
-  assert.deepEqual(right.seen, ['caught up', 'b=eggs', 'a=milk']);
+  assert.deepEqual(right.seen, ['caught up', 'b=eggs', 'WATCH_LOST']);
+  const after = watchRoom(2);
+  assert.deepEqual([after.seen, after.last.degraded], [['a=milk', 'b=eggs', 'caught up'], false]);
+});
+
+stories('says that its node is cut off even if R is 1', () => {
+  const { watch, cut, pass } = setUp({ config: { defaultR: 1 } });
+  const before = watch(2, 'k');
+  cut(0, 2);
+  cut(1, 2);
+  pass(3000);
+  assert.deepEqual(before.seen, ['-', 'WATCH_LOST']);
+  assert.equal(watch(2, 'k').last.degraded, true);
 });
 
 stories('sees the writes of another site, also those from while it was cut off', () => {

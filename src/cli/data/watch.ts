@@ -20,8 +20,8 @@ type WatchFlags = ConnectionFlags &
     readonly degraded?: boolean;
   };
 
-/** One line of output in both forms, and the state that it shows, if any. */
-type Line = { readonly json: object; readonly text: string; readonly state?: Values };
+/** One line of output in both forms, and whether what it shows is degraded. */
+type Line = { readonly json: object; readonly text: string; readonly degraded?: boolean };
 
 const RESET = '(reset)';
 
@@ -64,12 +64,12 @@ const printLines = async (client: Client, key: string, flags: WatchFlags): Promi
     isInterrupted = true;
     note(`${event.code}: trying again`);
   });
-  for await (const { json, text, state } of linesOf(client, key, flags, options)) {
+  for await (const { json, text, degraded } of linesOf(client, key, flags, options)) {
     isInterrupted = false;
-    if (state?.degraded === true && !wasDegraded) {
+    if (degraded === true && !wasDegraded) {
       note('degraded: too few owners are in reach, so newer writes may be missing');
     }
-    wasDegraded = state?.degraded ?? wasDegraded;
+    wasDegraded = degraded ?? wasDegraded;
     if (flags.json === true) print(json);
     else process.stdout.write(`${text}\n`);
     // While the reader is slow, changes collapse at the node and do not pile up here.
@@ -85,7 +85,11 @@ async function* linesOfKey(
 ): AsyncGenerator<Line> {
   for await (const state of client.watch(keyOrRowFrom(key, flags), options)) {
     const json = { ...valuesAsJson(state), reset: state.reset || undefined };
-    yield { json, text: (state.reset ? `${RESET}\n` : '') + textOf(state), state };
+    yield {
+      json,
+      text: (state.reset ? `${RESET}\n` : '') + textOf(state),
+      degraded: state.degraded,
+    };
   }
 }
 
@@ -98,10 +102,11 @@ async function* linesOfGroup(
   const changes = client.watchGroup(keyFrom(group, flags), { ...boundsFrom(flags), ...options });
   for await (const change of changes) {
     if (change.reset) yield { json: change, text: RESET };
-    else if (change.caughtUp) yield { json: change, text: '(caught up)' };
+    else if (change.caughtUp)
+      yield { json: change, text: '(caught up)', degraded: change.degraded === true };
     else {
       const text = `${showBytes(change.sort)}\t${textOf(change)}`;
-      yield { json: rowAsJson(change), text, state: change };
+      yield { json: rowAsJson(change), text, degraded: change.degraded };
     }
   }
 }

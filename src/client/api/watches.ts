@@ -26,8 +26,8 @@ export class WatchedValues extends Values {
 /** A row, which has no values if it is gone, or one of two marks. */
 export type GroupChange<R = Row> =
   | (R & { readonly caughtUp?: undefined; readonly reset?: undefined })
-  /** All present rows have been yielded; changes follow. */
-  | { readonly caughtUp: true; readonly reset?: undefined }
+  /** All present rows have been yielded; changes follow. If `degraded`, some may be missing. */
+  | { readonly caughtUp: true; readonly degraded?: true; readonly reset?: undefined }
   /** Discard all rows. The present ones follow, and then `caughtUp` again. */
   | { readonly reset: true; readonly caughtUp?: undefined };
 
@@ -73,7 +73,9 @@ export const watchGroup = (
     (changes, reset) => [
       ...(reset ? [{ reset }] : []),
       ...changes.rows.map((row) => new Row(bytesOfString(row.sort), replyOf(row, changes))),
-      ...(changes.caughtUp ? [{ caughtUp: true } as const] : []),
+      ...(changes.caughtUp
+        ? [{ caughtUp: true, ...(changes.degraded && { degraded: true }) } as const]
+        : []),
     ],
   );
 };

@@ -41,6 +41,8 @@ export type Listener = {
   /** Follows the notes of one message, so that they share a read. */
   wake(): void;
   loseAnchor(why: string): void;
+  /** The topic has become degraded, or has recovered. */
+  reachChanged(why: string): void;
 };
 
 export type ReadRow = {
@@ -61,7 +63,11 @@ type Session = {
 };
 
 /** Each of `owners` has a session, and in it a subscription to each of `topics`. */
-type WatchedPartition = { owners: readonly NodeId[]; readonly topics: Set<Key> };
+type WatchedPartition = {
+  owners: readonly NodeId[];
+  isDegraded: boolean;
+  readonly topics: Set<Key>;
+};
 
 const TOPICS_IN_MESSAGE_MAX = 512;
 
@@ -85,7 +91,11 @@ export class Subscriptions {
   add(listener: Listener): readonly NodeId[] {
     const { topic } = listener;
     const { partition } = this.#dependencies.ring.placeOf(topic);
-    const watched = this.#partitions.get(partition) ?? { owners: [], topics: new Set() };
+    const watched = this.#partitions.get(partition) ?? {
+      owners: [],
+      isDegraded: false,
+      topics: new Set(),
+    };
     if (this.#listeners.add(topic, listener)) {
       this.#partitions.set(partition, watched);
       watched.topics.add(topic);
@@ -110,6 +120,12 @@ export class Subscriptions {
   isSubscribed(topic: Key, owner: NodeId): boolean {
     const { partition } = this.#dependencies.ring.placeOf(topic);
     return this.#partitions.get(partition)?.owners.includes(owner) === true;
+  }
+
+  /** Whether so few owners of a watched `topic` are in reach that writes may go unseen (W6). */
+  isDegraded(topic: Key): boolean {
+    const { partition } = this.#dependencies.ring.placeOf(topic);
+    return this.#partitions.get(partition)?.isDegraded === true;
   }
 
   /** Reads at an owner that is subscribed to. The returned function withdraws the read. */
@@ -180,6 +196,18 @@ export class Subscriptions {
       this.#askForAll(owner, 'unsubscribe', watched);
       this.#loseAnchor(watched, owner, `${owner} is down, or no owner any more`);
     }
+    this.#checkReach(partition, watched);
+  }
+
+  /** Ends the watches of a partition when it becomes degraded, and when it recovers (W6). */
+  #checkReach(partition: PartitionId, watched: WatchedPartition): void {
+    const { config, ring } = this.#dependencies;
+    const n = ring.ownersIn(partition).length;
+    const isDegraded = watched.owners.length < Math.min(Math.max(config.defaultR, 2), n);
+    if (isDegraded === watched.isDegraded) return;
+    watched.isDegraded = isDegraded;
+    const why = `${watched.owners.length} of ${n} owners are in reach now`;
+    for (const listener of this.#listenersIn(watched)) listener.reachChanged(why);
   }
 
   #askForAll(owner: NodeId, type: 'subscribe' | 'unsubscribe', watched: WatchedPartition): void {
@@ -259,8 +287,13 @@ export class Subscriptions {
     return { ...rest, rows };
   }
 
-  #loseAnchor({ topics }: WatchedPartition, owner: NodeId, why: string): void {
-    const listeners = [...topics].flatMap((topic) => [...this.#listeners.of(topic)]);
-    for (const listener of listeners) if (listener.anchor === owner) listener.loseAnchor(why);
+  #loseAnchor(watched: WatchedPartition, owner: NodeId, why: string): void {
+    for (const listener of this.#listenersIn(watched)) {
+      if (listener.anchor === owner) listener.loseAnchor(why);
+    }
+  }
+
+  #listenersIn({ topics }: WatchedPartition): readonly Listener[] {
+    return [...topics].flatMap((topic) => [...this.#listeners.of(topic)]);
   }
 }

@@ -21,15 +21,13 @@ import type { Watched } from './watched.ts';
 export type WatcherActor = { start(): unknown; send(event: WatcherEvent): void };
 
 /** Why a watch has ended. */
-export type Ending = 'cancelled' | 'refused' | 'anchor' | 'slow' | 'clock' | 'stopping';
+export type Ending = 'cancelled' | 'refused' | 'anchor' | 'reach' | 'slow' | 'clock' | 'stopping';
 
 /** Shared by all watchers of a node. */
 export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly subscriptions: Subscriptions;
   readonly actorOf: (input: WatcherInput, crashed: () => void) => WatcherActor;
-  /** Whether fewer than R owners of `topic` are in reach. */
-  readonly isDegraded: (topic: Key) => boolean;
   readonly sent: (rows: number) => void;
   readonly ended: (watcher: Watcher, why: Ending) => void;
 };
@@ -110,6 +108,11 @@ export class Watcher implements Listener, WatcherPorts {
     this.#send({ type: 'anchor.failed', failure: failed('WATCH_LOST', why) });
   }
 
+  reachChanged(why: string): void {
+    // A watch that is still opening tells its client with the first batch.
+    if (this.#isOpen) this.stop('reach', failed('WATCH_LOST', why));
+  }
+
   open(owner: NodeId): void {
     this.anchor = owner;
     this.#changed.clear();
@@ -175,13 +178,13 @@ export class Watcher implements Listener, WatcherPorts {
   }
 
   #deliver(rows: readonly ChangedRow[], result: ReadRows, isListing: boolean): void {
-    const { self, isDegraded, sent } = this.#dependencies;
+    const { self, subscriptions, sent } = this.#dependencies;
     const changes: ChangesReply = {
       type: 'changes',
       rows,
       node: self,
       caughtUp: isListing && this.#watched.unlisted === undefined,
-      degraded: isListing ? result.degraded : isDegraded(this.topic),
+      degraded: result.degraded || subscriptions.isDegraded(this.topic),
       watch: this.#isOpen ? undefined : this.#handle(),
     };
     this.#isOpen = true;

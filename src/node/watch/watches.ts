@@ -48,7 +48,13 @@ export class Watches {
   readonly publisher: Publisher;
   readonly subscriptions: Subscriptions;
   /** Open watches that this node has ended since its start. */
-  readonly lost: Record<LossCause, number> = { anchor: 0, slow: 0, clock: 0, stopping: 0 };
+  readonly lost: Record<LossCause, number> = {
+    anchor: 0,
+    reach: 0,
+    slow: 0,
+    clock: 0,
+    stopping: 0,
+  };
   readonly #dependencies: WatchesDependencies;
   readonly #ofWatchers: WatcherDependencies;
   readonly #watchers = new Set<Watcher>();
@@ -73,7 +79,6 @@ export class Watches {
       clocks,
       subscriptions: this.subscriptions,
       actorOf: (input, crashed) => this.#actorOf(input, crashed),
-      isDegraded: (topic) => this.#isDegraded(topic),
       sent: (rows) => (this.#sent += rows),
       ended: (watcher, why) => {
         this.#watchers.delete(watcher);
@@ -141,13 +146,6 @@ export class Watches {
     }
     const quorum = r === undefined ? {} : { r };
     return stateRefusal(state()) ?? quorumRefusal(quorum, ring.ownersOf(topic).length, false);
-  }
-
-  #isDegraded(topic: Key): boolean {
-    const { config, ring } = this.#dependencies;
-    const { partition } = ring.placeOf(topic);
-    const r = Math.min(config.defaultR, ring.ownersIn(partition).length);
-    return ring.readersIn(partition, 'owners').length < r;
   }
 
   #actorOf(input: WatcherInput, crashed: () => void): WatcherActor {
