@@ -74,7 +74,7 @@ export const watchGroup = (
       ...(reset ? [{ reset }] : []),
       ...changes.rows.map((row) => new Row(bytesOfString(row.sort), replyOf(row, changes))),
       ...(changes.caughtUp
-        ? [{ caughtUp: true, ...(changes.degraded && { degraded: true }) } as const]
+        ? [{ caughtUp: true, ...(changes.degraded && { degraded: true as const }) } as const]
         : []),
     ],
   );
