@@ -5,7 +5,7 @@
  *
  *   awaiting ──forwarded──▶ done (its reply)
  *    │   ▲ │
- *    │   └─┘ patience, a lost link or a refusal that may pass: the next coordinator
+ *    │   └─┘ patience, a lost link or a refusal that may pass: the next coordinator; late: the same
  *    └──nobody left / timeout──▶ done (refused if every one refused, else unknown)
  */
 import { assign, setup } from 'xstate';
@@ -15,6 +15,8 @@ import type { FailedReply, PutCommand, PutReply, RequestId } from '../src/wire/p
 
 export type ForwardEvent =
   | { readonly type: 'put.answered'; readonly node: NodeId; readonly reply: PutReply }
+  /** The put reached `node` after its begin-by time (RULES A17). */
+  | { readonly type: 'write.late'; readonly node: NodeId }
   /** The link to `node` is gone, so it will not answer any more. */
   | { readonly type: 'replica.lost'; readonly node: NodeId };
 
@@ -71,6 +73,8 @@ export const forwardMachine = setup({
       const before = tried - refused.length;
       if (to !== undefined) ports.forward(request, before === 0 ? put : again(put, before), to);
     },
+    forwardAgain: ({ context: { input, tried, refused }, event }) =>
+      input.ports.forward(input.request, again(input.put, tried - refused.length - 1), event.node),
     recordTried: assign(({ context: { input, tried } }) => ({
       tried: Math.min(tried + 1, input.coordinators.length),
     })),
@@ -112,6 +116,7 @@ export const forwardMachine = setup({
           { guard: 'isFinal', target: 'done', actions: 'passOn' },
           { target: 'refused', actions: 'recordRefusal' },
         ],
+        'write.late': { guard: 'isAwaited', actions: 'forwardAgain' },
         'replica.lost': { guard: 'isAwaited', target: 'refused', actions: 'recordLoss' },
       },
       after: { patience: { guard: 'someoneLeft', target: 'awaiting', reenter: true } },

@@ -2,12 +2,13 @@
  * Takes one operation on a typed key to the node that applies it (RULES T1): the first owner in
  * reach, which may be this node. There it waits in the key's queue, and shares a read and a write.
  *
- *   awaiting ──answered──▶ done (its reply)
- *    │   ▲ │
- *    │   └─┘ refused by a node that cannot write now: the next one
- *    └──link lost / timeout──▶ done (unknown)
+ *   holding ──▶ awaiting ──answered──▶ done (its reply)
+ *                │   ▲ │
+ *                │   └─┘ late: the same node again; refused by one that cannot write now: the next
+ *                └──link lost──▶ lapsing ──its begin-by time has passed──▶ done (unknown)
  *
- * Nobody would recognise a repeat, so it goes to another node only after a refusal.
+ * Nobody would recognise a repeat, so it goes to another node only after a refusal. It is held only
+ * while a node that is down could still begin an earlier operation of the key (RULES A17).
  */
 import { assign, setup } from 'xstate';
 import { marksOf } from '../src/core/base/errors.ts';
@@ -20,12 +21,17 @@ export type OperationEvent =
   | { readonly type: 'operation.answered'; readonly node: NodeId; readonly reply: OperationReply }
   /** A read or a write works for `requests` operations, this one among them; `story` is its name. */
   | { readonly type: 'batch.started'; readonly story: string; readonly requests: number }
+  /** `node` could not begin the operation by its begin-by time. */
+  | { readonly type: 'write.late'; readonly node: NodeId }
   /** The link to `node` is gone, so it will not answer any more. */
   | { readonly type: 'replica.lost'; readonly node: NodeId };
 
 export type OperationPorts = {
-  /** Answers with `operation.answered`, or not at all. `dueMs` is on the monotonic clock. */
-  submit(request: RequestId, operation: OperationCommand, to: NodeId, dueMs: number): void;
+  /**
+   * Answers with `operation.answered`, `write.late`, or not at all. Another node begins the
+   * operation within `windowMs` and before the timeout, or never.
+   */
+  submit(input: OperationInput, to: NodeId, windowMs: number): void;
   reply(request: RequestId, reply: OperationReply): void;
 };
 
@@ -35,12 +41,23 @@ export type OperationInput = {
   readonly operation: OperationCommand;
   /** The nodes that may apply it, in order; at least one. */
   readonly nodes: readonly NodeId[];
+  /** The timeout, on the monotonic clock. */
   readonly dueMs: number;
+  /** From this time on, this node neither applies the operation nor sends it on. */
+  readonly beginByMs: number;
+  readonly holdMs: number;
   readonly ports: OperationPorts;
 };
 
 /** `at` is the index of the node that is asked. */
-type OperationContext = { readonly input: OperationInput; readonly at: number };
+type OperationContext = {
+  readonly input: OperationInput;
+  readonly at: number;
+  readonly windowMs: number;
+};
+
+/** How long another node has to begin an operation. It doubles each time that it was too short. */
+const FIRST_WINDOW_MS = 1000;
 
 /** Not overload: were a busy owner passed over, two nodes would order the key's operations. */
 const PASSED_OVER: ReadonlySet<ErrorCode> = new Set([
@@ -60,7 +77,7 @@ const isAsked = ({ input, at }: OperationContext, event: OperationEvent): boolea
 const unknown = (code: ErrorCode, { input, at }: OperationContext): FailedReply => ({
   type: 'failed',
   code,
-  message: `${input.nodes[at]} took the operation and did not answer: it may still be applied`,
+  message: `${input.nodes[at]} took the operation and did not answer: it may have been applied`,
   details: { outcome: 'unknown' },
 });
 
@@ -70,8 +87,13 @@ export const operationMachine = setup({
     input: {} as OperationInput,
     events: {} as OperationEvent,
   },
-  delays: { timeout: ({ context }) => context.input.operation.timeoutMs },
+  delays: {
+    timeout: ({ context }) => context.input.operation.timeoutMs,
+    hold: ({ context }) => context.input.holdMs,
+    window: ({ context }) => context.windowMs,
+  },
   guards: {
+    isFree: ({ context }) => context.input.holdMs <= 0,
     isAsked: ({ context, event }) => isAsked(context, event),
     nextMayApply: ({ context, event }) =>
       event.type === 'operation.answered' &&
@@ -80,8 +102,11 @@ export const operationMachine = setup({
       context.at + 1 < context.input.nodes.length,
   },
   actions: {
-    submit: ({ context: { input, at } }) =>
-      input.ports.submit(input.request, input.operation, input.nodes[at]!, input.dueMs),
+    submit: ({ context: { input, at, windowMs } }) =>
+      input.ports.submit(input, input.nodes[at]!, windowMs),
+    widenWindow: assign(({ context: { input, windowMs } }) => ({
+      windowMs: Math.min(2 * windowMs, input.operation.timeoutMs),
+    })),
     recordRefusal: assign(({ context }) => ({ at: context.at + 1 })),
     passOn: ({ context: { input }, event }) => {
       if (event.type === 'operation.answered') input.ports.reply(input.request, event.reply);
@@ -91,10 +116,12 @@ export const operationMachine = setup({
   },
 }).createMachine({
   id: 'operation',
-  context: ({ input }) => ({ input, at: 0 }),
-  initial: 'awaiting',
+  context: ({ input }) => ({ input, at: 0, windowMs: FIRST_WINDOW_MS }),
+  initial: 'starting',
   after: { timeout: { target: '.done', actions: { type: 'replyUnknown', params: 'TIMEOUT' } } },
   states: {
+    starting: { always: [{ guard: 'isFree', target: 'awaiting' }, { target: 'holding' }] },
+    holding: { after: { hold: 'awaiting' } },
     awaiting: {
       entry: 'submit',
       on: {
@@ -103,11 +130,18 @@ export const operationMachine = setup({
           { guard: 'isAsked', target: 'done', actions: 'passOn' },
         ],
         'batch.started': { target: 'awaiting' },
-        'replica.lost': {
+        'write.late': {
           guard: 'isAsked',
-          target: 'done',
-          actions: { type: 'replyUnknown', params: 'CONNECTION_LOST' },
+          target: 'awaiting',
+          reenter: true,
+          actions: 'widenWindow',
         },
+        'replica.lost': { guard: 'isAsked', target: 'lapsing' },
+      },
+    },
+    lapsing: {
+      after: {
+        window: { target: 'done', actions: { type: 'replyUnknown', params: 'CONNECTION_LOST' } },
       },
     },
     done: { type: 'final' },

@@ -27,6 +27,8 @@ export type StrongRequestEvent =
   | { readonly type: 'strong.answered'; readonly submission: number; readonly reply: StrongReply }
   /** A round works for `requests` requests, this one among them; `story` is its name. */
   | { readonly type: 'batch.started'; readonly story: string; readonly requests: number }
+  /** The write reached `node` after its begin-by time (RULES A17). */
+  | { readonly type: 'write.late'; readonly node: NodeId }
   | { readonly type: 'replica.lost'; readonly node: NodeId };
 
 export type StrongRequestPorts = {
@@ -53,6 +55,8 @@ export type StrongRequestInput = {
   readonly passed: readonly NodeId[];
   /** On the monotonic clock. */
   readonly dueMs: number;
+  /** From this time on a write is not proposed any more (RULES A17). A read has none. */
+  readonly beginByMs: number | undefined;
   readonly timeoutMs: number;
   readonly readTimeoutMs: number;
   readonly patienceMs: number;
@@ -195,6 +199,7 @@ export const strongRequestMachine = setup({
       after: { patience: { guard: 'waitsForAnother', target: 'choosing', actions: 'passOver' } },
       on: {
         'batch.started': { target: 'awaiting' },
+        'write.late': { guard: 'isProposer', actions: 'submit' },
         'replica.lost': { guard: 'isProposer', target: 'choosing', actions: 'passOver' },
       },
     },

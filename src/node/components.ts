@@ -15,6 +15,7 @@ import type { PeerMessage } from '../wire/peer-messages.ts';
 import { AdmissionDesk } from './background/admission-desk.ts';
 import type { MessageHandler, NodeBasics } from './capability/capability.ts';
 import type { ClientPort } from './client-api/client-port.ts';
+import { Stalls } from './client-api/stalls.ts';
 import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
 import { Nursery } from './coordinator/nursery.ts';
 import { ReadRepairs } from './coordinator/read-repairs.ts';
@@ -28,6 +29,7 @@ import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
 import type { NodeParts } from './node-parts.ts';
 import { Operations } from './operations/operations.ts';
+import { Deadlines } from './peers/deadlines.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
@@ -80,6 +82,8 @@ export type Components = NodeBasics &
     readonly announced: AnnouncedFeatures;
     readonly peers: Peers;
     readonly clocks: PeerClocks;
+    readonly deadlines: Deadlines;
+    readonly stalls: Stalls;
     readonly witness: Witness;
     readonly store: RecordStore;
     readonly completeness: Completeness;
@@ -157,6 +161,7 @@ export const composeComponents = (
     failed: hooks.failed,
   });
   const clocks = new PeerClocks(clock, () => ring.nodes().length < 2);
+  const deadlines = new Deadlines(clock);
   const nursery = new Nursery({
     clock,
     trace,
@@ -228,6 +233,7 @@ export const composeComponents = (
     rounds,
     clock,
     clocks,
+    deadlines,
     digest,
     trace,
     ring,
@@ -261,6 +267,7 @@ export const composeComponents = (
       return features.refusalOf(hello.node);
     },
     met: (node) => {
+      deadlines.forget(node);
       witness.met(node);
       completeness.met(node);
     },
@@ -286,6 +293,7 @@ export const composeComponents = (
     config,
     clock,
     clocks,
+    deadlines,
     trace,
     ring,
     store,
@@ -344,6 +352,7 @@ export const composeComponents = (
     meters,
     incidents,
     map,
+    stalls: new Stalls(shared),
     movePause,
     rebuild,
     pulls: new Pulls(() => tell('streams', { type: 'streams.wanted' })),

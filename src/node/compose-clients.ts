@@ -51,7 +51,15 @@ export const composeClients = (parts: NodeParts, components: Components): Client
     },
   });
   const turnedAway = meters.turnedAway.bind(meters);
-  const port = new ClientPort({ clock, config, handler, trace, admit, turnedAway });
+  const { stalls } = components;
+  const port = new ClientPort({
+    clock,
+    config,
+    handler: { ...handler, stalls },
+    trace,
+    admit,
+    turnedAway,
+  });
   const isStrong = (key: Key): boolean => components.strongKeys.shardOf(key) !== undefined;
-  return { handler: { ...handler, isStrong }, port };
+  return { handler: { ...handler, isStrong, stalls }, port };
 };

@@ -7,7 +7,15 @@ import { featureAwaitedBy } from './membership/message-features.ts';
 
 type Dependencies = Pick<
   Components,
-  'map' | 'rounds' | 'admission' | 'replica' | 'coordinators' | 'takesPart' | 'features' | 'config'
+  | 'map'
+  | 'rounds'
+  | 'admission'
+  | 'replica'
+  | 'coordinators'
+  | 'takesPart'
+  | 'features'
+  | 'config'
+  | 'deadlines'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -23,7 +31,17 @@ const ALWAYS_ACCEPTED: ReadonlySet<PeerMessage['type']> = new Set([
 ]);
 
 export const dispatcher = (
-  { map, rounds, admission, replica, coordinators, takesPart, features, config }: Dependencies,
+  {
+    map,
+    rounds,
+    admission,
+    replica,
+    coordinators,
+    takesPart,
+    features,
+    config,
+    deadlines,
+  }: Dependencies,
   capabilities: CapabilitySet,
 ): MessageHandler =>
   function dispatch(from, message, reply) {
@@ -52,6 +70,9 @@ export const dispatcher = (
       case 'refused':
         return coordinators.replicaReplied(from, message);
       default:
+        if ('beginByMs' in message && deadlines.hasPassed(message.beginByMs)) {
+          return reply({ type: 'late', request: message.request, clockMs: deadlines.nowMs() });
+        }
         for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
     }
   };

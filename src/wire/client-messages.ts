@@ -356,12 +356,22 @@ export type ClientHandler = {
   welcome(): Omit<WelcomeReply, 'type' | 'version'>;
   /** For clients in this process, which get no WELCOME. */
   isStrong?(key: Key): boolean;
+  /** For ports that read requests from sockets. */
+  readonly stalls?: StallCheck;
   /**
    * Replies once, perhaps within this call; to a request for many with a part for each, then
    * `done`. Nothing stops a request that has begun: who no longer wants the reply ignores it, and
    * cancels the watch that it may bring.
    */
   handle(request: HandledRequest, reply: (reply: HandledReply) => void): void;
+};
+
+/** Tells whether a write may have waited through a stall of the node (RULES A17). */
+export type StallCheck = {
+  /** Stands for the moment at which input is read. It changes when a stall begins and ends. */
+  mark(): number;
+  /** `mark` is that of the request's input; by default it has been read just now. */
+  refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined;
 };
 
 export type RequestLimits = {

@@ -33,6 +33,8 @@ export type OperationCommand = Operation & {
 export type ForwardedOperation = OperationCommand & {
   /** From a complete owner: its record without the values, or no bytes if it has none. */
   readonly header?: Uint8Array | undefined;
+  /** By the receiver's clock (RULES A17). An older node sends none. */
+  readonly beginByMs?: number | undefined;
 };
 
 export type OperatedReply = {
@@ -112,6 +114,7 @@ export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMes
     scope: optional(oneOf('site', 'all')),
     cause: optional(text),
     header: optional(bytes),
+    beginByMs: optional(finite),
   },
   operated: {
     request: uint,

@@ -79,7 +79,7 @@ const detail: Form<ErrorDetails[string]> = {
   },
 };
 
-const put = object<Omit<PutCommand, 'scope'>>({
+const put = object<Omit<PutCommand, 'scope' | 'beginByMs'>>({
   key,
   value,
   contexts: list(bytes),
@@ -144,14 +144,25 @@ const message = variants<PeerMessage>({
     strongProposals: optional(uint),
   },
   ping: { sentAtMs: optional(finite), askedAtMs: optional(finite) },
-  pong: { sentAtMs: optional(finite), wallMs: optional(finite), askedAtMs: optional(finite) },
+  pong: {
+    sentAtMs: optional(finite),
+    wallMs: optional(finite),
+    askedAtMs: optional(finite),
+    clockMs: optional(finite),
+  },
   write: { form: write },
   sync: { request: uint, key, cause, putId: optional(putId) },
   read: { form: read },
   written: { form: written },
   answer: { form: answer },
   refused: { request: uint, code: errorCode },
-  forward: { request: uint, put, cause, scope: optional(oneOf('site', 'all')) },
+  forward: {
+    request: uint,
+    put,
+    cause,
+    scope: optional(oneOf('site', 'all')),
+    beginByMs: optional(finite),
+  },
   forwarded: { request: uint, reply: putReply },
   'gossip.digest': { digest: text },
   'gossip.known': { known: mapOf(uint), announcements: list(announcement), answer: flag },
@@ -272,6 +283,7 @@ const message = variants<PeerMessage>({
   },
   ...operationShapes(failed),
   ...strongShapes(failed),
+  late: { request: uint, clockMs: finite },
 });
 
 /**

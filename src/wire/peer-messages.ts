@@ -129,6 +129,8 @@ export type PutCommand = {
   /** Absent: `site`. */
   readonly scope?: Scope | undefined;
   readonly timeoutMs: number;
+  /** From this time on, by the coordinator's clock, the put gets no dot (A17). */
+  readonly beginByMs?: number | undefined;
 };
 
 export type PutReply =
@@ -155,8 +157,12 @@ export type Forwarding =
       readonly put: PutCommand;
       /** The put's, which its own form has no room for. */
       readonly scope?: Scope | undefined;
+      readonly beginByMs?: number | undefined;
     })
   | { readonly type: 'forwarded'; readonly request: RequestId; readonly reply: PutReply };
+
+/** A forwarded write has missed its begin-by time, and may be sent again (RULES A17). */
+export type Late = { readonly type: 'late'; readonly request: RequestId; readonly clockMs: number };
 
 /** Hinted handoff: delivers a batch of records to the owner they were meant for. */
 export type Handoff =
@@ -460,6 +466,8 @@ export type Heartbeat =
       readonly wallMs?: number;
       /** That of its ping, by the asker's monotonic clock. An older node does not return it. */
       readonly askedAtMs?: number;
+      /** The clock by which the sender judges begin-by times (RULES A17). */
+      readonly clockMs?: number;
     };
 
 /** An offer to close a link that the sender does not need; `agreed`: its last message on the link. */
@@ -491,6 +499,7 @@ export type PeerMessage =
   | ReplicaRequest
   | ReplicaReply
   | Forwarding
+  | Late
   | GossipMessage
   | Handoff
   | TreeQuestion

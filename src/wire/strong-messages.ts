@@ -157,6 +157,8 @@ export type StrongMessage =
       /** It must not be passed on again. */
       readonly isRelayed: boolean;
       readonly timeoutMs: number;
+      /** Of a write, by the receiver's clock (RULES A17). */
+      readonly beginByMs?: number | undefined;
       /** The recorded request that it belongs to. */
       readonly cause?: string;
     })
@@ -266,6 +268,7 @@ export const strongShapes = (failed: Shape<FailedReply>): Shapes<StrongMessage> 
     isRelayed: flag,
     timeoutMs: finite,
     cause: optional(text),
+    beginByMs: optional(finite),
   },
   'strong.reply': {
     request: uint,

@@ -1,44 +1,10 @@
 import * as assert from 'node:assert/strict';
-import { keyOfText } from '../../src/core/base/ids.ts';
 import { stateOf } from '../../src/core/datatypes/record-state.ts';
 import { suite } from '../suite.ts';
-import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
+import { REAPING, codeOf, until } from './cluster.ts';
+import { KEY, lastOf, requestOf, typed } from './typed-cluster.ts';
 
 const stories = suite('operations');
-
-const KEY = keyOfText('k');
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
-
-const requestOf = (line, more = {}) => ({
-  type: 'operate',
-  key: KEY,
-  commands: line.split('; ').map((command) => {
-    const [name, ...args] = command.split(' ');
-    return { name, args: args.map((arg) => encoder.encode(arg)) };
-  }),
-  stopsAtError: false,
-  timeoutMs: 3000,
-  ...more,
-});
-
-const plain = (result) => {
-  if (result instanceof Uint8Array) return decoder.decode(result);
-  if (typeof result === 'bigint') return Number(result);
-  return result === null ? null : (result.text ?? result.items.map(plain).toSorted());
-};
-
-const lastOf = (reply) => (reply.type === 'failed' ? reply.code : plain(reply.results.at(-1)));
-
-const typed = (options = {}) => {
-  const made = clusterOf({ seed: 1, nodes: 3, ...options });
-  const { world } = made;
-  if (options.holdsFeatures !== true) world.clock.advance(5000);
-  const run = (at, line, more = {}, waitMs = 500) =>
-    lastOf(made.ask(at, requestOf(line, more), waitMs));
-  const [owner] = world.hosts[0].node.ringView.ownersOf(KEY);
-  const first = world.hosts.findIndex(({ id }) => id === owner);
-  return { ...made, run, first, second: (first + 1) % 3 };
-};
 
 /** Runs `write` while node 0 is alone, and lets the replicas converge. */
 const duringCut = ({ world }, write) => {

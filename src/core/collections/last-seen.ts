@@ -7,7 +7,7 @@
 export class LastSeen<Sender> {
   readonly #least: number;
   #newer: Map<Sender, Set<number>> = new Map();
-  #older: ReadonlyMap<Sender, ReadonlySet<number>> = new Map();
+  #older: ReadonlyMap<Sender, Set<number>> = new Map();
   #size = 0;
 
   constructor(least: number) {
@@ -30,5 +30,11 @@ export class LastSeen<Sender> {
       this.#size = 0;
     }
     return false;
+  }
+
+  /** From now on this number of `sender` counts as new again. */
+  forget(sender: Sender, number: number): void {
+    this.#newer.get(sender)?.delete(number);
+    this.#older.get(sender)?.delete(number);
   }
 }

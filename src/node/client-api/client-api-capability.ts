@@ -5,11 +5,13 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { histogram, one } from '../telemetry/metric-kinds.ts';
 import type { ClientPort } from './client-port.ts';
 import { ringVersionOf } from './ring-answer.ts';
+import type { Stalls } from './stalls.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'meters'> & {
   readonly map: ClusterMap;
   readonly clocks: PeerClocks;
   readonly clientPort: ClientPort;
+  readonly stalls: Stalls;
 };
 
 export const clientApi = ({
@@ -18,6 +20,7 @@ export const clientApi = ({
   map,
   clocks,
   clientPort,
+  stalls,
 }: Dependencies): Capability => {
   let announcedVersion = 0;
   return {
@@ -28,7 +31,11 @@ export const clientApi = ({
         announcedVersion = version;
       },
       housekeeping: () => clientPort.checkTimes(clocks.agreedMs()),
-      stopping: () => clientPort.announceGoingAway(),
+      healthChanged: () => stalls.look(),
+      stopping: () => {
+        clientPort.announceGoingAway();
+        stalls.close();
+      },
     },
     status: () => ({ clients: clientPort.sessions, valueBytesMax: config.valueBytesMax }),
     metrics: () => [

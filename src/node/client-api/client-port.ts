@@ -302,6 +302,11 @@ class Session implements ConnectionEvents {
   }
 
   #handle(id: number, request: HandledRequest): void {
+    const stalled = this.#parts.handler.stalls?.refusalOf(request);
+    if (stalled !== undefined) {
+      this.#parts.turnedAway?.(request.type, stalled.code);
+      return this.#send(id, stalled);
+    }
     const put = request.type === 'put-many' ? request.requests[0] : request;
     if (put?.type === 'put') {
       this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();

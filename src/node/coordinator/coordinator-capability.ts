@@ -35,13 +35,14 @@ export const coordinator = (dependencies: Dependencies): Capability => {
   const { admission, ring, rounds, sites } = dependencies;
   return {
     messages: {
-      forward: (from, { request, put, scope }, reply) => {
+      forward: (from, { request, put, scope, beginByMs }, reply) => {
         const refusal = stateRefusal(state()) ?? siteRefusal(ring);
         if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
-        router.forwarded(from, request, scope === undefined ? put : { ...put, scope }, (result) =>
+        router.forwarded(from, request, { ...put, scope, beginByMs }, (result) =>
           reply({ type: 'forwarded', request, reply: result }),
         );
       },
+      late: (node, { request }) => nursery.deliver(request, { type: 'write.late', node }),
       relay: (_, message) => {
         admission.served();
         if (takesPart()) passOn(dependencies, message);

@@ -125,7 +125,13 @@ export class CoordinatorPorts {
 
   readonly forward: ForwardPorts = {
     forward: (request, put, to) =>
-      this.#parts.send(to, { type: 'forward', request, put, scope: put.scope }),
+      this.#parts.send(to, {
+        type: 'forward',
+        request,
+        put,
+        scope: put.scope,
+        beginByMs: put.beginByMs,
+      }),
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 

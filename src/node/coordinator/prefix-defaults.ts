@@ -46,6 +46,7 @@ export const resolved = (
   put: ClientPut,
   defaults: KeyDefaults & Pick<ResolvedPut, 'w' | 'dw'>,
   n: number,
+  beginByMs?: number,
 ): ResolvedPut => {
   const { dw, ttlMs } = defaults;
   const w = put.w ?? Math.min(defaults.w, n);
@@ -68,6 +69,7 @@ export const resolved = (
     strict: put.strict,
     scope: put.scope,
     timeoutMs: put.timeoutMs,
+    beginByMs,
   };
 };
 

@@ -3,7 +3,9 @@ import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { FailedReply, PutCommand } from '../../wire/peer-messages.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
 import type { Config } from '../config/config.ts';
+import { LATE } from '../replica/mint-refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { NodeState } from '../telemetry/status.ts';
 
@@ -43,6 +45,8 @@ export const ALWAYS_ANSWERED: ReadonlySet<string> = new Set(['ping', 'status', '
 
 export const overloaded = (alive: number): FailedReply =>
   failed('OVERLOADED', `${alive} requests are in flight on this node`, { retryAfterMs: 100 });
+
+export const TOO_LATE: FailedReply = failedReply(LATE.error);
 
 export const crashed = (outcome: 'refused' | 'unknown'): FailedReply =>
   failed('INTERNAL', 'the coordinator of this request crashed', { outcome });

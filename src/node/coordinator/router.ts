@@ -36,6 +36,7 @@ import type {
 } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../config/config.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
@@ -62,6 +63,7 @@ import { Throttle } from './throttle.ts';
 export type RouterParts = {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly deadlines: Deadlines;
   readonly trace: Trace;
   readonly config: Config;
   readonly ring: RingView;
@@ -161,9 +163,10 @@ export class Router {
   }
 
   #resolved(asked: ClientPut, defaults: KeyDefaults): ResolvedPut {
-    const { config, ring } = this.#parts;
+    const { config, deadlines, ring } = this.#parts;
+    const beginByMs = asked.beginByMs ?? deadlines.nowMs() + asked.timeoutMs;
     const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
-    return resolved(asked, usual, ring.ownersOf(asked.key).length);
+    return resolved(asked, usual, ring.ownersOf(asked.key).length, beginByMs);
   }
 
   /** Requests of clients that are not answered yet. */
@@ -300,17 +303,17 @@ export class Router {
     coordinators: readonly NodeId[],
     reply: (reply: PutReply) => void,
   ): void {
-    const { clock, config, nursery, ports } = this.#parts;
+    const { config, deadlines, nursery, ports } = this.#parts;
     const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
     const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
     const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
-    const dueMs = clock.monotonicMs() + put.timeoutMs;
     const inTime: ForwardPorts = {
       ...ports.forward,
       // Clocks differ, so each node is told how much of the client's time is left.
       forward: (of, handed, to) => {
-        const timeoutMs = dueMs - clock.monotonicMs();
-        if (timeoutMs > 0) ports.forward.forward(of, { ...handed, timeoutMs }, to);
+        const timeoutMs = put.beginByMs! - deadlines.nowMs();
+        const beginByMs = deadlines.onClockOf(to, timeoutMs);
+        if (timeoutMs > 0) ports.forward.forward(of, { ...handed, timeoutMs, beginByMs }, to);
       },
     };
     const input = { request, put, coordinators, ports: inTime, patienceMs };

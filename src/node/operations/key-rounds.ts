@@ -4,6 +4,7 @@
  * soon as this node's replica has that write, while the others are still being sent it.
  */
 import type { GetReply } from '../../../actors/get.ts';
+import type { OperationInput } from '../../../actors/operation.ts';
 import type { Minted } from '../../../actors/put.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
@@ -22,8 +23,9 @@ import { failedReply } from '../../wire/reply-codec.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { ResolvedPut } from '../coordinator/prefix-defaults.ts';
-import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
+import { TOO_LATE, crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import type { Router } from '../coordinator/router.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Replica } from '../replica/replica.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
@@ -33,6 +35,7 @@ import type { TermsDependencies } from './operation-terms.ts';
 export type KeyRoundsDependencies = TermsDependencies & {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly deadlines: Deadlines;
   readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
   readonly trace: Trace;
@@ -42,12 +45,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly completeness: Pick<Completeness, 'isComplete'>;
 };
 
-/** `dueMs` is the deadline, on the monotonic clock. */
-export type Waiting = {
-  readonly request: RequestId;
-  readonly operation: OperationCommand;
-  readonly dueMs: number;
-};
+export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'dueMs' | 'beginByMs'>;
 
 export type RoundCounts = { readonly rounds: number; readonly operations: number };
 
@@ -120,7 +118,7 @@ export class KeyRounds {
   #apply(all: Round, read: GetReply | undefined): void {
     const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
-    const round = all.filter(({ request }) => this.#isAwaited(request));
+    let round = all.filter(({ request }) => this.#isAwaited(request));
     if (round.length === 0) return;
     const { key, r, scope } = round[0]!.operation;
     const defaults = defaultsOf(prefixDefaults, key);
@@ -130,8 +128,13 @@ export class KeyRounds {
 
     const putId = hexOf(random.bytes(8)) as PutId;
     const known = read === undefined || read.type === 'failed' ? EMPTY_RECORD : read.record;
-    const operations = round.map(({ operation }) => operation);
+    let late: Round = [];
     const change = (state: State, { nowMs, id, writer, mark }: StateWrite): Outcome => {
+      // Judged after the write has been dated, so that a freeze in between cannot date it later.
+      const beginMs = this.#dependencies.deadlines.nowMs();
+      late = round.filter(({ beginByMs }) => beginByMs <= beginMs);
+      if (late.length > 0) round = round.filter(({ beginByMs }) => beginByMs > beginMs);
+      const operations = round.map(({ operation }) => operation);
       // Field by field: two spreads cost more than a SET itself.
       const write = {
         nowMs,
@@ -157,6 +160,7 @@ export class KeyRounds {
     // A13: that there is nothing to delete must not be said without an owner.
     else if (degraded && !this.#isCompleteOwner(key)) this.#failAll(round, NO_OWNER);
     else answer();
+    this.#failAll(late, TOO_LATE);
   }
 
   #replicate(round: Round, putId: PutId, minted: Minted, answer: () => void): void {

@@ -5,12 +5,7 @@ import type { Operations } from './operations.ts';
 
 export const operating = ({ operations }: { readonly operations: Operations }): Capability => ({
   messages: {
-    operate: (from, message, reply) => {
-      const { request } = message;
-      operations.forwarded(from, request, message, (result) =>
-        reply({ type: 'operated', request, reply: result }),
-      );
-    },
+    operate: (from, message, reply) => operations.forwarded(from, message, reply),
     operated: (from, { request, reply }) => operations.answered(from, request, reply),
   },
   metrics: () => [

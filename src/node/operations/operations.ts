@@ -17,12 +17,12 @@ import type {
   OperationMessage,
   OperationReply,
 } from '../../wire/operation-messages.ts';
-import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import type { FailedReply, Late, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import {
+  TOO_LATE,
   crashed,
-  failed,
   siteRefusal,
   sizeRefusal,
   stateRefusal,
@@ -49,6 +49,9 @@ export type OperationsDependencies = KeyRoundsDependencies &
 
 type Hear = (reply: OperationReply) => void;
 
+/** The last operation of a key that went to another node, which may begin it until `untilMs`. */
+type Sent = { readonly request: RequestId; readonly node: NodeId; readonly untilMs: number };
+
 /** Enough, since a duplicate of a message arrives soon after its original. */
 const TAKEN_MAX = 4096;
 
@@ -57,6 +60,7 @@ export class Operations {
   readonly #replies: Replies<OperationReply>;
   readonly #rounds: KeyRounds;
   readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
+  readonly #unanswered = new Map<Key, Sent>();
 
   constructor(dependencies: OperationsDependencies) {
     this.#dependencies = dependencies;
@@ -83,13 +87,26 @@ export class Operations {
   }
 
   /** An operation that another node wants applied here. A duplicate of its message is ignored. */
-  forwarded(from: NodeId, request: RequestId, operation: ForwardedOperation, hear: Hear): void {
+  forwarded(
+    from: NodeId,
+    operation: ForwardedOperation & { readonly request: RequestId },
+    send: (message: OperationMessage | Late) => void,
+  ): void {
+    const { request, beginByMs } = operation;
     if (this.#taken.seen(from, request)) return;
+    const hear: Hear = (reply) => {
+      if (reply !== TOO_LATE || beginByMs === undefined)
+        return send({ type: 'operated', request, reply });
+      this.#taken.forget(from, request);
+      send({ type: 'late', request, clockMs: this.#dependencies.deadlines.nowMs() });
+    };
     const refusal = this.#stateRefusal();
     if (refusal !== undefined) return hear(refusal);
-    const ports = isQuorumWith(from, operation, this.#dependencies)
-      ? this.#portsWithoutRead
-      : this.#ports;
+    // One that may be held needs a read of its own afterwards.
+    const ports =
+      !this.#unanswered.has(operation.key) && isQuorumWith(from, operation, this.#dependencies)
+        ? this.#portsWithoutRead
+        : this.#ports;
     this.#start(operation, [this.#dependencies.self], ports, hear);
   }
 
@@ -137,48 +154,83 @@ export class Operations {
   }
 
   #start(
-    operation: OperationCommand,
+    operation: ForwardedOperation,
     nodes: readonly NodeId[],
     ports: OperationPorts,
     hear: Hear,
   ): void {
-    const { admission, clock, nursery, router } = this.#dependencies;
+    const { admission, clock, deadlines, nursery, router } = this.#dependencies;
     const { key } = operation;
     const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
     if (refusal !== undefined) {
       nursery.refused('put', key, refusal);
       return hear(refusal);
     }
-    const request = this.#replies.expect(admission.timed('write', hear));
-    const dueMs = clock.monotonicMs() + operation.timeoutMs;
-    const input: OperationInput = { request, key, operation, nodes, dueMs, ports };
+    const request = this.#replies.expect(
+      admission.timed('write', (reply) => {
+        if (this.#unanswered.get(key)?.request === request) this.#unanswered.delete(key);
+        hear(reply);
+      }),
+    );
+    const nowMs = clock.monotonicMs();
+    const dueMs = nowMs + operation.timeoutMs;
+    const beginByMs = operation.beginByMs ?? deadlines.nowMs() + operation.timeoutMs;
+    const sent = this.#unanswered.get(key);
+    const isPassedOver =
+      sent !== undefined && this.#dependencies.ring.healthOf(sent.node) === 'down';
+    const holdMs = isPassedOver ? Math.ceil(sent.untilMs - nowMs) : 0;
+    const input: OperationInput = {
+      request,
+      key,
+      operation,
+      nodes,
+      dueMs,
+      beginByMs,
+      holdMs,
+      ports,
+    };
     const onCrash = (): void => this.#replies.answer(request, crashed('unknown'));
     nursery.bear(request, { logic: operationMachine, input, onCrash });
   }
 
   readonly #ports: OperationPorts = {
-    submit: (request, operation, to, dueMs) => {
-      const { self, clock, send } = this.#dependencies;
-      if (to === self) return this.#rounds.add({ request, operation, dueMs });
+    submit: (input, to, windowMs) => {
+      const { self, clock, deadlines, send } = this.#dependencies;
+      if (to === self) return this.#rounds.add(input);
+      const { request, operation } = input;
       // Clocks differ, so the other node is told how much of the client's time is left.
-      const timeoutMs = Math.ceil(dueMs - clock.monotonicMs());
-      if (timeoutMs <= 0) {
-        const late = failed('TIMEOUT', 'no node took the operation in time', {
-          outcome: 'refused',
-        });
-        return this.answered(to, request, late);
-      }
+      const timeoutMs = Math.ceil(input.beginByMs - deadlines.nowMs());
+      if (timeoutMs <= 0) return;
+      const withinMs = Math.min(windowMs, timeoutMs);
+      const beginByMs = deadlines.onClockOf(to, withinMs);
+      this.#unanswered.set(input.key, {
+        request,
+        node: to,
+        untilMs: clock.monotonicMs() + withinMs,
+      });
       const { key, commands, stopsAtError, r, w, dw, scope } = operation;
       const type = 'operate';
       const header = ownHeaderOf(key, this.#dependencies);
-      send(to, { type, request, key, commands, stopsAtError, timeoutMs, r, w, dw, scope, header });
+      send(to, {
+        type,
+        request,
+        key,
+        commands,
+        stopsAtError,
+        timeoutMs,
+        r,
+        w,
+        dw,
+        scope,
+        header,
+        beginByMs,
+      });
     },
     reply: (request, reply) => this.#replies.answer(request, reply),
   };
 
   readonly #portsWithoutRead: OperationPorts = {
-    submit: (request, operation, _, dueMs) =>
-      this.#rounds.addWithoutRead({ request, operation, dueMs }),
+    submit: (input) => this.#rounds.addWithoutRead(input),
     reply: this.#ports.reply,
   };
 }

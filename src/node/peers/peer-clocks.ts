@@ -88,7 +88,7 @@ export class PeerClocks {
   }
 
   /** Only a ping with a time is answered with one. */
-  answerTo(ping: Extract<Heartbeat, { type: 'ping' }>): Heartbeat {
+  answerTo(ping: Extract<Heartbeat, { type: 'ping' }>): Extract<Heartbeat, { type: 'pong' }> {
     if (ping.sentAtMs === undefined) return { ...ping, type: 'pong' };
     return { ...ping, type: 'pong', wallMs: this.#clock.wallMs() };
   }

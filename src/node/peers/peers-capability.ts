@@ -3,6 +3,7 @@ import { ageText } from '../../core/base/age-text.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { counter, gauge, total } from '../telemetry/metric-kinds.ts';
+import type { Deadlines } from './deadlines.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 import type { Route } from './peer-route.ts';
 import type { Peers } from './peers.ts';
@@ -10,12 +11,23 @@ import type { Peers } from './peers.ts';
 type Dependencies = Pick<NodeBasics, 'self' | 'meters'> & {
   readonly peers: Peers;
   readonly clocks: PeerClocks;
+  readonly deadlines: Deadlines;
 };
 
-export const peerLinks = ({ self, meters, peers, clocks }: Dependencies): Capability => ({
+export const peerLinks = ({
+  self,
+  meters,
+  peers,
+  clocks,
+  deadlines,
+}: Dependencies): Capability => ({
   messages: {
-    ping: (_, message, reply) => reply(clocks.answerTo(message)),
-    pong: (from, message) => clocks.heard(from, message),
+    ping: (_, message, reply) => reply({ ...clocks.answerTo(message), clockMs: deadlines.nowMs() }),
+    pong: (from, message) => {
+      clocks.heard(from, message);
+      if (message.clockMs !== undefined) deadlines.heard(from, message.clockMs);
+    },
+    late: (from, { clockMs }) => deadlines.heard(from, clockMs),
   },
   status: () => ({ peerMailDropped: peers.dropped, shutOut: peers.isShutOut }),
   notes: () => [

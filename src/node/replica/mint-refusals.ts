@@ -18,6 +18,11 @@ export const refuse = (code: ErrorCode, message: string, details?: ErrorDetails)
   error: new CoterieError(code, message, details),
 });
 
+/** A17: the begin-by time of a write has passed. */
+export const LATE: MintRefusal = refuse('TIMEOUT', 'the write could not begin in time', {
+  outcome: 'refused',
+});
+
 /** A7: refuses old retries and puts from the future. A single wrong clock must not refuse anything. */
 export const timeRefusal = (
   { attempt, writtenAt }: Pick<PutCommand, 'attempt' | 'writtenAt'>,

@@ -53,6 +53,7 @@ import { rateLimited } from '../telemetry/log-rate.ts';
 import { addsValue, isHeader, mergedWith } from './incoming-records.ts';
 import type { Incoming } from './incoming-records.ts';
 import {
+  LATE,
   conditionRefusal,
   latestDate,
   refuse,
@@ -65,6 +66,7 @@ import { hashOfForm } from '../storage/stored.ts';
 import type { StoredRecord } from '../storage/stored.ts';
 import type { Handed, RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from './reap-rounds.ts';
 
@@ -77,6 +79,7 @@ export type ReplicaParts = {
   readonly rounds: ReapRounds;
   readonly clock: Clock;
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'passedMs' | 'agreedMs'>;
+  readonly deadlines: Pick<Deadlines, 'hasPassed'>;
   readonly digest: Digest;
   readonly trace: Trace;
   readonly ring: RingView;
@@ -265,6 +268,7 @@ export class Replica {
     }
     const time = result.record.vector.reduce((latest, dot) => Math.max(latest, dot.time), nowMs);
     if (result.type === 'known') return { type: 'written', record, me, context, time };
+    if (put.beginByMs !== undefined && this.#parts.deadlines.hasPassed(put.beginByMs)) return LATE;
     const refusal =
       conditionRefusal(put, record, context, clocks) ??
       siblingRefusal(put.key, result.record, limits);

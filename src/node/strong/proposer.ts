@@ -29,6 +29,7 @@ import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
@@ -45,6 +46,7 @@ export type ProposerDependencies = Pick<
   readonly start: StartId;
   readonly nursery: Nursery;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly deadlines: Deadlines;
   readonly rounds: Pick<ReapRounds, 'ofRequest'>;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly prefixDefaults: PrefixDefaults;
@@ -62,6 +64,7 @@ export type Submitted = Omit<Queued, 'wasProposed'> & {
   readonly submission: number;
   /** The only epoch in which it may be applied, if it names one. */
   readonly epoch: number | undefined;
+  readonly beginByMs: number | undefined;
   wasProposed: boolean;
 };
 
@@ -92,6 +95,7 @@ const BACKOFF_MS = { first: 8, most: 250 } as const;
 /** The objections that another round would meet again. */
 const LASTING: ReadonlySet<Missing['why']> = new Set(['other-disk', 'doubtful', 'full']);
 
+export const DECLINED: StrongReply = { type: 'declined', wasProposed: false, isLost: false };
 const OTHER_EPOCH = failed('NOT_READY', 'the proposer knows another epoch');
 
 export class Proposer {
@@ -272,9 +276,11 @@ export class Proposer {
   }
 
   #apply(round: Round, promises: readonly Promised[], own: Uint8Array | undefined): void {
-    const { nursery } = this.#dependencies;
+    const { deadlines, nursery } = this.#dependencies;
+    const late = round.members.filter(({ beginByMs }) => deadlines.hasPassed(beginByMs));
+    this.#refuseAll(late, DECLINED);
     // A request that has been answered, by its timeout, must not be applied any later.
-    round.members = round.members.filter(({ request }) => this.#isAwaited(request));
+    round.members = round.members.filter((it) => !late.includes(it) && this.#isAwaited(it.request));
     const before = decodeRegister(promises.length === 0 ? own! : highestOf(promises).value);
     round.applied = applyCommands(before, round.members, this.#termsOf(round.queue, promises));
     const isSettled = promises.length === 0 || isAgreed(promises, round.term.epoch);

@@ -26,10 +26,10 @@ import type {
 } from '../../wire/strong-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
-import { crashed, overloaded } from '../coordinator/refusals.ts';
+import { TOO_LATE, crashed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import { Proposer, noMajority } from './proposer.ts';
+import { DECLINED, Proposer, noMajority } from './proposer.ts';
 import type { ProposerDependencies } from './proposer.ts';
 
 export type RequestsDependencies = ProposerDependencies & {
@@ -40,7 +40,8 @@ export type RequestsDependencies = ProposerDependencies & {
 export type Hear = (reply: Decided | FailedReply) => void;
 
 type Forwarded = Extract<StrongMessage, { readonly type: 'strong.request' }>;
-type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'timeoutMs'>;
+type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'timeoutMs'> &
+  Pick<Forwarded, 'beginByMs'>;
 
 /** Enough, since a duplicate of a message arrives soon after its original. */
 const TAKEN_MAX = 4096;
@@ -86,9 +87,9 @@ export class StrongRequests {
 
   /** A request that another node has sent here. A duplicate of its message is ignored. */
   forwarded(from: NodeId, message: Forwarded, hear: (reply: StrongReply) => void): void {
-    const { request, submission, passed, isRelayed, timeoutMs } = message;
+    const { request, submission, passed, isRelayed, timeoutMs, beginByMs } = message;
     if (this.#taken.seen(from, request * SUBMISSIONS_MAX + submission)) return;
-    this.#start(message, { hops: isRelayed ? 2 : 1, passed, timeoutMs }, hear);
+    this.#start(message, { hops: isRelayed ? 2 : 1, passed, timeoutMs, beginByMs }, hear);
   }
 
   /** A node that keeps silent holds its link for longer than it takes to find it down. */
@@ -105,7 +106,7 @@ export class StrongRequests {
   }
 
   #start(asked: StrongRequest, origin: Origin, hear: (reply: StrongReply) => void): void {
-    const { self, admission, clock, config, nursery, shards } = this.#dependencies;
+    const { self, admission, clock, config, deadlines, nursery, shards } = this.#dependencies;
     const { shard, key, command } = asked;
     const kind = isRead(command) ? 'read' : 'write';
     if (nursery.isFull || this.#replies.size >= config.coordinatorsMax * REQUESTS_SHARE) {
@@ -127,6 +128,8 @@ export class StrongRequests {
       hops: origin.hops,
       passed: origin.passed,
       dueMs: clock.monotonicMs() + origin.timeoutMs,
+      beginByMs:
+        kind === 'read' ? undefined : (origin.beginByMs ?? deadlines.nowMs() + origin.timeoutMs),
       timeoutMs: origin.timeoutMs,
       readTimeoutMs: 2 * config.patienceMs,
       patienceMs: PATIENCE_MS,
@@ -167,8 +170,10 @@ export class StrongRequests {
   }
 
   #choose({ input, passed, lost, submission }: StrongRequestContext): void {
-    const { self, nursery, shards } = this.#dependencies;
-    const { request, asked, hops } = input;
+    const { self, deadlines, nursery, shards } = this.#dependencies;
+    const { request, asked, hops, beginByMs } = input;
+    if (deadlines.hasPassed(beginByMs))
+      return this.#answer(request, submission, hops === 0 ? TOO_LATE : DECLINED);
     const epoch = shards.epochOf(asked.shard);
     const inReach = epoch === undefined ? NOBODY : shards.inReach(epoch);
     const first = inReach.find((node) => !passed.includes(node));
@@ -185,8 +190,8 @@ export class StrongRequests {
   }
 
   #submit({ input, proposer, submission, passed, isRetry }: StrongRequestContext): void {
-    const { self, clock, send } = this.#dependencies;
-    const { request, asked, hops, dueMs } = input;
+    const { self, clock, deadlines, send } = this.#dependencies;
+    const { request, asked, hops, dueMs, beginByMs } = input;
     const { shard, key, command, id, issuedAt, epoch } = asked;
     if (proposer === self) {
       const submitted = {
@@ -198,10 +203,12 @@ export class StrongRequests {
         epoch,
         isRetry,
         wasProposed: false,
+        beginByMs,
       };
       return this.proposer.add(asked, submitted);
     }
     this.#awaiting.set(request, proposer!);
+    if (deadlines.hasPassed(beginByMs)) return;
     // Clocks differ, so the other node is told how much of the client's time is left.
     const timeoutMs = Math.max(1, Math.ceil(dueMs - clock.monotonicMs()));
     send(proposer!, {
@@ -218,6 +225,7 @@ export class StrongRequests {
       passed,
       isRelayed: hops > 0,
       timeoutMs,
+      beginByMs: beginByMs && deadlines.onClockOf(proposer!, beginByMs - deadlines.nowMs()),
     });
   }
 

@@ -22,6 +22,8 @@ export type Change = {
   readonly expiresAt: number;
   readonly startedMs: number;
   endedMs: number;
+  /** If it has not begun by this time, it never will (RULES A17). */
+  beginByMs: number;
   outcome: 'open' | 'applied' | 'refused' | 'unknown';
   /** As many as disks had it when it was acknowledged. */
   durable: readonly NodeId[];
@@ -105,9 +107,11 @@ class FinalJudge {
 
   checkKept(): void {
     for (const add of ofKind(this.#certain, 'add')) {
-      const isKept =
-        holds(this.#view, add.id) || this.#possible.some((it) => this.#mayTake(it, add));
-      this.#demand(isKept, 'typed keys keep every change', `#${add.id} is gone`);
+      if (holds(this.#view, add.id)) continue;
+      const takers = this.#possible.filter((it) => this.#mayTake(it, add));
+      this.#demand(takers.length > 0, 'typed keys keep every change', `#${add.id} is gone`);
+      const isLate = takers.every((it) => it.kind !== 'expire' && this.#isOverBefore(it, add));
+      this.#demand(!isLate, 'no write begins late', `#${takers[0]!.id} took #${add.id}`);
     }
   }
 
@@ -148,6 +152,13 @@ class FinalJudge {
     const isOlder = outcome === 'applied' && !isPlain && endedMs + SLACK_MS < set.startedMs;
     const isWrong = isOlder && this.#ending.epochMs !== undefined && !this.#hasPlain;
     this.#demand(!isWrong, 'the later string wins', `#${base} hides #${set.id}`);
+    const isLate = this.#isOverBefore(this.#key.changes[base]!, set, SLACK_MS) && !this.#hasPlain;
+    this.#demand(!isLate, 'no write begins late', `#${base} hides #${set.id}`);
+  }
+
+  /** A wall clock that is set back can hide a sleep, so this is judged only with true clocks. */
+  #isOverBefore(earlier: Change, later: Change, slackMs = 0): boolean {
+    return this.#ending.epochMs !== undefined && earlier.beginByMs + slackMs < later.startedMs;
   }
 
   #mayTake({ kind, isPlain, saw, expiresAt }: Change, add: Change): boolean {

@@ -10,6 +10,7 @@ import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { marksOf } from '../../core/base/errors.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
+import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, servingHosts } from '../checkers/checks.ts';
@@ -40,6 +41,7 @@ const CLIENTS = 4;
 const KEYS_AT_ONCE = 3;
 const PAUSE_MS_MAX = 300;
 const TTL_MS_MAX = 1500;
+const UNNOTICED_STALL_MS = DEFAULT_CONFIG.detectorTickMs + DEFAULT_CONFIG.suspicion.downAfterMs;
 const DAY_MS = 86_400_000;
 /** Of the seeds that have no other side workload. */
 const SEEDS_WITH_TYPED_KEYS = 0.7;
@@ -170,6 +172,7 @@ export class TypedWorkload implements SideWorkload {
     };
     const silence = world.clock.schedule(() => end('unknown', 'no answer'), TRY_TIMEOUT_MS + 200);
     world.ask(host, { ...request, w, dw, scope }, (reply) => {
+      if (!change.isPlain) change.beginByMs = Math.min(change.beginByMs, world.clock.nowMs);
       if (reply.type === 'failed') {
         end(marksOf(reply.code, reply.details).outcome, reply.code);
       } else if (reply.type === 'applied') {
@@ -199,6 +202,7 @@ export class TypedWorkload implements SideWorkload {
       expiresAt: kind === 'expire' || kind === 'touch' ? this.#wallMs + ttlMs : Infinity,
       startedMs: this.#dependencies.world.clock.nowMs,
       endedMs: Infinity,
+      beginByMs: this.#dependencies.world.clock.nowMs + UNNOTICED_STALL_MS + TRY_TIMEOUT_MS,
       outcome: 'open',
       durable: [],
       saw: undefined,

@@ -37,6 +37,8 @@ export const INVARIANTS = {
   'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',
   'an add beats a remove': 'a member or field stays if no remove saw one of its adds',
   'the later string wins': 'no SET hides one that began after it had ended',
+  'no write begins late':
+    'a write whose outcome stayed unknown undoes nothing that began after its begin-by time',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
   'strong keys are linearizable':
     'the operations on a strong key have one order, and its records show only states of that order',

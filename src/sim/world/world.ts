@@ -419,6 +419,11 @@ export class World {
         this.clock.schedule(arrive, pausedForMs);
         return;
       }
+      const stalled = host.node.handler.stalls?.refusalOf(request);
+      if (stalled !== undefined) {
+        this.clock.schedule(() => reply(stalled), CLIENT_DELAY_MS);
+        return;
+      }
       this.#tell({ type: 'asked', host, request });
       host.node.handler.handle(request, (answer) => {
         this.#tell({ type: 'answered', host, request, reply: answer });

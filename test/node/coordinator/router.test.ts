@@ -15,6 +15,7 @@ import { Router } from '../../../src/node/coordinator/router.ts';
 import type { RouterParts } from '../../../src/node/coordinator/router.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { PutCommand, PutReply } from '../../../src/wire/peer-messages.ts';
+import { Deadlines } from '../../../src/node/peers/deadlines.ts';
 import { suite } from '../../suite.ts';
 
 const ONE_SITE = {
@@ -22,6 +23,9 @@ const ONE_SITE = {
   afterPut: (_: unknown, reply: unknown) => reply,
   afterGet: (_: unknown, reply: unknown) => reply,
 };
+
+const routerOf = (parts: RouterParts) =>
+  new Router({ ...parts, deadlines: new Deadlines(parts.clock) });
 
 const routers = suite('the way of a put');
 
@@ -46,7 +50,7 @@ routers('the requests for a key are counted apart from others, until each is ans
 routers('one that was handed on is taken once, though its message comes twice', () => {
   const replies: string[] = [];
   const refused: string[] = [];
-  const router = new Router({
+  const router = routerOf({
     ...{ clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
     nursery: {
       ...{ isFull: true, alive: 1, upcoming: 1 },
@@ -70,7 +74,7 @@ routers('one that was handed on is taken once, though its message comes twice', 
 routers('nor is it handed on again, though this node is no owner either', () => {
   const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
   const born: unknown[] = [];
-  const router = new Router({
+  const router = routerOf({
     ...{
       self,
       clock: new LifeClock(new WorldClock()),
@@ -97,7 +101,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
 
 routers('a strict put that names no disks wants as many as acks, and is no bad quorum', () => {
   const [a, b, c] = ['a', 'b', 'c'].map(nodeId);
-  const router = new Router({
+  const router = routerOf({
     ...{
       clock: new LifeClock(new WorldClock()),
       config: DEFAULT_CONFIG,
@@ -129,7 +133,7 @@ routers(
     const world = new WorldClock();
     const handed: [string, number][] = [];
     let input: ForwardInput | undefined;
-    const router = new Router({
+    const router = routerOf({
       ...{
         self,
         clock: new LifeClock(world),
@@ -182,7 +186,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
     [a, b],
   ]) {
     const replies = { size: 0, expect: () => 1, answer };
-    const router = new Router({
+    const router = routerOf({
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
       ...{
         prefixDefaults: [],
@@ -218,7 +222,7 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
     bear: (_request: number, { input }: { input: GetInput }) => strict.push(input.tally.strict),
   };
   let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
-  const router = new Router({
+  const router = routerOf({
     ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
     ...{
       prefixDefaults: [],

@@ -1,0 +1,76 @@
+/**
+ * Notices that this process has stood still (RULES A17). What clients sent meanwhile is still in
+ * the sockets, and they may have given it up and written elsewhere.
+ */
+import { isReadOnly } from '../../core/datatypes/operation.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { HandledRequest, StallCheck } from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { failed } from '../coordinator/refusals.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
+
+type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace'> & {
+  readonly deadlines: Pick<Deadlines, 'nowMs'>;
+};
+
+/** After a stall, the sockets count as read once so many short timers have run one after another. */
+const CATCH_UP = { turns: 20, turnMs: 5 } as const;
+/** The mark of input that may be older than the last stall. */
+const STALE = -1;
+
+const STALLED = failed('TIMEOUT', 'this node stood still while the write waited for it', {
+  outcome: 'refused',
+  retryAfterMs: CATCH_UP.turns * CATCH_UP.turnMs,
+});
+
+export class Stalls implements StallCheck {
+  readonly #dependencies: Dependencies;
+  #lookedAtMs = Infinity;
+  #count = 0;
+  #turnsLeft = 0;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Call at least once in `detectorTickMs`. */
+  look(): void {
+    const { config, deadlines, trace } = this.#dependencies;
+    const nowMs = deadlines.nowMs();
+    const ms = nowMs - this.#lookedAtMs;
+    this.#lookedAtMs = nowMs;
+    if (ms < config.detectorTickMs + config.suspicion.downAfterMs) return;
+    trace.log('warn', 'node.stalled', { ms: Math.round(ms) });
+    this.#count += 1;
+    this.#turnsLeft = CATCH_UP.turns;
+    if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
+  }
+
+  mark(): number {
+    this.look();
+    return this.#turnsLeft > 0 ? STALE : this.#count;
+  }
+
+  refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined {
+    const { type } = request;
+    if (type !== 'put' && type !== 'put-many' && type !== 'operate') return undefined;
+    const now = this.mark();
+    if (now !== STALE && now === (mark ?? now)) return undefined;
+    return type === 'operate' && isReadOnly(request) ? undefined : STALLED;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#timer !== undefined) this.#dependencies.clock.clearTimeout(this.#timer);
+  }
+
+  #awaitTurn(): void {
+    this.#timer = this.#dependencies.clock.setTimeout(() => {
+      this.#timer = undefined;
+      if (--this.#turnsLeft > 0) this.#awaitTurn();
+    }, CATCH_UP.turnMs);
+  }
+}
