@@ -32,6 +32,8 @@ export type AdminListenerOptions = {
   readonly hosts?: readonly string[];
   /** The token that clients must send; absent if everybody who can connect may look. */
   readonly token?: string;
+  /** How often viewers are pinged, and the tokens of idle ones checked. */
+  readonly heartbeatMs?: number;
   /** Whether another token, issued by the operator, gives access to `path`. */
   readonly admits?: (token: string, path: string) => boolean;
 };
@@ -65,7 +67,7 @@ const SAFE_HEADERS = {
 
 /** Rejects with the system's error if it cannot listen there. */
 export const openAdminListener = async (options: AdminListenerOptions): Promise<AdminListener> => {
-  const { routes } = options;
+  const { routes, heartbeatMs = HEARTBEAT_MS } = options;
   const http = createServer(
     {
       maxHeaderSize: HEADER_BYTES_MAX,
@@ -103,7 +105,7 @@ export const openAdminListener = async (options: AdminListenerOptions): Promise<
     });
   });
   const { port, place } = await listening(http, options);
-  const heartbeat = setInterval(() => open.forEach((each) => each.beat()), HEARTBEAT_MS).unref();
+  const heartbeat = setInterval(() => open.forEach((each) => each.beat()), heartbeatMs).unref();
   return {
     port,
     address: () => `http://${place}`,
@@ -177,7 +179,7 @@ class ViewerSocket implements AdminSocket {
   beat(): void {
     if (!this.#heard) return this.#ws.terminate();
     this.#heard = false;
-    this.#ws.ping();
+    if (this.#isWelcome()) this.#ws.ping();
   }
 
   /** Sends a close frame, but does not wait for the answer. */

@@ -225,6 +225,22 @@ admin(
   },
 );
 
+admin('closes an idle viewer whose token is no longer valid', async () => {
+  let isValid = true;
+  const options = { host: '127.0.0.1', port: 0, routes: ROUTES, token: 's3cret', heartbeatMs: 200 };
+  const listener = await openAdminListener({ ...options, admits: () => isValid });
+  try {
+    const headers = { authorization: 'Bearer of the boss' };
+    const idle = new WebSocket(`ws://127.0.0.1:${listener.port}/feed`, { headers });
+    await once(idle, 'open');
+    isValid = false;
+    const [code] = await once(idle, 'close', { signal: AbortSignal.timeout(10_000) });
+    assert.equal(code, 4401);
+  } finally {
+    await new Promise<void>((resolve) => listener.close(resolve));
+  }
+});
+
 admin('closes a viewer that sends what is no text or too much of it', () =>
   withListener(undefined, async (port) => {
     for (const [frame, code] of [
