@@ -13,6 +13,7 @@ import { hexOf, partitionId, startId } from '../core/base/ids.ts';
 import type { Key, NodeId, PartitionId } from '../core/base/ids.ts';
 import { knownOf } from '../core/ring/members.ts';
 import type { Announcement, MembershipChange, MembershipEvent } from '../core/ring/members.ts';
+import { DATATYPES } from '../core/ring/features.ts';
 import type { RecordOfKey } from '../core/record/record.ts';
 import type { Metric } from '../ports/metric.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
@@ -24,6 +25,7 @@ import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './stor
 import type { Identity } from './storage/book-store.ts';
 import type { ClientPort } from './client-api/client-port.ts';
 import { composeClients } from './compose-clients.ts';
+import { siteRefusal } from './coordinator/refusals.ts';
 import { Departure } from './transfer/departure.ts';
 import { dispatcher } from './dispatcher.ts';
 import { issueFarewell } from './membership/farewell.ts';
@@ -117,6 +119,18 @@ export class Node {
     const { members, n } = ring.inForce;
     const met = members.filter(({ id }) => id === self || peers.hasMet(id));
     return Math.max(0, Math.min(config.defaultW, n, members.length) - met.length);
+  }
+
+  /** Whether it would now take an operation that writes an ordinary key with the default quorums. */
+  get takesOperations(): boolean {
+    const { defaultW, defaultDw } = this.#parts.config;
+    const { ring, features } = this.#components;
+    if (this.#state !== 'serving' || siteRefusal(ring) !== undefined) return false;
+    // Fallbacks count towards a write, so every partition has the same nodes in reach.
+    const partition = partitionId(0);
+    const wanted = Math.min(Math.max(defaultW, defaultDw), ring.ownersIn(partition).length);
+    const inReach = ring.readersIn(partition, 'anyone').length;
+    return inReach >= wanted && features.enabled.includes(DATATYPES);
   }
 
   /** Persists who this node is, then listens, greets its peers and serves as soon as it may. */

@@ -6,10 +6,12 @@ import { CommandError, TOO_LARGE, isError } from '../core/datatypes/results.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { Line } from '../core/collections/line.ts';
 import type { Config } from '../node/config/config.ts';
+import type { Clock } from '../ports/clock.ts';
 import type { Trace } from '../ports/trace.ts';
 import type { Plan } from './commands/plan.ts';
+import type { Statistics } from './commands/statistics.ts';
 import { UNKNOWN, errorOf } from './requests/failures.ts';
-import { COMMANDS_PER_REQUEST, KeyQueues } from './requests/key-queues.ts';
+import { COMMANDS_PER_REQUEST, KeyQueues, hasLargeReply } from './requests/key-queues.ts';
 import type { NodeRequests } from './requests/node-requests.ts';
 import { sizeOf } from './resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
@@ -17,13 +19,24 @@ import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
 export type PipelineParts = {
   readonly config: Config;
   readonly requests: NodeRequests;
+  readonly clock: Clock;
   readonly trace: Trace;
+  readonly statistics: Statistics;
   /** Told of each reply that is an error. */
   readonly failed: (text: string) => void;
 };
 
+export type PipelineOwner = {
+  /** After this, the owner has to call `writeReplies` and `advance`, but not within it. */
+  progressed(): void;
+  /** How many bytes the pipeline may hold and reserve now. */
+  allowance(): number;
+};
+
 /** The place of one command's reply. */
 type Slot = {
+  readonly name: string;
+  readonly beganMs: number;
   result: Result | undefined;
   /** Of the results that have come so far. */
   bytes: number;
@@ -40,21 +53,27 @@ type Batch = {
   left: number;
 };
 
+type Barrier = {
+  readonly name: string;
+  readonly run: () => Result | Promise<Result>;
+  hasBegun: boolean;
+};
+
 export class Pipeline {
   readonly #parts: PipelineParts;
-  readonly #progressed: () => void;
+  readonly #owner: PipelineOwner;
   readonly #queues: KeyQueues;
   readonly #slots = new Line<Slot>();
   /** The last plan, while some of its parts wait for room. */
   #batch: Batch | undefined;
   /** The last plan, until it is answered. It has no slot before all earlier replies are written. */
-  #barrier: { readonly run: () => Result | Promise<Result>; hasBegun: boolean } | undefined;
+  #barrier: Barrier | undefined;
   #heldBytes = 0;
+  #lastValueBytes = Infinity;
 
-  /** After `progressed`, the owner has to call `writeReplies` and `advance`, but not within it. */
-  constructor(parts: PipelineParts, progressed: () => void) {
+  constructor(parts: PipelineParts, owner: PipelineOwner) {
     this.#parts = parts;
-    this.#progressed = progressed;
+    this.#owner = owner;
     this.#queues = new KeyQueues(parts.requests, parts.config);
   }
 
@@ -63,7 +82,7 @@ export class Pipeline {
       this.#batch === undefined &&
       this.#barrier === undefined &&
       this.#slots.size < this.#parts.config.inFlightMax * COMMANDS_PER_REQUEST &&
-      !this.#queues.isFull
+      this.#mayQueue
     );
   }
 
@@ -77,14 +96,24 @@ export class Pipeline {
     return this.#heldBytes;
   }
 
+  /** The room that the replies in flight may need. */
+  get reservedBytes(): number {
+    return this.#queues.reservedBytes;
+  }
+
+  /** The size of the last result that could have been large, or Infinity before the first. */
+  get lastValueBytes(): number {
+    return this.#lastValueBytes;
+  }
+
   /** Only while it has room. Operations begin with `advance`, so that they can travel together. */
-  add(plan: Plan): void {
+  add(name: string, plan: Plan): void {
     if (plan.type === 'barrier') {
-      this.#barrier = { run: plan.run, hasBegun: false };
+      this.#barrier = { name, run: plan.run, hasBegun: false };
       this.#beginBarrier();
-    } else if (plan.type === 'local') this.#fill(this.#newSlot(), this.#guarded(plan.run));
+    } else if (plan.type === 'local') this.#fill(this.#newSlot(name), this.#guarded(plan.run));
     else {
-      const slot = this.#newSlot();
+      const slot = this.#newSlot(name);
       const failure = plan.begin && this.#guarded(plan.begin);
       if (failure !== undefined) return this.#fill(slot, failure);
       const left = plan.parts.length;
@@ -111,17 +140,34 @@ export class Pipeline {
     writer?.flush();
   }
 
-  #newSlot(): Slot {
-    const slot = { result: undefined, bytes: 0, before: undefined, after: undefined };
+  /** One large reply may always be in flight, so that no connection waits for another. */
+  get #mayQueue(): boolean {
+    const { isFull, reservedBytes } = this.#queues;
+    if (isFull) return false;
+    return reservedBytes === 0 || this.#heldBytes + reservedBytes < this.#owner.allowance();
+  }
+
+  #newSlot(name: string): Slot {
+    const beganMs = this.#parts.clock.monotonicMs();
+    const slot = {
+      name,
+      beganMs,
+      result: undefined,
+      bytes: 0,
+      before: undefined,
+      after: undefined,
+    };
     this.#slots.add(slot);
     return slot;
   }
 
   #fill(slot: Slot, result: Result): void {
+    const { clock, statistics } = this.#parts;
+    statistics.countCall(slot.name, clock.monotonicMs() - slot.beganMs);
     this.#hold(slot, sizeOf(result) - slot.bytes);
     slot.result = result;
     if (isError(result)) this.#parts.failed(result.text);
-    this.#progressed();
+    this.#owner.progressed();
   }
 
   #hold(slot: Slot, bytes: number): void {
@@ -133,7 +179,7 @@ export class Pipeline {
     const batch = this.#batch;
     if (batch === undefined) return;
     const { parts } = batch.plan;
-    while (batch.begun < parts.length && !this.#queues.isFull) {
+    while (batch.begun < parts.length && this.#mayQueue) {
       const index = batch.begun++;
       this.#queues.add(parts[index]!, (results) => this.#gather(batch, index, results));
     }
@@ -142,9 +188,13 @@ export class Pipeline {
 
   #gather(batch: Batch, index: number, results: readonly Result[]): void {
     const { plan, slot } = batch;
+    plan.parts[index]!.commands.forEach((command, at) => {
+      this.#parts.statistics.countLookup(command.name, results[at]!);
+      if (hasLargeReply(command)) this.#lastValueBytes = sizeOf(results[at]!);
+    });
     batch.results[index] = plan.parts.length === 1 ? results : this.#kept(slot, results);
     if (--batch.left === 0) this.#fill(slot, plan.reply(batch.results));
-    else this.#progressed();
+    else this.#owner.progressed();
   }
 
   /** A few bytes of MGET or EXEC can ask for any number of large values. */
@@ -164,7 +214,7 @@ export class Pipeline {
     const barrier = this.#barrier;
     if (barrier === undefined || barrier.hasBegun || this.#slots.size > 0) return;
     barrier.hasBegun = true;
-    const slot = this.#newSlot();
+    const slot = this.#newSlot(barrier.name);
     const end = (result: Result): void => {
       this.#barrier = undefined;
       this.#fill(slot, result);

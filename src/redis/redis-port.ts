@@ -18,7 +18,9 @@ import type { Trace } from '../ports/trace.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
 import type { NodeFacts } from './commands/plan.ts';
 import { ScriptCache } from './commands/script-cache.ts';
+import { Statistics } from './commands/statistics.ts';
 import { PORT_COMMANDS } from './commands/table.ts';
+import { MemoryBudget } from './memory-budget.ts';
 import { NodeRequests } from './requests/node-requests.ts';
 import { CUT_REASONS, Session } from './session.ts';
 import type { CutReason, SessionHost } from './session.ts';
@@ -36,30 +38,21 @@ export type RedisPortParts = {
   readonly sha1: (bytes: Uint8Array) => string;
 };
 
-/** The memory of all connections together, in units of `clientBufferBytesMax`. */
-const HELD_IN_ALL = 16;
-/** A connection with less than this part of `clientBufferBytesMax` is not counted. */
-const COUNTED_FROM = 32;
 /** Scripts choose their own prefixes, so all others are counted as `other`. */
 const ERROR_PREFIXES = 'ERR WRONGTYPE TOOLARGE NOAUTH WRONGPASS NOPERM NOSCRIPT REFUSED UNKNOWN';
 
 export class RedisPort {
-  readonly #parts: RedisPortParts;
   readonly #host: SessionHost;
   readonly #open = new Set<Session>();
   /** Sessions that may still have something to run or to write, open or not. */
   readonly #unfinished = new Set<Session>();
-  /** Sessions that hold much memory. */
-  readonly #heavy = new Set<Session>();
   readonly #errors = new Map([...ERROR_PREFIXES.split(' '), 'other'].map((name) => [name, 0]));
   readonly #cuts = new Map<CutReason, number>(CUT_REASONS.map((reason) => [reason, 0]));
-  #accepted = 0;
-  #commands = 0;
+  readonly #statistics = new Statistics(PORT_COMMANDS.keys());
   #isStopping = false;
   #drained: (() => void) | undefined;
 
   constructor(parts: RedisPortParts) {
-    this.#parts = parts;
     const { clock, trace } = parts;
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
@@ -68,14 +61,12 @@ export class RedisPort {
       requests: new NodeRequests(parts),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
-      counts: () => ({
-        uptimeMs: clock.monotonicMs() - startedMs,
-        connections: this.connections,
-        accepted: this.#accepted,
-        commands: this.#commands,
-      }),
-      took: () => void (this.#commands += 1),
+      budget: new MemoryBudget(parts.config),
+      statistics: this.#statistics,
+      uptimeMs: () => clock.monotonicMs() - startedMs,
+      connections: () => this.connections,
       failed: (text) => {
+        this.#statistics.errors += 1;
         const prefix = text.split(' ', 1)[0]!;
         increment(this.#errors, this.#errors.has(prefix) ? prefix : 'other');
       },
@@ -83,15 +74,11 @@ export class RedisPort {
         increment(this.#cuts, reason);
         limited((unsaid) => trace.log('warn', 'redis.closed', { remote, reason, ...unsaid }));
       },
-      weigh: (session) => this.#weigh(session),
       finished: (session) => {
         this.#unfinished.delete(session);
         this.#tellIfDrained();
       },
-      closed: (session) => {
-        this.#open.delete(session);
-        this.#heavy.delete(session);
-      },
+      closed: (session) => void this.#open.delete(session),
     };
   }
 
@@ -100,16 +87,16 @@ export class RedisPort {
   }
 
   accept(stream: ByteStream): ByteStreamEvents {
-    const session = new Session(stream, ++this.#accepted, this.#host);
+    const session = new Session(stream, ++this.#statistics.accepted, this.#host);
     this.#open.add(session);
     this.#unfinished.add(session);
     if (this.#isStopping) session.quit();
     return session;
   }
 
-  /** Closes the connections whose token is no longer valid, also idle ones. */
-  checkTokens(): void {
-    for (const session of this.#open) session.checkToken();
+  /** Closes connections whose token is no longer valid, and resumes those that waited for memory. */
+  review(): void {
+    for (const session of this.#open) session.review();
   }
 
   /** Takes no more commands. Each connection is closed once those that it has taken are answered. */
@@ -127,7 +114,11 @@ export class RedisPort {
   metrics(): readonly Metric[] {
     return [
       one('coterie_redis_connections', 'Open connections to the Redis port.', this.connections),
-      total('coterie_redis_commands_total', 'Commands that the Redis port took.', this.#commands),
+      total(
+        'coterie_redis_commands_total',
+        'Commands that the Redis port took.',
+        this.#statistics.commands,
+      ),
       counter(
         'coterie_redis_errors_total',
         'Error replies of the Redis port, by prefix.',
@@ -139,19 +130,6 @@ export class RedisPort {
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];
-  }
-
-  /** If all connections together hold too much, the one that holds the most is cut off. */
-  #weigh(session: Session): void {
-    const { clientBufferBytesMax: max } = this.#parts.config;
-    if (session.heldBytes <= max / COUNTED_FROM) return void this.#heavy.delete(session);
-    this.#heavy.add(session);
-    let [sum, heaviest] = [0, session];
-    for (const each of this.#heavy) {
-      sum += each.heldBytes;
-      if (each.heldBytes > heaviest.heldBytes) heaviest = each;
-    }
-    if (sum > HELD_IN_ALL * max) heaviest.cut('unread');
   }
 
   #tellIfDrained(): void {

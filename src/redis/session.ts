@@ -7,16 +7,19 @@
  *
  * A command that was taken runs to its end, also if the connection is lost.
  */
+import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
 import { Rate } from '../core/load/rate.ts';
 import type { Admit, ClientAccess } from '../node/client-api/client-access.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
-import type { Clock, Timer } from '../ports/clock.ts';
+import type { Timer } from '../ports/clock.ts';
 import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
 import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
+import { InputQueue } from './resp/input-queue.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
 import { RequestParser } from './resp/request-parser.ts';
@@ -29,13 +32,10 @@ export type CutReason = (typeof CUT_REASONS)[number];
 /** The port, as its sessions see it. */
 export type SessionHost = PipelineParts &
   RedisServer & {
-    readonly clock: Clock;
+    readonly budget: MemoryBudget<Session>;
     /** If absent, all clients may do everything. */
     readonly admit: Admit | undefined;
-    took(): void;
     cut(session: Session, reason: CutReason): void;
-    /** The session's `heldBytes` may have changed. */
-    weigh(session: Session): void;
     /** It has nothing more to run or to write. */
     finished(session: Session): void;
     closed(session: Session): void;
@@ -46,7 +46,7 @@ const WORDS_MAX = 100_000;
 const STRANGER_LIMITS: ParserLimits = { wordsMax: 10, bytesMax: 16 * 1024, skipsLarge: false };
 /** More commands than these before a valid token end the connection. */
 const STRANGER_COMMANDS_MAX = 16;
-/** A client that reads none of its replies for so many heartbeats is cut off. */
+/** A client with unread replies is cut off if it neither reads nor is read for so many heartbeats. */
 const UNREAD_HEARTBEATS_MAX = 2;
 
 export class Session implements ByteStreamEvents, RedisConnection {
@@ -55,7 +55,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly labels = new Map<string, string>();
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
+  refusedDatabase: bigint | undefined;
   readonly #stream: ByteStream;
+  readonly #input = new InputQueue();
   readonly #parser = new RequestParser(STRANGER_LIMITS);
   readonly #writer: ReplyWriter;
   readonly #pipeline: Pipeline;
@@ -63,6 +65,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #state: 'serving' | 'finishing' | 'ended' | 'closed' = 'serving';
   #access: ClientAccess | undefined;
   #strangerCommands = 0;
+  /** The name of the command that was parsed last, or '' if that was no command. */
+  #commandName = '';
   /** Runs until the client has shown a token. */
   #silence: Timer | undefined;
   /** A plan that waits for its rate, and the time until it is looked at again. */
@@ -77,8 +81,14 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.server = server;
     this.id = id;
     this.#stream = stream;
-    this.#writer = new ReplyWriter((bytes) => stream.write(bytes));
-    this.#pipeline = new Pipeline(server, () => this.#stepSoon());
+    this.#writer = new ReplyWriter((bytes) => {
+      server.statistics.outputBytes += bytes.length;
+      stream.write(bytes);
+    });
+    this.#pipeline = new Pipeline(server, {
+      progressed: () => this.#stepSoon(),
+      allowance: () => this.#allowance(),
+    });
     this.#rate = new Rate(server.config.requestsPerSecondMax, server.clock.monotonicMs());
     this.reset();
   }
@@ -95,14 +105,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#state === 'closed';
   }
 
-  /** The memory that its unread replies and its transaction take. */
-  get heldBytes(): number {
-    return this.isClosed ? 0 : this.#owedBytes + (this.transaction?.bytes ?? 0);
-  }
-
   received(bytes: Uint8Array): void {
     if (this.#state !== 'serving') return;
-    this.#parser.push(bytes);
+    this.server.statistics.inputBytes += bytes.length;
+    this.#input.add(bytes);
+    if (this.#owesMuch) this.#renewPatience();
     this.#takeCommands();
   }
 
@@ -112,10 +119,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   sent(): void {
-    if (this.#unread === undefined) return;
-    this.#stopTimer(this.#unread);
-    this.#unread = undefined;
-    this.#stepSoon();
+    this.#renewPatience();
   }
 
   closed(): void {
@@ -124,6 +128,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
     for (const timer of [this.#silence, this.#unread, this.#slowed?.timer]) this.#stopTimer(timer);
     this.#slowed = undefined;
     this.transaction = undefined;
+    this.#input.clear();
+    this.#recordUsage();
     this.server.closed(this);
     this.#stepSoon();
   }
@@ -139,6 +145,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   reset(): void {
     this.protocol = 2;
     this.transaction = undefined;
+    this.refusedDatabase = undefined;
     this.labels.delete('name');
     this.#setAccess(undefined);
   }
@@ -147,12 +154,19 @@ export class Session implements ByteStreamEvents, RedisConnection {
   quit(): void {
     if (this.#state !== 'serving') return;
     this.#state = 'finishing';
+    this.#input.clear();
     this.#stopTimer(this.#slowed?.timer);
     this.#slowed = undefined;
     this.#stepSoon();
   }
 
-  checkToken(): void {
+  /** Acts on what changes without an event of this connection: its token, and the free memory. */
+  review(): void {
+    this.#checkToken();
+    this.#regulateInput();
+  }
+
+  #checkToken(): void {
     if (this.#access?.isValid() === false) this.cut('unauthorized');
   }
 
@@ -182,9 +196,25 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#stream.bufferedBytes() + this.#pipeline.heldBytes;
   }
 
-  /** Some clients send a whole pipeline before they read, so the limit is generous. */
   get #owesMuch(): boolean {
-    return this.#owedBytes > this.server.config.clientBufferBytesMax / 2;
+    return this.#owedBytes >= this.server.budget.shareBytes;
+  }
+
+  /** Most values are far smaller than the room reserved for them, so their readers may borrow more. */
+  #allowance(): number {
+    const { budget, config } = this.server;
+    const unread = this.#stream.bufferedBytes();
+    const readsSmallValues =
+      this.#pipeline.lastValueBytes * config.inFlightMax <= budget.shareBytes;
+    const limit = unread === 0 && readsSmallValues ? 'may borrow' : 'own share';
+    return budget.allowanceOf(this, limit) - unread;
+  }
+
+  #recordUsage(): void {
+    const held = this.isClosed
+      ? 0
+      : this.#owedBytes + this.#input.bytes + (this.transaction?.bytes ?? 0);
+    this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }
 
   #stepSoon(): void {
@@ -204,34 +234,54 @@ export class Session implements ByteStreamEvents, RedisConnection {
       }
       this.server.finished(this);
     }
-    this.server.weigh(this);
+    this.server.budget.connectionToCut()?.cut('unread');
     if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
   };
 
+  /** It parses one chunk at most, so that a long queue of input does not hold up the node. */
   #takeCommands(): void {
+    const chunk = this.#parser.hasInput ? undefined : this.#input.take();
+    if (chunk !== undefined) this.#parser.push(chunk);
     while (this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
       if (this.#slowed?.timer !== undefined) break;
       const plan = this.#slowed?.plan ?? this.#nextPlan();
       if (plan === undefined) break;
       this.#slowed = undefined;
       const waitMs = this.#waitMsOf(plan);
-      if (waitMs === 0) this.#pipeline.add(plan);
+      if (waitMs === 0) this.#pipeline.add(this.#commandName, plan);
       else this.#slow(plan, waitMs);
     }
     this.#pipeline.advance();
+    this.#recordUsage();
+    if (!this.#parser.hasInput && !this.#input.isEmpty) this.#stepSoon();
+    this.#regulateInput();
+  }
+
+  #regulateInput(): void {
     if (this.#state !== 'serving') return;
-    const isUsedUp = !this.#parser.hasInput;
-    if (isUsedUp && this.#hasInputEnded && this.#slowed === undefined) this.quit();
-    else if (isUsedUp !== this.#isReading) this.#stream.setReading((this.#isReading = isUsedUp));
+    const isUsedUp = !this.#parser.hasInput && this.#input.isEmpty;
+    if (isUsedUp && this.#hasInputEnded && this.#slowed === undefined) return this.quit();
+    const shouldRead = isUsedUp || this.#mayReadAhead;
+    if (shouldRead !== this.#isReading) this.#stream.setReading((this.#isReading = shouldRead));
+  }
+
+  /**
+   * Some clients write a whole pipeline before they read. Such a client would never finish if the
+   * session stopped reading, so its commands are queued, and run once it reads its replies.
+   */
+  get #mayReadAhead(): boolean {
+    const waitsForReader = this.#owesMuch && this.#stream.bufferedBytes() > 0;
+    return waitsForReader && this.isAuthenticated && this.server.budget.mayReadAhead;
   }
 
   #nextPlan(): Plan | undefined {
     const parsed = this.#parser.next();
     if (parsed === undefined) return undefined;
-    this.checkToken();
+    this.#checkToken();
     if (parsed.type === 'http') this.cut('http');
     if (this.isClosed) return undefined;
-    this.server.took();
+    this.server.statistics.commands += 1;
+    this.#commandName = parsed.type === 'command' ? optionOf(parsed.words[0]!) : '';
     if (!this.isAuthenticated && ++this.#strangerCommands > STRANGER_COMMANDS_MAX) {
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
     }
@@ -239,7 +289,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   #planOf(parsed: Parsed): Plan | undefined {
-    if (parsed.type === 'command') return planOf(parsed.words, this, this.#denialOf);
+    if (parsed.type === 'command') {
+      return planOf(this.#commandName, parsed.words, this, this.#denialOf);
+    }
     if (parsed.type === 'invalid') {
       return this.#closeWith('protocol', `ERR Protocol error: ${parsed.why}`);
     }
@@ -251,7 +303,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** Answers the earlier commands, then says `text` and closes. */
   #closeWith(reason: CutReason, text: string): undefined {
     this.server.cut(this, reason);
-    this.#pipeline.add(rejection(text, this));
+    this.#pipeline.add(this.#commandName, rejection(text, this));
     this.quit();
   }
 
@@ -273,7 +325,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #slow(plan: Plan, waitMs: number): void {
     const timer = this.server.clock.setTimeout(() => {
       this.#slowed = { plan, timer: undefined };
-      this.checkToken();
+      this.#checkToken();
       this.#stepSoon();
     }, waitMs);
     this.#slowed = { plan, timer };
@@ -284,6 +336,14 @@ export class Session implements ByteStreamEvents, RedisConnection {
     const { clock, config } = this.server;
     const patienceMs = UNREAD_HEARTBEATS_MAX * config.links.heartbeatMs;
     this.#unread ??= clock.setTimeout(() => this.cut('unread'), patienceMs);
+  }
+
+  /** The next step starts the wait for the reader anew, if there are still unread replies. */
+  #renewPatience(): void {
+    if (this.#unread === undefined) return;
+    this.#stopTimer(this.#unread);
+    this.#unread = undefined;
+    this.#stepSoon();
   }
 
   #stopTimer(timer: Timer | undefined): void {

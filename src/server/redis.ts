@@ -6,6 +6,7 @@ import { positionOf } from '../core/ring/position.ts';
 import type { NodeParts } from '../node/node-parts.ts';
 import type { Node } from '../node/node.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
+import type { NodeFacts } from '../redis/commands/plan.ts';
 import { RedisPort } from '../redis/redis-port.ts';
 import { isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
@@ -31,6 +32,16 @@ export const redisAddressOf = (options: NodeOptions): HostAndPort | undefined =>
 const isGuarded = ({ host }: HostAndPort, tokens: unknown): boolean =>
   isLoopback(host) || tokens !== undefined;
 
+/** Reading the memory asks the system, and one transaction can hold thousands of INFO commands. */
+const memoryOncePerTurn = (clock: NodeParts['clock']): NodeFacts['memory'] => {
+  let usage: NodeJS.MemoryUsage | undefined;
+  return () => {
+    if (usage === undefined) clock.endOfTurn(() => (usage = undefined));
+    usage ??= process.memoryUsage();
+    return { allocatedBytes: usage.heapUsed + usage.external, residentBytes: usage.rss };
+  };
+};
+
 /** Rejects with the system's error if it cannot listen there. */
 export const openRedis = async (
   address: HostAndPort,
@@ -43,6 +54,8 @@ export const openRedis = async (
     node: {
       id: self,
       state: () => node.state,
+      isWritable: () => node.takesOperations,
+      memory: memoryOncePerTurn(clock),
       partitions: () => node.ringView.inForce.partitions,
       positionOf: (key) => positionOf(digest.md5, key),
       isStrong: (key) => node.isStrong(key),
@@ -71,7 +84,7 @@ export const openRedis = async (
   node.extend({
     status: () => ({ redis: { url, connections: port.connections } }),
     metrics: () => port.metrics(),
-    on: { stopping: stop },
+    on: { stopping: stop, housekeeping: () => port.review() },
     drain: port.drain,
   });
   if (!isGuarded(address, admit)) trace.log('warn', 'security.open', { door: OPEN_DOOR });
@@ -80,7 +93,7 @@ export const openRedis = async (
     url,
     reload: (renewed) => {
       if (renewed !== undefined) listener.renewTls(renewed);
-      port.checkTokens();
+      port.review();
     },
     close: () => {
       stop();

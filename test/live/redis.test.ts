@@ -6,9 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { redisAddressOf } from '../../src/server/redis.ts';
-import { startNodes } from '../redis/nodes.ts';
+import { FAULTS, startNodes } from '../redis/nodes.ts';
 import { CLOSED, NIL, encoded, respClient } from '../redis/resp-client.ts';
 import { eventually } from '../release/build.ts';
 import { suite } from '../suite.ts';
@@ -134,6 +135,17 @@ for (const kind of ['plain', 'strong']) {
     );
   });
 
+  redis(`pipelined commands for a large ${kind} value all run, once and in order`, async () => {
+    const [key, value] = [`${kind}:large`, 'x'.repeat(2 ** 20 - 1)];
+    const gets = Array(5).fill(`GET ${key}`);
+    await connections[1].call(`SET ${key} ${value}`);
+    const replies = await connections[1].pipeline([`APPEND ${key} y`, ...gets, `DEL ${key}`]);
+    assert.deepEqual(
+      replies.map((reply) => reply.slice(-8)),
+      [':1048576', ...gets.map(() => 'xxxxxxxy'), ':1'],
+    );
+  });
+
   redis(`a connection reads its own writes of a ${kind} key`, async () => {
     const check = async ({ call }, at) => {
       for (const round of numbers(15)) {
@@ -144,6 +156,64 @@ for (const kind of ['plain', 'strong']) {
     await Promise.all(connections.map(check));
   });
 }
+
+redis('pipelined commands run though together they are larger than a record', async () => {
+  const config = { valueBytesMax: 1024, replica: { recordBytesMax: 4096 } };
+  await using own = await startNodes(1, { config });
+  const sets = Array(20).fill(`SET k ${'x'.repeat(1000)}`);
+  const replies = await own.connect().pipeline([...sets, ...Array(1000).fill('STRLEN k')]);
+  assert.deepEqual(new Set(replies), new Set(['+OK', ':1000']));
+});
+
+const infoOf = async ({ call }, section) => {
+  const lines = (await call(`INFO ${section}`)).split('\r\n');
+  return Object.fromEntries(lines.map((line) => line.split(':')));
+};
+
+redis('INFO says that a node is not writable while it is cut off, or not let in', async () => {
+  const config = { suspicion: { suspectAfterMs: 500, downAfterMs: 1000 } };
+  await using own = await startNodes(2, { ...FAULTS, config });
+  const client = own.connect();
+  const becomes = (flag) =>
+    eventually(
+      `coterie_writable:${flag}`,
+      async () => (await infoOf(client, 'server')).coterie_writable === flag,
+    );
+  assert.ok('coterie_writable' in (await infoOf(client, 'server')));
+  await becomes('1');
+  await own.setLinks(0, 'cut');
+  await becomes('0');
+  assert.match(String(await client.pipeline(['PING', 'SET k v'])), /^\+PONG,-REFUSED/);
+  await own.setLinks(0, 'heal');
+  await becomes('1');
+  const waiting = await startNode({
+    id: 'n3',
+    dataDir: join(dir, 'n3'),
+    seeds: [own.nodes[0].url],
+    redis: '127.0.0.1:0',
+    logLevel: 'error',
+  });
+  using outside = respClient(waiting.redisUrl);
+  const info = await infoOf(outside, 'all').finally(() => waiting.stop());
+  assert.deepEqual([info.coterie_writable, info.role], ['0', 'master']);
+});
+
+redis('INFO counts memory, bytes, commands, hits and misses', async () => {
+  await using own = await startNodes(1);
+  const client = own.connect();
+  const commands = 'SET k v|GET k|GET|MGET k a b|SADD k a|HGETALL h|EXISTS k|NONE'.split('|');
+  await client.pipeline(commands);
+  const info = await infoOf(client, 'all');
+  assert.deepEqual([info.keyspace_hits, info.keyspace_misses], ['3', '3']);
+  assert.match(info.cmdstat_get, /^calls=2,usec=[1-9]\d*,usec_per_call=\d+\.\d\d$/);
+  assert.deepEqual([info.cmdstat_none, info.total_error_replies], [undefined, '3']);
+  const sent = [...commands, 'INFO all'].map(encoded).join('');
+  assert.equal(Number(info.total_net_input_bytes), sent.length);
+  for (const name of ['used_memory', 'used_memory_rss', 'total_net_output_bytes']) {
+    assert.ok(Number(info[name]) > 0, name);
+  }
+  assert.equal((await infoOf(client, 'default')).cmdstat_get, undefined);
+});
 
 redis('an unsupported command is named, with the page that lists the others', async () => {
   assert.match(await connections[0].call('ZADD k 1 a'), /^-ERR .*'ZADD'.*src\/docs\/redis\.md/);

@@ -140,6 +140,31 @@ redis('a transaction with a bad command, or beyond a limit, runs nothing', () =>
   }
 });
 
+redis('after a refused SELECT no command touches data, until SELECT 0 or RESET', () => {
+  const data = 'GET a|MSET a 1|EVAL return 1 a|SCAN 0|KEYS *|DBSIZE|FLUSHDB|FLUSHALL'.split('|');
+  for (const cure of ['SELECT 0', 'RESET']) {
+    const { client, texts } = portWith();
+    client.send('SELECT 1', ...data, 'PING', 'MULTI', 'DEL a', 'EXEC');
+    assert.deepEqual(client.heard(), [...times(9, '-ERR'), '+PONG', '+OK', '-ERR', '-EXECABORT']);
+    client.send(cure, 'GET b');
+    assert.deepEqual(texts(), ['b: get']);
+  }
+});
+
+redis('a refused SELECT aborts its transaction', () => {
+  const { client, asked } = portWith();
+  client.send('MULTI', 'DEL a', 'SELECT 1', 'DEL b', 'EXEC', 'DEL c');
+  assert.deepEqual([client.heard().slice(-2), asked], [['-EXECABORT', '-ERR'], []]);
+});
+
+redis('a transaction shares an operation only with commands that have small replies', () => {
+  const { client, asked, texts } = portWith();
+  const transaction = ['MULTI', 'INCR a', 'TTL a', 'EXEC'];
+  client.send(...transaction, ...transaction, 'GET a', ...transaction);
+  asked[0].answer(...times(5, 1n));
+  assert.deepEqual(texts(), ['a: incr ttl incr ttl get', 'a: incr ttl']);
+});
+
 redis('an unknown outcome is told apart from a refusal, and is never repeated', () => {
   const { client, asked, time } = portWith();
   client.send('INCR a', 'GET a', 'INCR b', 'INCR c');
@@ -263,7 +288,7 @@ redis('the rates of a connection and of a token slow a client down', () => {
   const rate = { requestsPerSecondMax: 10 };
   for (const config of [rate, { tokens: [token('read', rate)] }]) {
     const { client, asked, time } = portWith(config);
-    client.send('AUTH read', ...Array.from({ length: 30 }, (_, at) => `GET k${at}`));
+    client.send('AUTH read', ...Array.from({ length: 30 }, (_, at) => `TTL k${at}`));
     time.advance(1000);
     assert.ok(asked.length <= 20, `${asked.length} commands`);
     time.advance(2000);
@@ -279,11 +304,80 @@ redis('a client with many unread replies waits, and is cut off if it never reads
     client.unreadBytes = 501;
     client.send(`GET ${name}`);
   }
-  assert.deepEqual([texts(), slow.isRead], [[], false]);
+  assert.deepEqual(texts(), []);
   slow.unreadBytes = 0;
   slow.events.sent();
   time.advance(2 * DEFAULT_CONFIG.links.heartbeatMs);
   assert.deepEqual([texts(), slow.state, stuck.state], [['slow: get'], 'open', 'cut']);
+});
+
+/** A connection has room for four values, and all of them together for 128. */
+const SMALL_BUFFERS = { valueBytesMax: 1000, clientBufferBytesMax: 8000 };
+const keys = (count) => Array.from({ length: count }, (_, at) => `k${at}`);
+const gets = (count) => keys(count).map((key) => `GET ${key}`);
+
+redis('a read in flight counts as an unread value', () => {
+  for (const commands of [gets(100), [['MGET', ...keys(100)]], ['MULTI', ...gets(20), 'EXEC']]) {
+    const { client, asked } = portWith(SMALL_BUFFERS);
+    client.send(...commands);
+    assert.equal(asked.length, 4);
+    asked[1].answer(new Uint8Array(1000));
+    assert.equal(asked.length, 4);
+    for (const each of asked) if (each !== asked[1]) each.answer(null);
+    assert.equal(client.heard().length, commands.length);
+  }
+});
+
+redis('connections with small replies share room for more reads, and each may have one', () => {
+  const { connect, asked } = portWith(SMALL_BUFFERS);
+  const readsOfNext = () => {
+    const client = connect();
+    client.send('GET small');
+    asked.pop().answer(null);
+    const before = asked.length;
+    client.send(...gets(100));
+    return asked.length - before;
+  };
+  assert.deepEqual(times(27).map(readsOfNext), [32, ...times(24, 4), 1, 1]);
+  for (const each of asked) each.answer(null);
+  assert.equal(readsOfNext(), 32);
+});
+
+/** A client that has not read its replies, and writes on for as long as the port reads. */
+const writerOf = ({ connect, time }, commands, pauseMs) => {
+  const client = connect();
+  client.events.received(bytesOfString('PING\r\n'));
+  client.unreadBytes = 4001;
+  for (client.written = 0; client.isRead && client.written < commands.length;) {
+    client.send(commands[client.written++]);
+    time.advance(pauseMs);
+  }
+  client.heard();
+  return client;
+};
+
+redis('a client may write a long pipeline, slowly, before it reads', () => {
+  const world = portWith(SMALL_BUFFERS);
+  const echoes = keys(50).map((key) => `ECHO ${key}`);
+  const client = writerOf(world, echoes, DEFAULT_CONFIG.links.heartbeatMs);
+  client.events.ended();
+  world.time.advance(1);
+  assert.deepEqual([client.written, client.state], [50, 'open']);
+  client.unreadBytes = 0;
+  client.events.sent();
+  world.time.advance(1);
+  assert.deepEqual([client.heard(), client.state], [keys(50).map((key) => `$${key}`), 'ended']);
+});
+
+redis('such pipelines take half of the memory at most, and go on when there is room', () => {
+  const world = portWith(SMALL_BUFFERS);
+  const commands = times(100, `ECHO ${'x'.repeat(10_000)}`);
+  const [first, second] = times(2).map(() => writerOf(world, commands, 0));
+  assert.deepEqual([first.isRead, second.isRead, second.written], [false, false, 1]);
+  assert.ok(first.written >= 6 && first.written <= 7, `${first.written} commands`);
+  first.events.closed();
+  world.port.review();
+  assert.deepEqual([second.isRead, second.state], [true, 'open']);
 });
 
 redis('if all connections together hold too much, the largest is cut off', () => {

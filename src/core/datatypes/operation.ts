@@ -9,7 +9,7 @@ import { COMMANDS } from './commands/table.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
 import { TOO_LARGE, bytesIn, isError, resultOf } from './results.ts';
-import type { Result } from './results.ts';
+import type { ErrorResult, Result } from './results.ts';
 import type { State } from './state.ts';
 
 /** A command of Redis for one key: its name in lower case, and its arguments without the key. */
@@ -32,10 +32,14 @@ export type Outcome = {
   readonly results: readonly (readonly Result[])[];
 };
 
-const RESULTS_TOO_LARGE: Result = {
+const RESULTS_TOO_LARGE: ErrorResult = {
   type: 'error',
   text: `${TOO_LARGE} not run: the results of the commands before it fill the reply`,
 };
+
+/** Whether a command was left out because the reply was full. All later ones were left out too. */
+export const isNotRun = (result: Result): boolean =>
+  isError(result) && result.text === RESULTS_TOO_LARGE.text;
 
 /** Applies `operations` in their order, as one write. */
 export const applyOperations = (

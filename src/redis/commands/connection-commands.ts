@@ -1,15 +1,11 @@
 /** Commands about the connection itself. */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
-import {
-  SYNTAX_ERROR,
-  integerOf,
-  optionOf,
-  wrongArity,
-} from '../../core/datatypes/commands/spec.ts';
+import { SYNTAX_ERROR, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
-import { CommandError, OK } from '../../core/datatypes/results.ts';
+import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { errorOf } from '../requests/failures.ts';
 import { arrayOf, local, mapOf, shown, unknownSubcommand, unsupported } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 import { REDIS_VERSION } from './server-commands.ts';
@@ -112,9 +108,18 @@ const client = ([subcommand, ...args]: Args, connection: RedisConnection): Plan 
   return local(() => run(args, connection));
 };
 
-const select = ([index]: Args): Result => {
-  if (integerOf(index!) === 0n) return OK;
-  throw new CommandError(unsupported("DB index is out of range: 'select' takes only 0"));
+/** Another database is refused before SELECT is queued, so that its transaction does not run. */
+const select = ([arg]: Args, connection: RedisConnection): Plan => {
+  const index = integerIn(arg!);
+  if (index === undefined) return local(() => errorOf(NO_INTEGER));
+  if (index !== 0n) {
+    connection.refusedDatabase = index;
+    throw new CommandError(unsupported("DB index is out of range: 'select' takes only 0"));
+  }
+  return local(() => {
+    connection.refusedDatabase = undefined;
+    return OK;
+  });
 };
 
 const ping = ([message, ...rest]: Args): Result => {
@@ -153,6 +158,6 @@ export const CONNECTION_COMMANDS: PortCommands = {
   reset: changing(0, 0, reset),
   ping: answered(0, Infinity, ping),
   echo: answered(1, 1, ([message]) => message!),
-  select: answered(1, 1, select),
+  select: { argsMin: 1, argsMax: 1, plan: select },
   client: { argsMin: 1, argsMax: Infinity, plan: client },
 };

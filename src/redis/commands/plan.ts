@@ -12,6 +12,7 @@ import type { KeyCommands } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
 import type { ScriptCache } from './script-cache.ts';
+import type { Statistics } from './statistics.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Without `needs`, any client that was admitted may run it. */
@@ -66,6 +67,8 @@ export type RedisConnection = {
   readonly labels: Map<string, string>;
   /** Open between MULTI and EXEC. */
   transaction: Transaction | undefined;
+  /** The database that the client last asked for, unless that is 0, the only one. */
+  refusedDatabase: bigint | undefined;
   readonly isAuthenticated: boolean;
   /** Whether nobody waits for a reply any more. */
   readonly isClosed: boolean;
@@ -81,6 +84,10 @@ export type RedisConnection = {
 export type NodeFacts = {
   readonly id: string;
   state(): NodeState;
+  /** Whether it would take a write of an ordinary key with the default quorums. */
+  isWritable(): boolean;
+  /** The memory of its process. */
+  memory(): { readonly allocatedBytes: number; readonly residentBytes: number };
   partitions(): number;
   positionOf(key: Key): Uint8Array;
   isStrong(key: Key): boolean;
@@ -97,12 +104,9 @@ export type RedisServer = {
   /** All commands, by name. */
   readonly commands: ReadonlyMap<string, PortCommand>;
   readonly node: NodeFacts;
-  counts(): {
-    readonly uptimeMs: number;
-    readonly connections: number;
-    readonly accepted: number;
-    readonly commands: number;
-  };
+  readonly statistics: Statistics;
+  uptimeMs(): number;
+  connections(): number;
 };
 
 export const ADMIN: readonly Need[] = [{ type: 'role', role: 'admin' }];

@@ -8,46 +8,77 @@ import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { arrayOf, local, mapOf, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommands, RedisConnection, RedisServer } from './plan.ts';
+import type { Statistics } from './statistics.ts';
 
 /** The release whose replies the supported commands give. Clients choose commands by it. */
 export const REDIS_VERSION = '7.2.0';
 
 type Fields = Readonly<Record<string, string | number>>;
 
-const sectionsOf = ({ node, config, scripts, counts }: RedisServer): Record<string, Fields> => {
-  const { uptimeMs, connections, accepted, commands } = counts();
-  return {
-    Server: {
-      redis_version: REDIS_VERSION,
-      redis_mode: 'standalone',
-      server_name: 'coterie',
-      coterie_node: node.id,
-      coterie_state: node.state(),
-      uptime_in_seconds: Math.floor(uptimeMs / 1000),
-    },
-    Clients: { connected_clients: connections, maxclients: config.links.connectionsMax },
-    Memory: {
+const commandStatsOf = ({ byCommand }: Statistics): Fields =>
+  Object.fromEntries(
+    [...byCommand]
+      .filter(([, { calls }]) => calls > 0)
+      .map(([name, { calls, ms }]) => {
+        const usec = Math.round(ms * 1000);
+        const perCall = (usec / calls).toFixed(2);
+        return [`cmdstat_${name}`, `calls=${calls},usec=${usec},usec_per_call=${perCall}`];
+      }),
+  );
+
+const SECTIONS: Readonly<Record<string, (server: RedisServer) => Fields>> = {
+  Server: ({ node, uptimeMs }) => ({
+    redis_version: REDIS_VERSION,
+    redis_mode: 'standalone',
+    server_name: 'coterie',
+    coterie_node: node.id,
+    coterie_state: node.state(),
+    coterie_writable: Number(node.isWritable()),
+    uptime_in_seconds: Math.floor(uptimeMs() / 1000),
+  }),
+  Clients: ({ config, connections }) => ({
+    connected_clients: connections(),
+    blocked_clients: 0,
+    maxclients: config.links.connectionsMax,
+  }),
+  Memory: ({ node, scripts }) => {
+    const { allocatedBytes, residentBytes } = node.memory();
+    return {
+      used_memory: allocatedBytes,
+      used_memory_rss: residentBytes,
       maxmemory: 0,
       maxmemory_policy: 'noeviction',
       number_of_cached_scripts: scripts.size,
-    },
-    // Some clients hold their commands back until this is 0.
-    Persistence: { loading: node.state() === 'joining' ? 1 : 0 },
-    Stats: { total_connections_received: accepted, total_commands_processed: commands },
-    Replication: { role: 'master', connected_slaves: 0 },
-    Cluster: { cluster_enabled: 0 },
-    // Counting the keys takes a scan.
-    Keyspace: {},
-  };
+    };
+  },
+  // Some clients hold their commands back until this is 0.
+  Persistence: ({ node }) => ({ loading: node.state() === 'joining' ? 1 : 0 }),
+  Stats: ({ statistics }) => ({
+    total_connections_received: statistics.accepted,
+    total_commands_processed: statistics.commands,
+    total_net_input_bytes: statistics.inputBytes,
+    total_net_output_bytes: statistics.outputBytes,
+    total_error_replies: statistics.errors,
+    evicted_keys: 0,
+    keyspace_hits: statistics.hits,
+    keyspace_misses: statistics.misses,
+  }),
+  Replication: () => ({ role: 'master', connected_slaves: 0 }),
+  Commandstats: ({ statistics }) => commandStatsOf(statistics),
+  Cluster: () => ({ cluster_enabled: 0 }),
+  // Counting the keys takes a scan.
+  Keyspace: () => ({}),
 };
 
 const info = (args: Args, server: RedisServer): Result => {
   const wanted = new Set(args.length === 0 ? ['default'] : args.map(optionOf));
-  const isAll = ['default', 'all', 'everything'].some((each) => wanted.has(each));
-  const sections = Object.entries(sectionsOf(server))
-    .filter(([title]) => isAll || wanted.has(title.toLowerCase()))
-    .map(([title, fields]) => {
-      const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+  const isAll = wanted.has('all') || wanted.has('everything');
+  const isWanted = (name: string): boolean =>
+    isAll || wanted.has(name) || (wanted.has('default') && name !== 'commandstats');
+  const sections = Object.entries(SECTIONS)
+    .filter(([title]) => isWanted(title.toLowerCase()))
+    .map(([title, fieldsOf]) => {
+      const lines = Object.entries(fieldsOf(server)).map(([name, value]) => `${name}:${value}\r\n`);
       return `# ${title}\r\n${lines.join('')}`;
     });
   return bytesOfString(sections.join('\r\n'));

@@ -1,6 +1,6 @@
 /** All commands of the Redis port, and how the words of a client become a plan. */
 import type { Need } from '../../core/access/access.ts';
-import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
+import { wrongArity } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
@@ -27,15 +27,17 @@ export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
 
 const QUEUED = local((): Result => ({ type: 'status', text: 'QUEUED' }));
 
-/** `denialOf` says why the connection's token does not allow a plan. */
+/** `name` is the first word in lower case. `denialOf` says why the token does not allow a plan. */
 export const planOf = (
+  name: string,
   words: readonly Uint8Array[],
   connection: RedisConnection,
   denialOf: (plan: Plan) => string | undefined,
 ): Plan => {
-  const name = optionOf(words[0]!);
   try {
-    const plan = checkedCommand(name, words, connection).plan(words.slice(1), connection);
+    const command = checkedCommand(name, words, connection);
+    const plan = command.plan(words.slice(1), connection);
+    checkDatabase(command, plan, connection);
     const denial = denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
     plan.allowed?.();
@@ -75,6 +77,24 @@ const checkedCommand = (
   }
   if (isAuthenticated || command.flags?.includes('no_auth') === true) return command;
   throw new CommandError('NOAUTH Authentication required.');
+};
+
+/** Some clients ignore a refused SELECT, and would take database 0 for the one they asked for. */
+const checkDatabase = (
+  { flags = [] }: PortCommand,
+  plan: Plan,
+  { refusedDatabase }: RedisConnection,
+): void => {
+  if (refusedDatabase === undefined) return;
+  const usesData =
+    plan.type === 'keys'
+      ? plan.parts.length > 0
+      : flags.includes('write') || flags.includes('readonly');
+  if (!usesData) return;
+  throw new CommandError(
+    `ERR this connection asked for database ${refusedDatabase}, but there is only database 0: ` +
+      'take the number out of the URL, or send SELECT 0',
+  );
 };
 
 /** What a token must grant for `plan`. */

@@ -1,9 +1,11 @@
 /**
  * Runs the commands of one connection: concurrently across keys, and in order for each key. A key
  * has one operation in flight, and the commands that wait for it travel together in the next.
+ * The client has not asked for such a batch, so no command may fail for the size of one.
  */
 import type { Key } from '../../core/base/ids.ts';
 import { COMMANDS } from '../../core/datatypes/commands/table.ts';
+import { isNotRun } from '../../core/datatypes/operation.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -18,12 +20,16 @@ type Entry = {
   readonly done: (results: readonly Result[]) => void;
   readonly weight: number;
   readonly bytes: number;
+  readonly largeReplies: number;
+  readonly reservedBytes: number;
 };
 
 type Queue = { readonly key: Key; readonly entries: Entry[] };
 
 export type KeyQueuesLimits = {
   readonly inFlightMax: number;
+  readonly valueBytesMax: number;
+  readonly replica: { readonly recordBytesMax: number };
   readonly links: { readonly clientFrameBytesMax: number };
 };
 
@@ -36,10 +42,12 @@ const LARGE_REPLIES: ReadonlySet<string> = new Set(
   ),
 );
 export const OPERATION_COMMANDS_MAX = 1000;
-/** The results of an operation must fit into one message between nodes. */
+/** This bounds the work of one operation, and how much is sent again if its reply is full. */
 const OPERATION_LARGE_REPLIES_MAX = 8;
-/** What an argument takes in such a message, besides its bytes. */
+/** What an argument takes in a message between nodes, besides its bytes. */
 const ARGUMENT_BYTES = 4;
+/** No command's name takes more than this in a message, nor does a small result or an error. */
+const COMMAND_BYTES = 256;
 
 export class KeyQueues {
   readonly #requests: NodeRequests;
@@ -50,6 +58,7 @@ export class KeyQueues {
   #ready: Queue[] = [];
   #weight = 0;
   #bytes = 0;
+  #reservedBytes = 0;
 
   constructor(requests: NodeRequests, limits: KeyQueuesLimits) {
     this.#requests = requests;
@@ -65,11 +74,26 @@ export class KeyQueues {
     );
   }
 
+  /** The room that the replies to come may need: a value of the largest size for each large one. */
+  get reservedBytes(): number {
+    return this.#reservedBytes;
+  }
+
   /** `done` gets a result for each command. After each call of it, `start` has more to do. */
   add({ key, commands }: KeyCommands, done: Entry['done']): void {
-    const entry = { commands, done, weight: sumOf(commands, weightOf), bytes: bytesOf(commands) };
+    const { valueBytesMax, replica } = this.#limits;
+    const largeReplies = sumOf(commands, (command) => Number(hasLargeReply(command)));
+    const entry: Entry = {
+      commands,
+      done,
+      weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
+      bytes: bytesOf(commands),
+      largeReplies,
+      reservedBytes: Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
+    };
     this.#weight += entry.weight;
     this.#bytes += entry.bytes;
+    this.#reservedBytes += entry.reservedBytes;
     const known = this.#queues.get(key);
     if (known !== undefined) return void known.entries.push(entry);
     const queue = { key, entries: [entry] };
@@ -90,14 +114,21 @@ export class KeyQueues {
     const sent = entries.splice(0, this.#fitting(entries));
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     this.#requests.operate({ key, commands }, (reply) => {
+      const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
+      // Commands that were not run because the reply was full go first in the next operation.
+      const ran = results.findLastIndex((result) => !isNotRun(result)) + 1;
+      let end = commands.length;
+      while (sent.length > 1 && (end -= sent.at(-1)!.commands.length) >= ran) {
+        entries.unshift(sent.pop()!);
+      }
       if (entries.length === 0) this.#queues.delete(key);
       else this.#ready.push(queue);
-      const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
       let at = 0;
-      for (const { commands: own, done, weight, bytes } of sent) {
+      for (const { commands: own, done, weight, bytes, reservedBytes } of sent) {
         this.#weight -= weight;
         this.#bytes -= bytes;
-        done(sent.length === 1 ? results : results.slice(at, (at += own.length)));
+        this.#reservedBytes -= reservedBytes;
+        done(own === commands ? results : results.slice(at, (at += own.length)));
       }
     });
   }
@@ -105,15 +136,21 @@ export class KeyQueues {
   /** How many of the first entries make one operation: one at least. */
   #fitting(entries: readonly Entry[]): number {
     if (entries.length === 1) return 1;
+    // Small results take at most twice the bytes counted here, so they alone never fill a reply.
+    const bytesMax = this.#limits.replica.recordBytesMax / 2;
     let [count, large, bytes] = [0, 0, 0];
     const beyond = entries.findIndex((entry) => {
-      count += entry.commands.length;
-      large += entry.commands.filter(hasLargeReply).length;
-      bytes += entry.bytes;
+      const { commands } = entry;
+      count += commands.length;
+      large += entry.largeReplies;
+      bytes += entry.bytes + commands.length * COMMAND_BYTES;
+      // A transaction cannot go on in the next operation, so the reply must not fill up within it.
+      const mayBeSplit = commands.length > 1 && large > Number(hasLargeReply(commands.at(-1)!));
       return (
+        mayBeSplit ||
         count > OPERATION_COMMANDS_MAX ||
         large > OPERATION_LARGE_REPLIES_MAX ||
-        bytes > this.#limits.links.clientFrameBytesMax
+        bytes > bytesMax
       );
     });
     return beyond < 0 ? entries.length : Math.max(1, beyond);
@@ -129,13 +166,11 @@ const bytesOfCommand = ({ args }: Command): number => sumOf(args, bytesOfArgumen
 const bytesOfArgument = ({ length }: Uint8Array): number => ARGUMENT_BYTES + length;
 
 /** SET has one with the option GET. */
-const hasLargeReply = ({ name, args }: Command): boolean =>
+export const hasLargeReply = ({ name, args }: Command): boolean =>
   LARGE_REPLIES.has(name) || (name === 'set' && args.some(isGetOption));
 
 const isGetOption = (arg: Uint8Array): boolean =>
   arg.length === 3 && String.fromCharCode(...arg).toLowerCase() === 'get';
-
-const weightOf = (command: Command): number => (hasLargeReply(command) ? COMMANDS_PER_REQUEST : 1);
 
 const sumOf = <T>(items: readonly T[], numberOf: (item: T) => number): number => {
   let sum = 0;
