@@ -19,13 +19,13 @@ import type { FailedReply } from '../src/wire/peer-messages.ts';
 
 export type WatcherEvent =
   | { readonly type: 'client.asked' }
-  /** The client has read enough of what its connection held. */
+  /** What held the batch back has passed. */
   | { readonly type: 'client.ready' }
   | { readonly type: 'rows.changed' }
   | { readonly type: 'batch.sent' }
   /** The read found nothing that the client has not seen. */
   | { readonly type: 'batch.none' }
-  /** The client's connection is congested; `client.ready` follows. */
+  /** The client's connection is congested, or this turn has sent enough; `client.ready` follows. */
   | { readonly type: 'batch.held' }
   /** The anchor has refused a read, or is lost. */
   | { readonly type: 'anchor.failed'; readonly failure: FailedReply }

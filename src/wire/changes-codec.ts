@@ -3,10 +3,19 @@ import { byteString } from '../core/base/ids.ts';
 import type { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
-import type { ChangedRow, ChangesReply } from './client-messages.ts';
+import type { ChangedRow, ChangesReply, TypedContent } from './client-messages.ts';
 import { badArgument, bytesAt, bytesListAt, flagOf, nodeAt, optionsAt, stateAt } from './fields.ts';
 import type { Fields } from './fields.ts';
 import { contentIn, itemOfContent } from './operation-codec.ts';
+
+/** The watchers of a key are given the same content, so it is encoded once for all of them. */
+const encodedContents = new WeakMap<TypedContent, Uint8Array>();
+
+const bytesOfContent = (content: TypedContent): Uint8Array => {
+  const bytes = encodedContents.get(content) ?? encodeCbor(itemOfContent(content));
+  encodedContents.set(content, bytes);
+  return bytes;
+};
 
 export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply): void => {
   const { rows, node, caughtUp, degraded } = reply;
@@ -21,7 +30,7 @@ export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply
     for (const value of values) writer.bytes(value);
     writer.bytes(context);
     writer.ascii(state);
-    if (content !== undefined) writer.item(encodeCbor(itemOfContent(content)));
+    if (content !== undefined) writer.item(bytesOfContent(content));
   }
   writer.item(encodeCbor({ node, ...(caughtUp && { caughtUp }), ...(degraded && { degraded }) }));
 };

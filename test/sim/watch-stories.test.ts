@@ -6,6 +6,7 @@ import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
+import { requestOf } from './typed-cluster.ts';
 
 const stories = suite('watching');
 
@@ -352,5 +353,30 @@ stories('XState runs a watcher as the compiled chart does', () => {
   write(1, ['a'], 'one');
   assert.deepEqual(room.seen, ['caught up', 'a=one']);
 });
+
+stories(
+  'many watchers of a large set share its decoding, and are served over several turns',
+  () => {
+    const { world, ask, ownersOf, strangerTo, pass } = setUp({ nodes: 4 });
+    const members = Array.from({ length: 10_000 }, (_, at) => at);
+    pass(5000);
+    ask(0, requestOf(`sadd ${members.join(' ')}`), 500);
+    for (const at of [ownersOf('k')[0], strangerTo('k')]) {
+      const contents = [];
+      const hear = ({ rows }) => contents.push(rows[0].content);
+      for (let count = 0; count < 20; count++) {
+        const request = { type: 'watch', key: keyOf('k'), ...TERMS };
+        world.ask(world.hosts[at], request, ({ watch }) => watch.next(hear));
+      }
+      pass(300);
+      ask(0, requestOf(`srem ${members.pop()}`), 500);
+      assert.deepEqual(
+        contents.map((it) => it.members.length),
+        Array(20).fill(members.length),
+      );
+      assert.equal(new Set(contents).size, 2, 'one decoding in each of two turns');
+    }
+  },
+);
 
 stories.run();

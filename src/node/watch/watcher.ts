@@ -5,7 +5,6 @@
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
-import { shownOf, showsValue } from '../../core/datatypes/record-state.ts';
 import { hasTyped, keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
@@ -15,6 +14,7 @@ import type { NodeBasics } from '../capability/capability.ts';
 import { failed } from '../coordinator/refusals.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { Expiries } from './expiries.ts';
+import type { FanOut } from './fan-out.ts';
 import type { Listener, ReadResult, ReadRow, ReadRows, Subscriptions } from './subscriptions.ts';
 import type { Watched } from './watched.ts';
 
@@ -27,6 +27,7 @@ export type Ending = 'cancelled' | 'refused' | 'anchor' | 'reach' | 'slow' | 'cl
 export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly subscriptions: Subscriptions;
+  readonly fanOut: FanOut;
   readonly actorOf: (input: WatcherInput, crashed: () => void) => WatcherActor;
   readonly sent: (rows: number) => void;
   readonly ended: (watcher: Watcher, why: Ending) => void;
@@ -202,18 +203,18 @@ export class Watcher implements Listener, WatcherPorts {
     const record = withoutExpired(row.record, nowMs);
     this.#changed.delete(key);
     this.#noteExpiries(key, record, nowMs);
-    const shown = this.#siblingsShown(record, nowMs);
+    const { values, content } = this.#dependencies.fanOut.show(key, record, this.#mode, nowMs);
+    const shown = this.#siblingsShown(record, values.length > 0 || content !== undefined);
     if (!this.#watched.isNews(record, shown, isListing)) return undefined;
-    const { values, content } = shownOf(record, this.#mode, nowMs);
     const sort = isRowKey(key) ? sortOf(key) : '';
     if (content !== undefined) return { sort, state: 'found', values, content, context };
     return { sort, state: keyStateOf(record, values), values, context };
   }
 
   /** A typed key shows the merge of all its siblings, which stay when it is deleted or expires. */
-  #siblingsShown(record: RecordOfKey, nowMs: number): readonly Sibling[] {
+  #siblingsShown(record: RecordOfKey, showsValue: boolean): readonly Sibling[] {
     if (!hasTyped(record)) return shownSiblings(record, this.#mode);
-    return showsValue(record, this.#mode, nowMs) ? shownSiblings(record, 'causal') : [];
+    return showsValue ? shownSiblings(record, 'causal') : [];
   }
 
   #noteExpiries(key: Key, { siblings }: RecordOfKey, nowMs: number): void {
@@ -245,7 +246,10 @@ export class Watcher implements Listener, WatcherPorts {
   }
 
   #isHeldBack(): boolean {
-    if (this.#holdBack?.(() => this.#send({ type: 'client.ready' })) !== true) return false;
+    if (!this.#isOpen) return false;
+    const resume = (): void => this.#send({ type: 'client.ready' });
+    if (this.#holdBack?.(resume) !== true && !this.#dependencies.fanOut.holdBack(resume))
+      return false;
     this.#send({ type: 'batch.held' });
     return true;
   }

@@ -24,6 +24,7 @@ import { failed, quorumRefusal, stateRefusal } from '../coordinator/refusals.ts'
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { WatchReport } from '../telemetry/status.ts';
+import { FanOut } from './fan-out.ts';
 import { Publisher } from './publisher.ts';
 import type { PublisherDependencies } from './publisher.ts';
 import { Subscriptions } from './subscriptions.ts';
@@ -78,6 +79,7 @@ export class Watches {
       config,
       clocks,
       subscriptions: this.subscriptions,
+      fanOut: new FanOut(clock),
       actorOf: (input, crashed) => this.#actorOf(input, crashed),
       sent: (rows) => (this.#sent += rows),
       ended: (watcher, why) => {
