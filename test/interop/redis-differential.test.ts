@@ -134,6 +134,12 @@ same('for scripts that convert values, use the libraries, or fail', async () => 
     return cjson.decode('[1, "\\u00e9\\ud83d\\ude00", [true, null], 1e3]')
     return { (pcall(cjson.decode, '{')), (pcall(cjson.encode, 1 / 0)) }
     return { bit.band(255, 15), bit.bxor(-1, 1), bit.lshift(1, 31), bit.tohex(255, -4), bit.bswap(1) }
+    return { ('hello'):sub(2, 2 ^ 31), ('hello'):sub(2 ^ 40), ('hello'):sub(-2 ^ 40, 2), ('ab'):byte(1, 2 ^ 53) }
+    return { ('ab'):find('a', 2 ^ 31) or 0, ('ab'):match('.', 2 ^ 32) or 0, math.random(2 ^ 32 + 1) }
+    local n = math.random(0, 2 ^ 31)
+    local n = 0 for _, library in pairs({ math, string, table, bit }) do for _ in pairs(library) do n = n + 1 end end return n
+    for _ in pairs(nil) do end
+    return { redis.REDIS_VERSION:sub(1, 4), bit.rshift(redis.REDIS_VERSION_NUM, 8) }
     return redis.sha1hex(ARGV[1])
     return redis.status_reply('FINE')
     return redis.error_reply('MINE no')
@@ -162,6 +168,18 @@ same('for scripts that convert values, use the libraries, or fail', async () => 
     ['0', '1'].map((keys) => ['EVAL', source, keys, 'k', '\0\xff']),
   );
   for (const protocol of [2, 3]) assertNone(await differencesIn(commands, { protocol }));
+});
+
+same('for scripts that begin with a shebang', async () => {
+  const lines = 'lua|lua\r|js| lua|lua name=x|lua flags=|lua flags=x|lua flags=allow-oom,no-writes';
+  const sources = lines
+    .split('|')
+    .map((line) => `#!${line}\nredis.call('set', KEYS[1], 1) return 1`);
+  const commands = [...sources, '#!lua', '#!lua\nreturn +'].flatMap((source) => [
+    ['EVAL', source, 1, 'k'],
+    ['SCRIPT', 'LOAD', source],
+  ]);
+  assertNone(await differencesIn(commands));
 });
 
 same('for numbers that a script passes to a command', async () => {

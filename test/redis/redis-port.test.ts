@@ -430,4 +430,40 @@ redis(
   },
 );
 
+redis('a script is remembered only if it compiles, and its token may run it', () => {
+  const { client } = portWith({ tokens: [token('read'), token('write:a')] });
+  for (const [grant, command] of [
+    ['read', 'EVAL return 1 a'],
+    ['read', 'EVAL return -1'],
+    ['read', 'SCRIPT LOAD return'],
+    ['write:a', 'EVAL return 1 b'],
+  ]) {
+    client.send(`AUTH ${grant}`, command, `SCRIPT EXISTS ${hash('sha1', 'return')}`);
+    assert.deepEqual(client.heard(), ['+OK', '-NOPERM', ['*', ':0']], command);
+  }
+  client.send('SCRIPT LOAD return');
+  assert.deepEqual(client.heard(), [`$${hash('sha1', 'return')}`]);
+
+  const { client: other } = portWith();
+  other.send('EVAL return+ 0', `SCRIPT EXISTS ${hash('sha1', 'return+')}`);
+  assert.deepEqual(other.heard(), ['-ERR', ['*', ':0']]);
+  other.send('MULTI', 'EVAL return(1) 0', `EVALSHA ${hash('sha1', 'return(1)')} 0`, 'EXEC');
+  assert.deepEqual(other.heard().at(-1), ['*', ':1', ':1']);
+});
+
+redis('loading scripts counts against the rate of a token, also in a transaction', () => {
+  for (const [first, command] of [
+    ['PING', 'SCRIPT LOAD return'],
+    ['MULTI', 'SCRIPT LOAD return'],
+    ['MULTI', 'EVAL return 0'],
+    ['MULTI', 'EVAL return 1 a'],
+  ]) {
+    const { client, time } = portWith({ tokens: [token('write', { requestsPerSecondMax: 10 })] });
+    client.send('AUTH write', first, ...times(30, command));
+    assert.equal(client.heard().length, 12, command);
+    time.advance(3000);
+    assert.equal(client.heard().length, 20, command);
+  }
+});
+
 redis.run();

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { STEPS_LEFT, metered } from './metering.ts';
+import { STACK_LOWEST, STEPS_LEFT, metered } from './metering.ts';
 
 const BINARY = 'lua-wasm-bindings/dist/glue/glue-lua-5.1.5.wasm';
 
@@ -27,8 +27,12 @@ const EXPORTS = {
 const [MEMORY, TABLE] = ['F', 'qa'];
 /** The C stack of that build lies between its static data and its heap. */
 const STACK_BYTES = 5 << 20;
+/** A C function that calls no other may use so much stack without moving the pointer. */
+const RED_ZONE_BYTES = 128;
+/** The code with which that build's `lua_tointeger` turns any number beyond 32 bits into -2^31. */
+const TO_INTEGER = Buffer.from('9944000000000000e0416304402003aa0c010b418080808078', 'hex');
+const [I32_TRUNC_SAT_F64_S, NOP] = [[0xfc, 0x02], 0x01];
 
-const PRELUDE_HEAP_BYTES_MAX = 1 << 19;
 const PAGE_BYTES = 1 << 16;
 const REGISTRY = -10_000;
 /** Thrown where C calls `longjmp`, which is how Lua raises an error. */
@@ -49,10 +53,10 @@ declare const WebAssembly: {
 
 export type LuaLimits = { readonly stepsMax: number; readonly heapBytesMax: number };
 
-/** Lua cannot catch it. The interpreter must be reset before it runs again. */
+/** Lua cannot catch it. */
 export class LimitPassed extends Error {
   override readonly name = 'LimitPassed';
-  readonly limit: 'steps' | 'memory' | 'stack';
+  readonly limit: 'steps' | 'host steps' | 'memory' | 'stack';
 
   constructor(limit: LimitPassed['limit']) {
     super(`the limit on ${limit} was passed`);
@@ -66,11 +70,20 @@ export class LimitPassed extends Error {
  */
 export type Host = (request: Buffer) => string;
 
+/** Makes such a number the nearest integer, so that a large position is past the end of a string. */
+const withSaturation = (binary: Uint8Array): Uint8Array => {
+  const bytes = Buffer.from(binary);
+  const at = bytes.indexOf(TO_INTEGER);
+  if (at < 0) throw new Error(`${BINARY} is not the expected build`);
+  bytes.fill(NOP, at, at + TO_INTEGER.length).set(I32_TRUNC_SAT_F64_S, at);
+  return bytes;
+};
+
 let compiled: object | undefined;
 
 const moduleOnce = (): object =>
   (compiled ??= new WebAssembly.Module(
-    metered(readFileSync(createRequire(import.meta.url).resolve(BINARY))),
+    withSaturation(metered(readFileSync(createRequire(import.meta.url).resolve(BINARY)))),
   ));
 
 export class Interpreter {
@@ -79,7 +92,10 @@ export class Interpreter {
   readonly #memory: Memory;
   readonly #table: { get(index: number): Native };
   readonly #stepsLeft: { value: number };
+  readonly #stackLowest: { value: number };
   readonly #stackTop: number;
+  /** The address of the variable in which `sbrk` keeps the end of the heap. */
+  readonly #heapEndAt: number;
   readonly #state: number;
   /** The memory as the prelude left it. */
   readonly #image: { readonly data: Buffer; readonly heap: Buffer; readonly memoryBytes: number };
@@ -100,6 +116,10 @@ export class Interpreter {
     this.#stepsLeft.value = limits.stepsMax;
     this.#bytes = Buffer.from(this.#memory.buffer);
     this.#stackTop = c.stackSave();
+    this.#stackLowest = exports[STACK_LOWEST] as { value: number };
+    this.#stackLowest.value = this.#stackTop;
+    // The heap is still empty, so it ends where it begins.
+    this.#heapEndAt = 4 * new Uint32Array(this.#memory.buffer).indexOf(this.#stackTop);
     c.initialize();
     this.#state = c.newstate();
     c.openlibs(this.#state);
@@ -107,10 +127,14 @@ export class Interpreter {
       throw new Error(`the prelude of scripts failed: ${this.#top()}`);
     }
     const data = Buffer.from(this.#bytes.subarray(0, this.#stackTop - STACK_BYTES));
-    // The allocator marks the end of its heap, and nothing beyond that has been written.
-    const area = this.#bytes.subarray(this.#stackTop, this.#stackTop + PRELUDE_HEAP_BYTES_MAX);
-    const heap = Buffer.from(area.subarray(0, area.findLastIndex((byte) => byte !== 0) + 64));
+    const heap = Buffer.from(this.#bytes.subarray(this.#stackTop, this.#heapEnd));
     this.#image = { data, heap, memoryBytes: this.#bytes.length };
+    this.#reset();
+  }
+
+  /** The steps that the last call took. */
+  get steps(): number {
+    return this.#limits.stepsMax - this.#stepsLeft.value;
   }
 
   /** Memory never shrinks, so an interpreter that has grown is better dropped than kept. */
@@ -119,18 +143,14 @@ export class Interpreter {
   }
 
   /**
-   * Resets all memory to the image, loads `chunk` (source or bytecode, as a byte string), and calls
-   * the registry's function `entry` with it. Returns the string that this returns, or the error of
-   * the load or call. Throws LimitPassed.
+   * Loads `chunk` (source or bytecode, as a byte string), calls the registry's function `entry`
+   * with it, and resets all memory to the image. Returns the string that the function returns, or
+   * the error of the load or call. Throws LimitPassed.
    */
   call(entry: string, chunk: string, host: Host): { isOk: boolean; text: string } {
     const c = this.#c;
-    this.#bytes.set(this.#image.data, 0);
-    this.#bytes.set(this.#image.heap, this.#stackTop);
-    this.#scratch = { at: 0, length: 0 };
     this.#stepsLeft.value = this.#limits.stepsMax;
     this.#host = host;
-    c.stackRestore(this.#stackTop);
     try {
       c.getfield(this.#state, REGISTRY, this.#put(`${entry}\0`));
       const isOk = this.#load(chunk, '@user_script') === 0 && c.pcall(this.#state, 1, 1, 0) === 0;
@@ -141,12 +161,30 @@ export class Interpreter {
       const isOverflow = error instanceof RangeError || error instanceof WebAssembly.RuntimeError;
       throw isOverflow ? new LimitPassed('stack') : error;
     } finally {
-      this.#host = () => '';
+      this.#reset();
     }
   }
 
-  /** Counts work that was done for Lua outside it. */
-  charge(steps: number): void {
+  get #heapEnd(): number {
+    return this.#bytes.readUInt32LE(this.#heapEndAt);
+  }
+
+  /** Clears all that was used, so that even a bug in Lua cannot show it to the next script. */
+  #reset(): void {
+    const lowest = this.#stackLowest.value - RED_ZONE_BYTES;
+    // A stack that has overflowed into the static data may have overwritten the end of the heap.
+    if (lowest < this.#image.data.length) this.#bytes.fill(0);
+    else this.#bytes.subarray(lowest, this.#heapEnd).fill(0);
+    this.#bytes.set(this.#image.data, 0);
+    this.#bytes.set(this.#image.heap, this.#stackTop);
+    this.#c.stackRestore(this.#stackTop);
+    this.#stackLowest.value = this.#stackTop;
+    this.#scratch = { at: 0, length: 0 };
+    this.#host = () => '';
+  }
+
+  /** Counts the work of an import, which has no loops that count themselves. */
+  #charge(steps: number): void {
     this.#stepsLeft.value = Math.max(-1, this.#stepsLeft.value - steps);
     if (this.#stepsLeft.value < 0) throw new LimitPassed('steps');
   }
@@ -193,12 +231,12 @@ export class Interpreter {
         } catch (error) {
           if (error !== LONGJMP) throw error;
           this.#c.stackRestore(stack);
-          this.charge(STEPS_OF_AN_ERROR);
+          this.#charge(STEPS_OF_AN_ERROR);
         }
       },
       // emscripten_memcpy_big
       E: (to, from, length) => {
-        this.charge(length! >>> 4);
+        this.#charge(length! >>> 4);
         this.#bytes.copyWithin(to!, from!, from! + length!);
       },
       // emscripten_resize_heap
@@ -212,6 +250,7 @@ export class Interpreter {
       },
       // system
       s: (request) => {
+        this.#charge(STEPS_OF_A_CALL);
         this.#load(this.#host(this.#bytes.subarray(request)), '=answer');
         this.#c.setfield(this.#state, REGISTRY, this.#put('answer\0'));
         return 0;
@@ -227,6 +266,8 @@ export class Interpreter {
 
 /** An exception through WebAssembly takes about as long as so many steps. */
 const STEPS_OF_AN_ERROR = 2000;
+/** A call out of Lua takes about as long as so many steps. */
+const STEPS_OF_A_CALL = 500;
 
 const unprovided = (): never => {
   throw new Error('Lua called a function of the system that it does not have');

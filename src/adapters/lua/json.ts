@@ -1,5 +1,7 @@
 /** `cjson.encode` and `cjson.decode`, with the settings that they have in Redis. */
-import { DEPTH_MAX, LuaError, isTable, typeOf } from './values.ts';
+import type { Charge } from '../../core/datatypes/commands/scripts.ts';
+import { TextWriter, escapesBy } from './text-writer.ts';
+import { DEPTH_MAX, LuaError, STEPS_OF_A_VALUE, isTable, typeOf } from './values.ts';
 import type { LuaTable, LuaValue } from './values.ts';
 
 const refusal = (type: string, why: string): LuaError =>
@@ -13,8 +15,9 @@ const numberText = (value: number): string => {
   return `${digits}e${power < 0 ? '-' : '+'}${String(Math.abs(power)).padStart(2, '0')}`;
 };
 
-const stringText = (value: string): string =>
-  JSON.stringify(value).replaceAll('/', '\\/').replaceAll('\x7f', '\\u007f');
+const ESCAPES = escapesBy(
+  (it) => ({ '/': '\\/', '\x7f': '\\u007f' })[it] ?? JSON.stringify(it).slice(1, -1),
+);
 
 /** The greatest key, if all are positive integers; otherwise 0. */
 const arrayLengthOf = (table: LuaTable): number => {
@@ -28,20 +31,30 @@ const arrayLengthOf = (table: LuaTable): number => {
 };
 
 const keyText = (key: LuaValue): string => {
-  if (typeof key === 'string') return stringText(key);
-  if (typeof key === 'number') return `"${numberText(key)}"`;
+  if (typeof key === 'string') return key;
+  if (typeof key === 'number') return numberText(key);
   throw refusal(typeOf(key), 'table key must be a number or string');
 };
 
-export const jsonOf = (value: LuaValue): string => {
-  if (value === undefined || value === null) return 'null';
-  if (typeof value === 'boolean') return String(value);
-  if (typeof value === 'number') return numberText(value);
-  if (typeof value === 'string') return stringText(value);
+const writeJson = (out: TextWriter, value: LuaValue): void => {
+  if (value === undefined || value === null) return out.write('null');
+  if (typeof value === 'boolean') return out.write(String(value));
+  if (typeof value === 'number') return out.write(numberText(value));
+  if (typeof value === 'string') return out.writeQuoted(value, ESCAPES);
   if (!isTable(value)) throw refusal(typeOf(value), 'type not supported');
-  const length = arrayLengthOf(value);
-  if (length > 0) return `[${Array.from({ length }, (_, at) => jsonOf(value.get(at + 1))).join()}]`;
-  return `{${[...value].map(([key, item]) => `${keyText(key)}:${jsonOf(item)}`).join()}}`;
+  const items = Array.from({ length: arrayLengthOf(value) }, (_, at) => value.get(at + 1));
+  if (items.length > 0) return out.writeList('[', items, ']', (item) => writeJson(out, item));
+  out.writeList('{', value, '}', ([key, item]) => {
+    out.writeQuoted(keyText(key), ESCAPES);
+    out.write(':');
+    writeJson(out, item);
+  });
+};
+
+export const jsonOf = (value: LuaValue, charge: Charge): string => {
+  const out = new TextWriter(charge);
+  writeJson(out, value);
+  return out.text;
 };
 
 /** An escaped backslash, or escapes of characters beyond ASCII. */
@@ -59,7 +72,22 @@ const luaValueOf = (parsed: unknown, depth: number): LuaValue => {
   return new Map(Object.entries(parsed).map(([key, item]) => [key, luaValueOf(item, depth + 1)]));
 };
 
-export const valueOfJson = (text: string): LuaValue => {
+/** About how many values parsing will make. A table takes the memory of several. */
+const valuesIn = (text: string): number => {
+  let [count, isQuoted] = [0, false];
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') isQuoted = !isQuoted;
+    else if (character === '\\') count += Number(text[++at] !== '"');
+    else if (isQuoted) continue;
+    else if (character === ',' || character === ':') count += 1;
+    else if (character === '[' || character === '{') count += 5;
+  }
+  return count;
+};
+
+export const valueOfJson = (text: string, charge: Charge): LuaValue => {
+  charge(STEPS_OF_A_VALUE * valuesIn(text));
   let parsed: unknown;
   try {
     parsed = JSON.parse(text.replace(WIDE_ESCAPES, utf8Of));

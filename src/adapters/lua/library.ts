@@ -1,7 +1,6 @@
-/** The functions of `cjson`, `bit` and `redis` that are computed outside Lua, and need no key. */
+/** The functions of `string`, `bit` and `redis` that are computed outside Lua, and need no key. */
 import { hash } from 'node:crypto';
 import { INTEGER_MIN } from '../../core/datatypes/integers.ts';
-import { jsonOf, valueOfJson } from './json.ts';
 import type { LuaValue } from './values.ts';
 
 /** The prelude has checked the types of the arguments. */
@@ -49,8 +48,6 @@ const integerText = (
 
 export const LIBRARY: Readonly<Record<string, LibraryFunction>> = {
   sha1hex: sha1Of,
-  encode: jsonOf,
-  decode: valueOfJson,
   format: integerText,
   tobit: onBits((bits) => bits),
   tohex: onBits(hexOf),

@@ -2,16 +2,20 @@
  * Makes a WebAssembly module count its steps. Each pass through any of its loops takes one from an
  * exported global, and the module traps when that falls below zero. Lua's own hooks would not do:
  * a script can catch their errors, and they never fire inside a function such as `string.find`.
+ * The module also notes how far its C stack has grown, so that only that part needs clearing.
  *
  * It reads the binary format of WebAssembly 1.0, and refuses later instructions.
  */
 
-/** The name of the exported global, an i32. */
-export const STEPS_LEFT = 'stepsLeft';
+/** The names of the exported globals, each an i32. */
+export const [STEPS_LEFT, STACK_LOWEST] = ['stepsLeft', 'stackLowest'];
 
 const HEADER_BYTES = 8;
 const SECTION = { globals: 6, exports: 7, code: 10 };
 const [LOOP, BR_TABLE, F32_CONST, F64_CONST, LAST_OPCODE] = [0x03, 0x0e, 0x43, 0x44, 0xbf];
+const [GLOBAL_GET, GLOBAL_SET] = [0x23, 0x24];
+/** The index of the global in which compiled C keeps its stack pointer. */
+const STACK_POINTER = 0;
 
 class Reader {
   readonly bytes: Uint8Array;
@@ -81,7 +85,7 @@ const skipImmediates = (reader: Reader, opcode: number): void => {
   else if (isIn(0x20, 0x24) || isIn(0x3f, 0x42)) reader.number();
 };
 
-const meteredBody = (body: Uint8Array, step: Uint8Array): Uint8Array => {
+const meteredBody = (body: Uint8Array, step: Uint8Array, noteStack: Uint8Array): Uint8Array => {
   const reader = new Reader(body);
   // The locals, as pairs of a count and a type.
   reader.skipNumbers(2 * reader.number());
@@ -89,37 +93,47 @@ const meteredBody = (body: Uint8Array, step: Uint8Array): Uint8Array => {
   let copied = 0;
   while (!reader.isDone) {
     const opcode = reader.byte();
+    const movesStack = opcode === GLOBAL_SET && body[reader.at] === STACK_POINTER;
     skipImmediates(reader, opcode);
     if (opcode === LOOP) parts.push(body.subarray(copied, (copied = reader.at)), step);
+    else if (movesStack) parts.push(body.subarray(copied, (copied = reader.at)), noteStack);
   }
   return sized(joined(...parts, body.subarray(copied)));
 };
 
-const meteredCode = (code: Uint8Array, global: number[]): Uint8Array => {
-  const get = [0x23, ...global];
-  const decrement = [...get, 0x41, 1, 0x6b, 0x24, ...global];
+const meteredCode = (code: Uint8Array, stepsLeft: number[], lowest: number[]): Uint8Array => {
+  const get = [GLOBAL_GET, ...stepsLeft];
+  const decrement = [...get, 0x41, 1, 0x6b, GLOBAL_SET, ...stepsLeft];
   const trapIfNegative = [...get, 0x41, 0, 0x48, 0x04, 0x40, 0x00, 0x0b];
   const step = joined(decrement, trapIfNegative);
+  const both = [GLOBAL_GET, STACK_POINTER, GLOBAL_GET, ...lowest];
+  // i32.lt_u and select leave the lesser of the two.
+  const noteStack = joined(both, both, [0x49, 0x1b, GLOBAL_SET, ...lowest]);
   const reader = new Reader(code);
-  const bodies = Array.from({ length: reader.number() }, () => meteredBody(reader.sized(), step));
+  const bodies = Array.from({ length: reader.number() }, () =>
+    meteredBody(reader.sized(), step, noteStack),
+  );
   return joined(leb(bodies.length), ...bodies);
 };
 
-/** The module must define a global, and import none. */
+/** The module must define its stack pointer, and import no global. */
 export const metered = (module: Uint8Array): Uint8Array => {
   const reader = new Reader(module.subarray(HEADER_BYTES));
   const parts = [module.subarray(0, HEADER_BYTES)];
-  let global: number[] = [];
+  const names = [STEPS_LEFT, STACK_LOWEST];
+  let first = 0;
   while (!reader.isDone) {
     const id = reader.byte();
     let section = reader.sized();
     if (id === SECTION.globals) {
-      global = leb(new Reader(section).number());
-      // A mutable i32 that begins at 0.
-      section = appended(section, [0x7f, 1, 0x41, 0, 0x0b]);
+      first = new Reader(section).number();
+      // Each is a mutable i32 that begins at 0.
+      section = names.reduce((globals) => appended(globals, [0x7f, 1, 0x41, 0, 0x0b]), section);
     } else if (id === SECTION.exports) {
-      section = appended(section, joined(sized(Buffer.from(STEPS_LEFT)), [3, ...global]));
-    } else if (id === SECTION.code) section = meteredCode(section, global);
+      for (const [at, name] of names.entries()) {
+        section = appended(section, joined(sized(Buffer.from(name)), [3, ...leb(first + at)]));
+      }
+    } else if (id === SECTION.code) section = meteredCode(section, leb(first), leb(first + 1));
     parts.push(joined([id], sized(section)));
   }
   return joined(...parts);

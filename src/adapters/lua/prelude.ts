@@ -2,7 +2,10 @@
  * The Lua that runs before any script. It replaces the globals with those of Redis, and leaves two
  * functions in the registry: `dump` and `run`. Both take a compiled script.
  */
+import { REDIS_VERSION } from '../../core/datatypes/commands/spec.ts';
 import { DEPTH_MAX } from './values.ts';
+
+const VERSION_NUMBER = REDIS_VERSION.split('.').reduce((sum, part) => 256 * sum + Number(part), 0);
 
 export const PRELUDE = String.raw`
 local registry, getinfo, execute = debug.getregistry(), debug.getinfo, os.execute
@@ -97,6 +100,7 @@ local redis = {
   replicate_commands = function() return true end,
   set_repl = nothing,
   log = nothing,
+  REDIS_VERSION = '${REDIS_VERSION}', REDIS_VERSION_NUM = ${VERSION_NUMBER},
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
 }
@@ -125,7 +129,7 @@ for name, least in next, {
   end
 end
 
--- The next two mend what C does with 32 bits here, and with 64 in Redis.
+-- The next three mend what C does with 32 bits here, and with 64 in Redis.
 function string.format(text, ...)
   local args, at = { ... }, 0
   if type(text) == 'string' then
@@ -143,6 +147,21 @@ function string.format(text, ...)
   return result
 end
 
+local random = math.random
+local function wrapped(bound)
+  local value = tonumber(bound)
+  return value and (value + 2 ^ 31) % 2 ^ 32 - 2 ^ 31 or bound
+end
+function math.random(...)
+  if ... == nil then return random() end
+  local first, second = ...
+  local isOk, result
+  if second == nil then isOk, result = pcall(random, wrapped(first))
+  else isOk, result = pcall(random, wrapped(first), wrapped(second)) end
+  if not isOk then error(gsub(result, "'%?'", "'random'"), 2) end
+  return result
+end
+
 local function wideTonumber(text, base)
   local value = tonumber(text, base)
   if not base or base == 10 or value ~= 2 ^ 32 - 1 then return value end
@@ -154,13 +173,20 @@ local function wideTonumber(text, base)
 end
 
 local function refuseChange() error('Attempt to modify a readonly table', 2) end
+-- A read-only table is empty. This has the table that it stands for.
+local contents = {}
 local function readOnly(shown, content)
+  contents[shown] = content
   return setmetatable(shown, { __index = content, __newindex = refuseChange, __metatable = false })
 end
 
 local globals = {
   _G = _G,
   tonumber = wideTonumber,
+  pairs = function(value)
+    if type(value) == 'table' then return next, contents[value] or value, nil end
+    error("bad argument #1 to 'pairs' (table expected, got " .. type(value) .. ')', 2)
+  end,
   -- The space keeps bytecode from being taken as such.
   loadstring = function(source, name) return loadstring(' ' .. source, name or source) end,
   -- As in Redis, the error of a command is caught as its text.
@@ -173,7 +199,7 @@ local globals = {
   end,
 }
 for name in gmatch([[_VERSION assert collectgarbage error gcinfo getfenv getmetatable ipairs next
-  pairs rawequal rawget rawset select setfenv setmetatable tostring type unpack xpcall]], '%S+') do
+  rawequal rawget rawset select setfenv setmetatable tostring type unpack xpcall]], '%S+') do
   globals[name] = _G[name]
 end
 for name, library in next, {

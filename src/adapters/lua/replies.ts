@@ -1,7 +1,8 @@
 /** Redis's conversions between the results of commands and the values of Lua, as for RESP2. */
+import type { Charge } from '../../core/datatypes/commands/scripts.ts';
 import { INTEGER_MIN } from '../../core/datatypes/integers.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { isTable } from './values.ts';
+import { STEPS_OF_A_VALUE, isTable } from './values.ts';
 import type { LuaTable, LuaValue } from './values.ts';
 
 export const stringOf = ({ buffer, byteOffset, length }: Uint8Array): string =>
@@ -34,11 +35,12 @@ export const lineOf = (text: string): string =>
     .toString()
     .replace(/[\r\n]/g, ' ');
 
-export const luaValueOf = (result: Result): LuaValue => {
+export const luaValueOf = (result: Result, charge: Charge): LuaValue => {
+  charge(STEPS_OF_A_VALUE);
   if (result === null) return false;
   if (typeof result === 'bigint') return Number(result);
   if (result instanceof Uint8Array) return stringOf(result);
-  if ('items' in result) return result.items.map(luaValueOf);
+  if ('items' in result) return result.items.map((item) => luaValueOf(item, charge));
   return new Map([[result.type === 'error' ? 'err' : 'ok', stringOf(Buffer.from(result.text))]]);
 };
 

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { byteString, showBytes } from '../../core/base/ids.ts';
-import { globMatches } from '../../core/datatypes/commands/glob.ts';
+import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import { statusOf } from '../admin/operator.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
@@ -101,12 +101,12 @@ const copyKeys = async (
     else report.skipped.push({ key: showBytes(key), reason: outcome.reason });
   };
   // The pattern is applied here, not by SCAN, so that the progress counts all keys.
-  const pattern = byteString(Buffer.from(match));
+  const glob = new Glob(byteString(Buffer.from(match)));
   // A worker that throws closes the shared iterator, which stops the others.
   const keys = keysOf(source);
   const work = async (): Promise<void> => {
     for await (const key of keys) {
-      if (globMatches(pattern, byteString(key))) await copy(key);
+      if (glob.matches(byteString(key))) await copy(key);
       if (progress.done < total) progress.step();
     }
   };

@@ -58,6 +58,12 @@ export class Draft {
   #fields: Map<string, Field> | undefined;
   /** Of the members or live fields; counted when first needed. */
   #size: { count: number; bytes: number } | undefined;
+  /** These two are found when first needed, and forgotten at each change. */
+  #datatype: Datatype | undefined;
+  #names: readonly string[] | undefined;
+  /** Within `allOrNothing`, how to take back each change of a member or field. */
+  #undo: (() => void)[] | undefined;
+  #steps = 0;
 
   constructor(state: State, write: Write) {
     this.#before = state;
@@ -75,12 +81,26 @@ export class Draft {
 
   /** `none` if the key is absent or has expired. */
   get type(): Datatype {
-    return expiryOf(this.#state) <= this.nowMs ? 'none' : datatypeOf(this.#state);
+    return expiryOf(this.#state) <= this.nowMs
+      ? 'none'
+      : (this.#datatype ??= datatypeOf(this.#state));
   }
 
   /** Of a key that exists: ms since the epoch, or Infinity. */
   get expiresAt(): number {
     return expiryOf(this.#state);
+  }
+
+  /** Counts work that grows with the key. A step is about the time to look at one byte or name. */
+  charge(steps: number): void {
+    this.#steps += steps;
+  }
+
+  /** Returns the steps that were charged since the last call. */
+  takeSteps(): number {
+    const steps = this.#steps;
+    this.#steps = 0;
+    return steps;
   }
 
   /** Call after each operation. */
@@ -109,14 +129,18 @@ export class Draft {
   allOrNothing<T>(change: () => T): T {
     const [hasDot, size] = [this.#hasDot, this.#size];
     const state = this.#state === this.#before ? this.#state : { ...this.#state };
-    const members = this.#members && (state.members = new Map(this.#members));
-    const fields = this.#fields && (state.fields = new Map(this.#fields));
+    const [members, fields] = [this.#members, this.#fields];
+    this.#undo = [];
     try {
       return change();
     } catch (error) {
+      for (const undo of this.#undo.toReversed()) undo();
+      this.#datatype = this.#names = undefined;
       [this.#state, this.#members, this.#fields] = [state, members, fields];
       [this.#hasDot, this.#size] = [hasDot, size];
       throw error;
+    } finally {
+      this.#undo = undefined;
     }
   }
 
@@ -146,12 +170,16 @@ export class Draft {
     return this.#is('string') ? stringOf(this.#state) : undefined;
   }
 
+  checkStringLength(length: number): void {
+    const { valueBytesMax } = this.limits;
+    if (length <= valueBytesMax) return;
+    throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes`);
+  }
+
   /** Replaces a key of any type. `expiresAt` is Infinity for "never". */
   setString(value: Uint8Array, expiresAt: number | 'keep'): void {
-    const { id, limits, nowMs } = this.#write;
-    if (value.length > limits.valueBytesMax) {
-      throw new CommandError(`${TOO_LARGE} a string has at most ${limits.valueBytesMax} bytes`);
-    }
+    const { id, nowMs } = this.#write;
+    this.checkStringLength(value.length);
     const isKept = expiresAt === 'keep' && this.type !== 'none';
     const own = isKept ? expiryOfStrings(this.#state) : expiresAt === 'keep' ? Infinity : expiresAt;
     this.#keepOnly('none');
@@ -171,9 +199,9 @@ export class Draft {
     return total;
   }
 
-  /** As byte strings, here and below. */
+  /** As byte strings, here and below. It is the same list until the key changes. */
   members(): readonly string[] {
-    return this.#is('set') ? [...this.#state.members.keys()] : [];
+    return this.#is('set') ? (this.#names ??= [...this.#state.members.keys()]) : [];
   }
 
   memberCount(): number {
@@ -190,7 +218,7 @@ export class Draft {
     const bytes = added.reduce((sum, member) => sum + member.length, 0);
     this.#grow('set', added.length, bytes);
     const dots = [this.#dot()];
-    for (const member of members) this.#ownMembers().set(member, dots);
+    for (const member of members) this.#put(this.#ownMembers(), member, dots);
     return added.length;
   }
 
@@ -199,13 +227,17 @@ export class Draft {
     const held = [...new Set(members)].filter((member) => this.hasMember(member));
     if (held.length === 0) return 0;
     this.#grow('set', -held.length, -held.reduce((sum, member) => sum + member.length, 0));
-    for (const member of held) this.#ownMembers().delete(member);
+    for (const member of held) this.#put(this.#ownMembers(), member, undefined);
     return held.length;
   }
 
   fieldNames(): readonly string[] {
     if (!this.#is('map')) return [];
-    return [...this.#state.fields].filter(([, field]) => isLive(field)).map(([name]) => name);
+    if (this.#names !== undefined) return this.#names;
+    const names: string[] = [];
+    this.charge(this.#state.fields.size);
+    this.#state.fields.forEach((field, name) => isLive(field) && names.push(name));
+    return (this.#names = names);
   }
 
   fieldCount(): number {
@@ -228,7 +260,7 @@ export class Draft {
     this.#grow('map', added, bytes);
     for (const [name, value] of fields) {
       const values = [{ time: this.nowMs, value, ...this.#dot() }];
-      this.#ownFields().set(name, { values, counter: this.#emptied(name).counter });
+      this.#put(this.#ownFields(), name, { values, counter: this.#emptied(name).counter });
     }
     return added;
   }
@@ -250,7 +282,7 @@ export class Draft {
     const bytes = total.toString().length - (before?.length ?? -name.length);
     this.#grow('map', before === undefined ? 1 : 0, bytes);
     const { values, counter } = this.#state.fields.get(name) ?? NO_FIELD;
-    this.#ownFields().set(name, { values, counter: incremented(counter, by, this.#dot()) });
+    this.#put(this.#ownFields(), name, { values, counter: incremented(counter, by, this.#dot()) });
     return total;
   }
 
@@ -303,6 +335,7 @@ export class Draft {
     }
     if (type !== 'set') [state.members, this.#members] = [NO_ENTRIES, undefined];
     if (type === 'none') {
+      this.charge(state.fields.size);
       for (const [name, field] of state.fields) if (isLive(field)) this.#removeField(name);
       this.#size = undefined;
     }
@@ -310,8 +343,7 @@ export class Draft {
 
   #removeField(name: string): void {
     const field = this.#emptied(name);
-    if (field.counter.removed.length > 0) this.#ownFields().set(name, field);
-    else this.#ownFields().delete(name);
+    this.#put(this.#ownFields(), name, field.counter.removed.length > 0 ? field : undefined);
   }
 
   #emptied(name: string): Field {
@@ -329,7 +361,16 @@ export class Draft {
     return { writer, seq: (this.#before.writers.get(writer)?.seq ?? 0) + 1 };
   }
 
+  /** Sets a member or field, or removes it if `entry` is undefined. */
+  #put<T>(entries: Map<string, T>, name: string, entry: T | undefined): void {
+    const before = entries.get(name);
+    this.#undo?.push(() => setOrDelete(entries, name, before));
+    this.#changed();
+    setOrDelete(entries, name, entry);
+  }
+
   #changed(): Mutable<State> {
+    this.#datatype = this.#names = undefined;
     if (this.#state === this.#before) this.#state = { ...this.#before };
     return this.#state;
   }
@@ -349,6 +390,11 @@ export const withoutContent = (state: State): State => {
   const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits });
   draft.clear();
   return draft.finish();
+};
+
+const setOrDelete = <T>(entries: Map<string, T>, name: string, entry: T | undefined): void => {
+  if (entry === undefined) entries.delete(name);
+  else entries.set(name, entry);
 };
 
 const sumOf = (before: Uint8Array | undefined, by: bigint, noInteger: string): bigint => {

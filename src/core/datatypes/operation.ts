@@ -37,9 +37,18 @@ const RESULTS_TOO_LARGE: ErrorResult = {
   text: `${TOO_LARGE} not run: the results of the commands before it fill the reply`,
 };
 
-/** Whether a command was left out because the reply was full. All later ones were left out too. */
+/** An operation cannot yield, so this bounds how long its scans keep the node from other work. */
+const OPERATION_STEPS_MAX = 50_000_000;
+
+const TOO_MANY_STEPS: ErrorResult = {
+  type: 'error',
+  text: `${TOO_LARGE} not run: the commands before it took over ${OPERATION_STEPS_MAX} steps`,
+};
+
+/** Whether a command was left out at a limit of its operation. All later ones were left out too. */
 export const isNotRun = (result: Result): boolean =>
-  isError(result) && result.text === RESULTS_TOO_LARGE.text;
+  isError(result) &&
+  (result.text === RESULTS_TOO_LARGE.text || result.text === TOO_MANY_STEPS.text);
 
 /** Applies `operations` in their order, as one write. */
 export const applyOperations = (
@@ -51,12 +60,15 @@ export const applyOperations = (
   const draft = new Draft(state, write);
   const results = operations.map(({ commands, stopsAtError }) => {
     const own: Result[] = [];
-    let bytes = 0;
+    let [bytes, steps] = [0, 0];
+    let notRun: Result | undefined;
     for (const command of commands) {
-      const isFull = bytes >= write.limits.resultBytesMax;
-      const result = isFull ? RESULTS_TOO_LARGE : runCommand(draft, command, environment);
+      if (bytes >= write.limits.resultBytesMax) notRun ??= RESULTS_TOO_LARGE;
+      if (steps > OPERATION_STEPS_MAX) notRun ??= TOO_MANY_STEPS;
+      const result = notRun ?? runCommand(draft, command, environment);
       own.push(result);
       bytes += bytesIn(result);
+      steps += draft.takeSteps();
       if (stopsAtError && isError(result)) break;
     }
     draft.applyDefaultTtl();

@@ -1,6 +1,11 @@
 /** Commands about the connection itself. */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
-import { SYNTAX_ERROR, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
+import {
+  REDIS_VERSION,
+  SYNTAX_ERROR,
+  optionOf,
+  wrongArity,
+} from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
@@ -8,7 +13,6 @@ import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
 import { arrayOf, local, mapOf, shown, unknownSubcommand, unsupported } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
-import { REDIS_VERSION } from './server-commands.ts';
 
 const LABEL_BYTES_MAX = 1024;
 const utf8 = new TextDecoder();

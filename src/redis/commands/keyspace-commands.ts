@@ -2,7 +2,7 @@
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfKey, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
-import { globMatches } from '../../core/datatypes/commands/glob.ts';
+import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { patternOf } from '../../core/datatypes/commands/scans.ts';
 import { SYNTAX_ERROR, integerOf, optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
@@ -104,10 +104,11 @@ const walk = (
 ): Promise<void> =>
   inParallel(connection.server.node.partitions(), PARTITIONS_AT_ONCE, async (partition) => {
     const request = { partition, prefix: prefixOf(pattern), limit: SCAN_LIMIT_MAX };
+    const glob = new Glob(pattern);
     let after: Uint8Array | undefined;
     do {
       const page = await pageOf(connection, { ...request, after });
-      await take(page.keys.filter((key) => globMatches(pattern, key)));
+      await take(glob.filter(page.keys));
       after = page.next;
     } while (after !== undefined);
   });
@@ -120,6 +121,7 @@ const keysFrom = async (
 ): Promise<{ readonly keys: readonly Key[]; readonly to: number }> => {
   const { node } = connection.server;
   const partitions = node.partitions();
+  const glob = new Glob(pattern);
   const keys: Key[] = [];
   let { partition, after } = placeOf(from, partitions);
   let [to, left] = [from, count];
@@ -129,13 +131,13 @@ const keysFrom = async (
     // The last key of a page is left to the next call.
     const limit = Math.min(SCAN_LIMIT_MAX, Math.max(1, left) + 1);
     const page = await pageOf(connection, { partition, after, prefix: prefixOf(pattern), limit });
-    keys.push(...page.keys);
+    keys.push(...glob.filter(page.keys));
     after = page.next;
     left -= after === undefined ? page.keys.length : limit;
     to = after === undefined ? startOfPartition(++partition, partitions) : cursorOf(after);
   }
   while (keys.length > 0 && cursorOf(node.positionOf(keys.at(-1)!)) >= to) keys.pop();
-  return { keys: keys.filter((key) => globMatches(pattern, key)), to };
+  return { keys, to };
 };
 
 const scan = async ([cursor, ...args]: Args, connection: RedisConnection): Promise<Result> => {

@@ -1,17 +1,14 @@
 /** What clients and tools ask about the server. They are told of one primary without replicas. */
 import { bytesOfString } from '../../core/base/ids.ts';
-import { globMatches } from '../../core/datatypes/commands/glob.ts';
+import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { patternOf } from '../../core/datatypes/commands/scans.ts';
-import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
+import { REDIS_VERSION, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { arrayOf, local, mapOf, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommands, RedisConnection, RedisServer } from './plan.ts';
 import type { Statistics } from './statistics.ts';
-
-/** The release whose replies the supported commands give. Clients choose commands by it. */
-export const REDIS_VERSION = '7.2.0';
 
 type Fields = Readonly<Record<string, string | number>>;
 
@@ -101,10 +98,12 @@ const parametersOf = ({ config }: RedisServer): Fields => ({
 const configGet = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
   if (optionOf(subcommand!) !== 'get') throw unknownSubcommand('config', subcommand!);
   if (args.length === 0) throw new CommandError(wrongArity('config|get'));
-  const patterns = args.map((arg) => patternOf(arg).toLowerCase());
-  const found = Object.entries(parametersOf(server)).filter(([name]) =>
-    patterns.some((pattern) => globMatches(pattern, name)),
+  const parameters = parametersOf(server);
+  const names = Object.keys(parameters);
+  const wanted = new Set(
+    args.flatMap((arg) => new Glob(patternOf(arg).toLowerCase()).filter(names)),
   );
+  const found = Object.entries(parameters).filter(([name]) => wanted.has(name));
   return local(() => mapOf(found.map(([name, value]) => [name, String(value)])));
 };
 

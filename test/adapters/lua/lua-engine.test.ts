@@ -34,6 +34,9 @@ scripts('it is Lua 5.1, with 64-bit integers in formats', () => {
     ['3.99', 3n],
     ['{ unpack({ 1, true, false, "x", nil, 2 }, 1, 6) }', [1n, 1n, null, 'x']],
     ['string.format("%d %5.1f %x", 2 ^ 40, 1.25, -1)', '1099511627776   1.2 ffffffffffffffff'],
+    ['string.sub("hello", 2, 2 ^ 31)', 'ello'],
+    ['{ redis.REDIS_VERSION, redis.REDIS_VERSION_NUM }', ['7.2.0', 0x070200n]],
+    ['(function() local n = 0 for _ in pairs(bit) do n = n + 1 end return n end)()', 12n],
     ['tonumber("ffffffffff", 16)', 0xffffffffffn],
     ['cjson.encode({ 1, { a = "/" }, cjson.null, 0.1 })', '[1,{"a":"\\/"},null,0.1]'],
     ['cjson.decode(\'{"a":[1,"\\\\u00e9"]}\').a', [1n, '\xc3\xa9']],
@@ -106,18 +109,81 @@ scripts('past a limit it is stopped, whatever it catches, and has written nothin
   assert.match(value(`local s = 'x' for i = 1, 22 do s = s .. s end return s`), /^-TOOLARGE/);
 });
 
-scripts('scripts that have used up the time of a turn are refused until the next one', async () => {
-  const limited = luaEngine({ ...SCRIPT_LIMITS, turnMsMax: 200 });
-  const slowCommand = () => {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 201);
-    return null;
+scripts('a script that is stopped takes back only its own changes of a transaction', () => {
+  const key = fresh({ stepsMax: 1_000_000 });
+  const stopped = (...calls) => [
+    'eval',
+    `local k = KEYS[1] ${calls.map((call) => `redis.call(${call})`).join(' ')} while true do end`,
+  ];
+  for (const [first, calls, last, expected] of [
+    ['sadd a', [`'sadd', k, 'b'`, `'srem', k, 'a'`, `'smembers', k`], 'smembers', ['a']],
+    ['sadd a', [`'del', k`, `'hset', k, 'f', 1`, `'hkeys', k`], 'smembers', ['a']],
+    ['hset f 1', [`'hincrby', k, 'f', 1`, `'hset', k, 'f', 5, 'g', 6`], 'hgetall', ['f', '1']],
+    ['hset f 1', [`'set', k, 1`, `'get', k`], 'hgetall', ['f', '1']],
+    ['append ab', [`'append', k, 'c'`, `'append', k, 'd'`], 'get', 'ab'],
+  ]) {
+    const results = key.results([['del'], first.split(' '), stopped(...calls), [last]]).map(plain);
+    assert.match(results[2], /steps/);
+    assert.deepEqual([results[3], key.run(last)], [expected, expected]);
+  }
+});
+
+scripts('what is done for it outside Lua is counted by its size', () => {
+  const key = fresh();
+  key.run('sadd', ...Array.from({ length: 1000 }, (_, at) => ''.padEnd(1000, `${at},,`)));
+  const doubled = (text, times) => `local s = '${text}' for i = 1, ${times} do s = s .. s end`;
+  for (const source of [
+    `${doubled('/////', 21)} return #cjson.encode(s)`,
+    `${doubled('{},', 20)} return #cjson.decode('[' .. s .. '1]')`,
+    `${doubled('"', 23)} return #redis.call('ping', s)`,
+    `${doubled('x', 20)} for i = 1, 30 do redis.call('sismember', KEYS[1], s) end`,
+    `for i = 1, 30 do redis.call('sscan', KEYS[1], 0, 'match', '*b' .. i .. '*') end`,
+  ]) {
+    assert.match(String(key.run('eval', source)), /steps in commands and libraries/, source);
+  }
+  const members = `cjson.decode(cjson.encode(redis.call('smembers', KEYS[1])))`;
+  assert.equal(key.run('eval', `return #${members}`), 1000n);
+});
+
+scripts('nothing that it has handled stays in the memory of the interpreter', () => {
+  const { Instance } = WebAssembly;
+  let memory;
+  const key = fresh({ stepsMax: 1_000_000 });
+  WebAssembly.Instance = function (...args) {
+    const instance = new Instance(...args);
+    memory = Object.values(instance.exports).find((each) => each instanceof WebAssembly.Memory);
+    return instance;
   };
-  const run = (source) =>
-    limited.run({ source: bytesOfString(source), keys: [], argv: [] }, slowCommand);
-  assert.throws(() => run(`while true do redis.call('ping') end`), /BUSY/);
-  assert.throws(() => run('return 1'), /BUSY/);
+  try {
+    key.run('eval', 'return');
+  } finally {
+    WebAssembly.Instance = Instance;
+  }
+  const before = Buffer.from(new Uint8Array(memory.buffer));
+  for (const end of ['return', 'error(s)', 'while true do end']) {
+    key.run('eval', `local s = ARGV[1]:rep(10000):gsub('^.+', string.upper) ${end}`, 'secret');
+    assert.ok(before.equals(Buffer.from(memory.buffer)), end);
+  }
+});
+
+scripts('slow scripts are refused until the next turn, but never a lone one', async () => {
+  // No machine is fast enough for this limit.
+  const key = fresh({ stepsMax: 1_000_000, turnMsMax: 0 });
+  assert.equal(key.run('eval', `redis.call('ping') return redis.call('incr', KEYS[1])`), 1n);
+  for (let runs = 0; runs < 2; runs++) key.run('eval', 'while true do end');
+  assert.match(key.run('eval', 'return 1'), /^-BUSY/);
   await nextTurn();
-  assert.equal(run('return 1'), 1n);
+  assert.equal(key.run('eval', 'return 1'), 1n);
+});
+
+scripts('a first line may name the language, and forbid writes', () => {
+  const key = fresh();
+  assert.equal(key.run('eval', `#!lua\nreturn redis.call('incr', KEYS[1])`), 1n);
+  const reading = (name) =>
+    `#!lua flags=allow-oom,no-writes\nreturn redis.call('${name}', KEYS[1])`;
+  assert.match(key.run('eval', reading('incr')), /^-ERR Write commands are not allowed/);
+  assert.equal(key.run('eval', reading('get')), '1');
+  assert.match(engine.check(bytesOfString('#!js\n')).text, /^ERR Unexpected engine/);
 });
 
 scripts.run();

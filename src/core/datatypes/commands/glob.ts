@@ -1,50 +1,135 @@
 /** The patterns of KEYS and of MATCH: `*`, `?`, `[abc]`, `[^a-c]`, and `\` before a literal. */
 
-const NO_MATCH = -1;
+const NOT_FOUND = -1;
+
+/** The part of a pattern that matches one byte. `ranges` has the first and last byte of each. */
+type Item = { readonly ranges: readonly number[]; readonly isNegated: boolean };
+
+const ANY_BYTE: Item = { ranges: [], isNegated: true };
 
 /**
- * Both are byte strings. It takes at most the product of their lengths in steps, since a failure
- * goes back only to the last star.
+ * A pattern, as the runs of items between its stars. The first run must begin a text and the last
+ * must end it. Each other run takes its earliest place, so no byte of the text is read twice.
+ * Patterns and texts are byte strings.
  */
-export const globMatches = (pattern: string, text: string): boolean => {
-  let [inPattern, inText] = [0, 0];
-  let [afterStar, starEnd] = [NO_MATCH, 0];
-  while (inText < text.length) {
-    if (pattern[inPattern] === '*') {
-      afterStar = ++inPattern;
-      if (afterStar === pattern.length) return true;
-      starEnd = inText;
-      continue;
+export class Glob {
+  /** The work of all matches so far, in the steps of `Draft.charge`. */
+  steps = 0;
+  readonly #pattern: string;
+  readonly #items: Item[] = [];
+  /** For each star, how many items come before it. */
+  readonly #stars: number[] = [];
+  /** For each byte that has been met, a bit for every item that matches it. */
+  readonly #masks: (Int32Array | undefined)[] = [];
+  /** In a search, a bit for every item up to which the run matches the last bytes. */
+  readonly #state: Int32Array;
+
+  constructor(pattern: string) {
+    this.#pattern = pattern;
+    for (let at = 0; at < pattern.length; at++) {
+      const { length } = this.#items;
+      if (pattern[at] === '*') {
+        if (this.#stars.at(-1) !== length) this.#stars.push(length);
+      } else if (pattern[at] === '?') this.#items.push(ANY_BYTE);
+      else if (pattern[at] === '[') at = this.#addClass(at + 1);
+      else {
+        const byte = pattern.charCodeAt(isEscape(pattern, at) ? ++at : at);
+        this.#items.push({ ranges: [byte, byte], isNegated: false });
+      }
     }
-    inPattern = afterItem(pattern, inPattern, text[inText++]!);
-    if (inPattern !== NO_MATCH) continue;
-    if (afterStar === NO_MATCH) return false;
-    inPattern = afterStar;
-    inText = ++starEnd;
+    this.#state = new Int32Array(Math.ceil(this.#items.length / 32));
   }
-  while (pattern[inPattern] === '*') inPattern++;
-  return inPattern === pattern.length;
-};
 
-/** Where the pattern goes on, if its item at `at` matches `byte`. */
-const afterItem = (pattern: string, at: number, byte: string): number => {
-  const item = pattern[at];
-  if (item === '?') return at + 1;
-  if (item === '[') return afterClass(pattern, at + 1, byte);
-  const literalAt = item === '\\' && at + 1 < pattern.length ? at + 1 : at;
-  return pattern[literalAt] === byte ? literalAt + 1 : NO_MATCH;
-};
-
-/** As in Redis, a class that is not closed ends with the pattern, and a range may be reversed. */
-const afterClass = (pattern: string, from: number, byte: string): number => {
-  const isNegated = pattern[from] === '^';
-  let at = isNegated ? from + 1 : from;
-  let isListed = false;
-  for (; at < pattern.length && pattern[at] !== ']'; at++) {
-    let [low, high] = [pattern[at]!, pattern[at]!];
-    if (low === '\\' && at + 1 < pattern.length) low = high = pattern[++at]!;
-    else if (pattern[at + 1] === '-' && at + 2 < pattern.length) high = pattern[(at += 2)]!;
-    isListed ||= (low <= byte && byte <= high) || (high <= byte && byte <= low);
+  filter<Text extends string>(texts: readonly Text[]): Text[] {
+    return texts.filter((text) => this.matches(text));
   }
-  return isListed === isNegated ? NO_MATCH : Math.min(at + 1, pattern.length);
+
+  matches(text: string): boolean {
+    const stars = this.#stars;
+    const count = this.#items.length;
+    this.steps += 2;
+    if (stars.length === 0) return text.length === count && this.#isAt(0, count, text, 0);
+    if (text.length < count) return false;
+    const last = stars[stars.length - 1]!;
+    const end = text.length - (count - last);
+    let at = stars[0]!;
+    if (!this.#isAt(0, at, text, 0) || !this.#isAt(last, count, text, end)) return false;
+    for (let star = 1; star < stars.length && at !== NOT_FOUND; star++) {
+      at = this.#search(stars[star - 1]!, stars[star]!, text, at, end);
+    }
+    return at !== NOT_FOUND;
+  }
+
+  /** Whether the items from `from` up to `to` match at `at`. Names mostly differ at their ends. */
+  #isAt(from: number, to: number, text: string, at: number): boolean {
+    for (let item = to - 1; item >= from; item--) {
+      this.steps += 1;
+      if (!hasBit(this.#maskOf(text.charCodeAt(at + item - from)), item)) return false;
+    }
+    return true;
+  }
+
+  /** Where the first match of those items ends. The Shift-And algorithm tries 32 places at once. */
+  #search(from: number, to: number, text: string, start: number, end: number): number {
+    const state = this.#state;
+    const first = from >> 5;
+    const last = (to - 1) >> 5;
+    for (let word = first; word <= last; word++) state[word] = 0;
+    let at = start;
+    while (at < end && !hasBit(state, to - 1)) {
+      const mask = this.#maskOf(text.charCodeAt(at++));
+      for (let word = first, carry = 1 << from; word <= last; word++) {
+        const bits = state[word]!;
+        state[word] = ((bits << 1) | carry) & mask[word]!;
+        carry = bits >>> 31;
+      }
+    }
+    this.steps += (at - start) * (1 + ((last - first) >> 2));
+    return hasBit(state, to - 1) ? at : NOT_FOUND;
+  }
+
+  #maskOf(byte: number): Int32Array {
+    return (this.#masks[byte] ??= this.#newMask(byte));
+  }
+
+  #newMask(byte: number): Int32Array {
+    const mask = new Int32Array(this.#state.length);
+    this.steps += this.#pattern.length;
+    this.#items.forEach((item, at) => {
+      if (accepts(item, byte)) mask[at >> 5]! |= 1 << at;
+    });
+    return mask;
+  }
+
+  /**
+   * Returns where the class ends. As in Redis, one that is not closed ends with the pattern, and a
+   * range may be reversed.
+   */
+  #addClass(from: number): number {
+    const pattern = this.#pattern;
+    const isNegated = pattern[from] === '^';
+    const ranges: number[] = [];
+    let at = isNegated ? from + 1 : from;
+    for (; at < pattern.length && pattern[at] !== ']'; at++) {
+      const isEscaped = isEscape(pattern, at);
+      const first = pattern.charCodeAt(isEscaped ? ++at : at);
+      const isRange = !isEscaped && pattern[at + 1] === '-' && at + 2 < pattern.length;
+      const last = isRange ? pattern.charCodeAt((at += 2)) : first;
+      ranges.push(Math.min(first, last), Math.max(first, last));
+    }
+    this.#items.push({ ranges, isNegated });
+    return at;
+  }
+}
+
+const isEscape = (pattern: string, at: number): boolean =>
+  pattern[at] === '\\' && at + 1 < pattern.length;
+
+const hasBit = (words: Int32Array, bit: number): boolean => (words[bit >> 5]! & (1 << bit)) !== 0;
+
+const accepts = ({ ranges, isNegated }: Item, byte: number): boolean => {
+  for (let at = 0; at < ranges.length; at += 2) {
+    if (ranges[at]! <= byte && byte <= ranges[at + 1]!) return !isNegated;
+  }
+  return isNegated;
 };

@@ -35,6 +35,7 @@ export const MAP_COMMANDS: CommandSpecs = {
   })),
   hscan: reading({ atLeast: 1 }, (draft, args) =>
     scanned(
+      draft,
       args,
       () => draft.fieldNames(),
       (name) => draft.field(name)!,

@@ -1,8 +1,9 @@
 /** HSCAN and SSCAN. A set or map is one record, so the first page holds all of it. */
 import { byteString, bytesOfString } from '../../base/ids.ts';
+import type { Draft } from '../draft.ts';
 import { CommandError, TOO_LARGE } from '../results.ts';
 import type { Result } from '../results.ts';
-import { globMatches } from './glob.ts';
+import { Glob } from './glob.ts';
 import { SYNTAX_ERROR, integerOf, optionOf } from './spec.ts';
 import type { Args } from './spec.ts';
 
@@ -12,6 +13,7 @@ const LAST_CURSOR = bytesOfString('0');
 
 /** `valueOf` gives the value of each name, for a map. */
 export const scanned = (
+  draft: Draft,
   [cursor, ...options]: Args,
   namesOf: () => readonly string[],
   valueOf?: (name: string) => Uint8Array,
@@ -27,12 +29,24 @@ export const scanned = (
     valueOf !== undefined,
   );
   const items: Result[] = [];
-  for (const name of names) {
-    if (!globMatches(pattern, name)) continue;
+  for (const name of matching(draft, names, pattern)) {
     items.push(bytesOfString(name));
     if (hasValues) items.push(valueOf!(name));
   }
   return { type: 'array', items: [LAST_CURSOR, { type: 'array', items }] };
+};
+
+/** The last match in each list of names, which a repeated scan of an unchanged key shares. */
+const lastMatches = new WeakMap<readonly string[], { pattern: string; found: readonly string[] }>();
+
+const matching = (draft: Draft, names: readonly string[], pattern: string): readonly string[] => {
+  const last = lastMatches.get(names);
+  if (last?.pattern === pattern) return last.found;
+  const glob = new Glob(pattern);
+  const found = glob.filter(names);
+  draft.charge(glob.steps);
+  lastMatches.set(names, { pattern, found });
+  return found;
 };
 
 const optionsOf = (args: Args, isMap: boolean): { pattern: string; hasValues: boolean } => {

@@ -10,6 +10,13 @@ import type { Args, CommandSpec } from './spec.ts';
 
 export type Script = { readonly source: Uint8Array; readonly keys: Args; readonly argv: Args };
 
+/** Counts steps of work that is done for a script. It throws if the script has to stop. */
+export type Charge = (steps: number) => void;
+
+type Caller = { readonly isReadOnly: boolean; readonly charge: Charge };
+
+export type Call = (words: Args, caller: Caller) => Result;
+
 /** Runs Lua. It keeps nothing of one script that another could see. */
 export type ScriptEngine = {
   /** The error, if the source does not compile. */
@@ -18,7 +25,7 @@ export type ScriptEngine = {
    * `call` answers `redis.call`, and gets at least a name. An error of the script is a result. A
    * script that passes a limit is stopped, with a CommandError.
    */
-  run(script: Script, call: (words: Args) => Result): Result;
+  run(script: Script, call: Call): Result;
 };
 
 export const NO_ENGINE = 'ERR this node has no engine for scripts';
@@ -30,7 +37,7 @@ const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists']);
 /** The key of a script, which only the commands that it calls may touch. */
 type Target = { readonly draft: Draft; readonly environment: Environment };
 
-const called = (words: Args, nowMs: number, target: Target | undefined): Result => {
+const called = (words: Args, caller: Caller, nowMs: number, target: Target | undefined): Result => {
   const [name, key, args] = [optionOf(words[0]!), words[1], words.slice(2)];
   if (name === 'ping' && args.length === 0) return key ?? { type: 'status', text: 'PONG' };
   if (name === 'time' && key === undefined) {
@@ -48,6 +55,9 @@ const called = (words: Args, nowMs: number, target: Target | undefined): Result 
   if (key === undefined || args.length < spec.argsMin || args.length > spec.argsMax) {
     throw new CommandError('ERR Wrong number of args calling Redis command from script');
   }
+  if (spec.isWrite && caller.isReadOnly) {
+    throw new CommandError('ERR Write commands are not allowed from read-only scripts.');
+  }
   if (target?.environment.key !== byteString(key)) throw new CommandError(OTHER_KEY);
   return spec.run(target.draft, args, target.environment);
 };
@@ -60,8 +70,11 @@ export const EVAL: CommandSpec = writing({ atLeast: 1 }, (draft, args, environme
   const { key, scripts } = environment;
   if (scripts === undefined) throw new CommandError(NO_ENGINE);
   const script = { source: args[0]!, keys: [bytesOfString(key)], argv: args.slice(1) };
-  const call = (words: Args): Result =>
-    resultOf(() => called(words, draft.nowMs, { draft, environment }));
+  const call: Call = (words, caller) => {
+    const result = resultOf(() => called(words, caller, draft.nowMs, { draft, environment }));
+    caller.charge(draft.takeSteps());
+    return result;
+  };
   return draft.allOrNothing(() => bounded(draft, scripts.run(script, call)));
 });
 
@@ -72,6 +85,6 @@ export const evalWithoutKey = (
   argv: Args,
   nowMs: number,
 ): Result => {
-  const call = (words: Args): Result => resultOf(() => called(words, nowMs, undefined));
+  const call: Call = (words, caller) => resultOf(() => called(words, caller, nowMs, undefined));
   return resultOf(() => engine.run({ source, keys: [], argv }, call));
 };

@@ -6,6 +6,9 @@ import type { Environment } from '../operation.ts';
 import { CommandError, NO_INTEGER, TOO_LARGE, bytesIn } from '../results.ts';
 import type { Result } from '../results.ts';
 
+/** The release whose replies the supported commands give. Clients choose commands by it. */
+export const REDIS_VERSION = '7.2.0';
+
 export type Args = readonly Uint8Array[];
 
 export type CommandSpec = {

@@ -92,11 +92,21 @@ const getAndExpire = (draft: Draft, args: Args): Result => {
   return value;
 };
 
+/** The last value that APPEND has made in a draft. Nothing uses the rest of its buffer. */
+const lastAppended = new WeakMap<Draft, Uint8Array>();
+
+/** From the second APPEND of a write on, the value has room to grow without being copied. */
 const append = (draft: Draft, [end]: Args): Result => {
   const before = draft.string() ?? NO_BYTES;
-  const value = new Uint8Array(before.length + end!.length);
-  value.set(before);
+  const length = before.length + end!.length;
+  draft.checkStringLength(length);
+  const isOwn = lastAppended.get(draft) === before;
+  const hasRoom = isOwn && length <= before.buffer.byteLength;
+  const buffer = hasRoom ? before.buffer : new ArrayBuffer(isOwn ? 2 * length : length);
+  const value = new Uint8Array(buffer, 0, length);
+  if (!hasRoom) value.set(before);
   value.set(end!, before.length);
+  lastAppended.set(draft, value);
   draft.setString(value, 'keep');
   return BigInt(value.length);
 };

@@ -1,8 +1,11 @@
 import * as assert from 'node:assert/strict';
-import { globMatches } from '../../../../src/core/datatypes/commands/glob.ts';
+import * as fc from 'fast-check';
+import { Glob } from '../../../../src/core/datatypes/commands/glob.ts';
 import { suite } from '../../../suite.ts';
 
 const glob = suite('glob patterns');
+
+const globMatches = (pattern, text) => new Glob(pattern).matches(text);
 
 glob('match as those of Redis do', () => {
   for (const [pattern, matched, unmatched] of [
@@ -23,6 +26,35 @@ glob('match as those of Redis do', () => {
 
 glob('many stars do not take exponential time', () => {
   assert.equal(globMatches(`${'a*'.repeat(200)}b`, 'a'.repeat(1000)), false);
+});
+
+glob('long runs between stars match as in a regular expression', () => {
+  const made = (...parts) =>
+    fc
+      .array(fc.constantFrom('a', 'b', 'a'.repeat(31), ...parts), { maxLength: 7 })
+      .map((it) => it.join(''));
+  fc.assert(
+    fc.property(made('*', '*', '?', '[^a]'), fc.array(made()), (pattern, texts) => {
+      const expression = new RegExp(`^${pattern.replace(/\*+/g, '.*').replaceAll('?', '.')}$`);
+      assert.deepEqual(
+        new Glob(pattern).filter(texts),
+        texts.filter((text) => expression.test(text)),
+      );
+    }),
+    { numRuns: 2000 },
+  );
+});
+
+glob('a long pattern takes only a few steps for each byte of a text', () => {
+  for (const pattern of [
+    `*${'a'.repeat(1000)}b`,
+    `*${'a?'.repeat(500)}b*`,
+    `*[${'b'.repeat(1000)}]*`,
+  ]) {
+    const long = new Glob(pattern);
+    assert.equal(long.matches('a'.repeat(100_000)), false);
+    assert.ok(long.steps < 1_000_000, `${long.steps} steps`);
+  }
 });
 
 glob.run();

@@ -16,8 +16,12 @@ export const oneKey = (environment = {}) => {
   const key = {
     state: EMPTY_STATE,
     nowMs: 1_000_000,
-    result: (name, ...args) => {
-      const command = { name, args: args.map((arg) => bytesOfString(String(arg))) };
+    /** The results of one operation, whose commands are lists of words. */
+    results: (lines) => {
+      const commands = lines.map(([name, ...args]) => ({
+        name,
+        args: args.map((arg) => bytesOfString(String(arg))),
+      }));
       const write = {
         nowMs: key.nowMs,
         id: (++writes).toString(16).padStart(16, '0'),
@@ -25,11 +29,12 @@ export const oneKey = (environment = {}) => {
         mark: '',
         limits: { valueBytesMax: 1 << 20, membersMax: 10_000, resultBytesMax: 4 << 20 },
       };
-      const operations = [{ commands: [command], stopsAtError: true }];
+      const operations = [{ commands, stopsAtError: false }];
       const outcome = applyOperations(key.state, operations, write, { key: 'k', ...environment });
       key.state = outcome.state;
-      return outcome.results[0][0];
+      return outcome.results[0];
     },
+    result: (...words) => key.results([words])[0],
     run: (name, ...args) => plain(key.result(name, ...args)),
   };
   return key;
