@@ -251,6 +251,52 @@ stories('a disk that has lost the row of a delete does not bring the value back'
   assert.equal(codeOf(read(at(behind))), 'QUORUM_NOT_MET');
 });
 
+const standingOf = ({ ask, at }, host) => {
+  const args = { key: bytesOf('k') };
+  const request = { type: 'admin', command: 'strong.explain', args, timeoutMs: 5000 };
+  return ask(at(host), request, 10).result.strong.standing;
+};
+
+stories('a wiped first acceptor gets its vote back while it objects to a stream of reads', () => {
+  const made = strong();
+  const { world, owners, restart } = made;
+  const [wiped, ...others] = owners;
+  restart(wiped, (disk) => disk.wipe());
+  const get = { type: 'get', key: KEY, strict: false, timeoutMs: 3000 };
+  const isVoting = () => {
+    for (const host of others) world.ask(host, get, () => undefined);
+    world.clock.advance(100);
+    return standingOf(made, wiped) === 'voting';
+  };
+  until(world, 'the vote', isVoting, 1000);
+});
+
+stories('an acceptor gets its vote back although nobody heard that it took a new disk name', () => {
+  const made = strong({ config: REAPING });
+  const { world, owners, put, cutOff } = made;
+  put(0, 'v', { key: keyOfText('key whose middle is damaged') });
+  const mend = cutOff(owners[1]);
+  LOSSES['whose row has a damaged name']()(owners[1].disk);
+  until(world, 'the new name', () => standingOf(made, owners[1]) === 'other-disk');
+  mend();
+  until(world, 'the vote', () => standingOf(made, owners[1]) === 'voting', 30_000, 500);
+});
+
+stories('a node that is rebuilt and has no votes yet says so in its status and metrics', () => {
+  const { world, owners, restart, admin } = strong();
+  const told = () => {
+    const { node } = owners[0];
+    const { incomplete, votes, notes } = node.status();
+    const { values } = node.metrics().find(({ name }) => name === 'coterie_strong_votes_missing');
+    return [incomplete, votes.missing, values[0].value, /no vote .* 8 partitions/.test(notes)];
+  };
+  for (const host of owners.slice(0, 2)) restart(host, (disk) => disk.wipe());
+  world.clock.advance(10_000);
+  assert.deepEqual(told(), [0, 8, 8, true]);
+  admin(0, 'strong.recover', { confirmed: true });
+  assert.deepEqual(told(), [0, 0, 0, false]);
+});
+
 stories('an acceptor keeps its promise through a power loss', () => {
   const { world, owners } = strong();
   const [first, shared, rival] = owners;

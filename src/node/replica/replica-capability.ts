@@ -16,7 +16,7 @@ import type { Completeness } from './completeness.ts';
 import type { ReapRounds } from './reap-rounds.ts';
 import type { Replica } from './replica.ts';
 
-type Dependencies = Pick<NodeBasics, 'self' | 'state' | 'takesPart'> & {
+type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'state' | 'takesPart'> & {
   readonly peers: Peers;
   readonly map: ClusterMap;
   readonly store: RecordStore;
@@ -27,7 +27,7 @@ type Dependencies = Pick<NodeBasics, 'self' | 'state' | 'takesPart'> & {
 };
 
 export const replication = (dependencies: Dependencies): Capability => {
-  const { state, takesPart, peers, map, store, witness, replica, completeness, rounds } =
+  const { config, state, takesPart, peers, map, store, witness, replica, completeness, rounds } =
     dependencies;
   return {
     messages: {
@@ -66,7 +66,10 @@ export const replication = (dependencies: Dependencies): Capability => {
         peers.keepOpen(completeness.awaited());
       },
     },
-    status: () => ({ incomplete: completeness.missing().length }),
+    status: () => ({
+      incomplete: completeness.missing().length,
+      quorums: { r: config.defaultR, w: config.defaultW },
+    }),
     notes: () => notesOf(dependencies),
     metrics: () => [
       one(

@@ -4,9 +4,10 @@
  *   voting, and the ring wants others ──▶ proposes the successor
  *   named in a new epoch ───────────────▶ copies the rows, then votes
  *   holds rows, and is named no more ───▶ deletes them once a majority votes in the new epoch
+ *   an owner, and not named ────────────▶ reminds the acceptors to ask for its disk
  */
 import type { NodeId } from '../../core/base/ids.ts';
-import { homeOfShard, nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
+import { homeOfShard, isAmong, nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
 import * as forms from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
@@ -18,18 +19,20 @@ import { clearShard } from './shard-rows.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
 export type EpochChangesDependencies = CopyDependencies &
-  Pick<NodeBasics, 'trace'> & { readonly requests: StrongRequests };
+  Pick<NodeBasics, 'send' | 'trace'> & { readonly requests: StrongRequests };
 
 /** A shard pauses from its seal until its rows are copied, so only a few are changed at a time. */
 const PROPOSALS_MAX = 8;
 const COPIES_MAX = 32;
 const REQUEST_MS = 3000;
+/** Gossip rounds between two reminders. Each makes the acceptors wait for their turns anew. */
+const REMINDER_ROUNDS = 10;
 
 export class EpochChanges {
   readonly #dependencies: EpochChangesDependencies;
   readonly #copied: (shard: ShardId) => void;
-  /** The disk of each node, as told over its present link. */
-  readonly #disks = new Map<NodeId, string | 'asked'>();
+  /** The disk of each node, as told over its present link. An entry is empty until the answer comes. */
+  readonly #disks = new Map<NodeId, { disk?: string }>();
   readonly #busy = new Map<ShardId, 'proposing' | 'copying' | 'leaving'>();
   /** Shards whose last step failed, and waits for the next gossip round. */
   readonly #resting = new Set<ShardId>();
@@ -39,6 +42,7 @@ export class EpochChanges {
   #unchecked: Set<ShardId> | undefined;
   /** The copies whose last attempt found too few sources. */
   readonly #stalled = new Map<ShardId, StalledCopy & { readonly epoch: number }>();
+  #roundsUnnamed = 0;
   #isDue = false;
 
   constructor(dependencies: EpochChangesDependencies, copied: (shard: ShardId) => void) {
@@ -80,8 +84,19 @@ export class EpochChanges {
     if (node === this.#dependencies.self) this.#unchecked = undefined;
   }
 
+  /**
+   * `node` has objected that the epoch of `shard` names another disk than its own. It does so for
+   * every request, so its disk is asked for again only if this node has believed otherwise.
+   */
+  heardOfOtherDisk(node: NodeId, shard: ShardId): void {
+    const disk = this.#disks.get(node)?.disk;
+    const acceptors = this.#dependencies.shards.epochOf(shard)?.acceptors ?? [];
+    if (disk !== undefined && isAmong(acceptors, { node, disk })) this.forgetDiskOf(node);
+  }
+
   /** Call once each gossip round. */
   round(): void {
+    this.#remindOfDisk();
     this.#resting.clear();
     for (const [shard, rounds] of this.#overdue) this.#overdue.set(shard, rounds + 1);
     this.#step();
@@ -95,6 +110,18 @@ export class EpochChanges {
       this.#isDue = false;
       this.#step();
     }, 0);
+  }
+
+  /** The message that told of this node's new disk name may have been lost on a link that held. */
+  #remindOfDisk(): void {
+    const { self, send, shards } = this.#dependencies;
+    const unnamed = shards.withoutVote.filter((shard) => shards.standingIn(shard) === 'other-disk');
+    if (unnamed.length === 0 || ++this.#roundsUnnamed % REMINDER_ROUNDS !== 0) return;
+    for (const node of new Set(
+      unnamed.flatMap((shard) => shards.inReach(shards.epochOf(shard)!)),
+    )) {
+      if (node !== self) send(node, { type: 'strong.renamed' });
+    }
   }
 
   #step(): void {
@@ -191,12 +218,14 @@ export class EpochChanges {
     const { calls, shards } = this.#dependencies;
     if (!shards.isInReach(node)) return undefined;
     const known = this.#disks.get(node);
-    if (known !== undefined) return known === 'asked' ? undefined : known;
-    this.#disks.set(node, 'asked');
+    if (known !== undefined) return known.disk;
+    const entry: { disk?: string } = {};
+    this.#disks.set(node, entry);
     calls.ask(node, { type: 'survey' }, (answer) => {
-      if (this.#disks.get(node) !== 'asked') return;
+      // The answer to a question from before `forgetDiskOf` may name the former disk.
+      if (this.#disks.get(node) !== entry) return;
       if (answer.type !== 'survey') return void this.#disks.delete(node);
-      this.#disks.set(node, answer.disk);
+      entry.disk = answer.disk;
       this.wake();
     });
     return undefined;

@@ -57,9 +57,33 @@ export class Shards {
     const { ring, rows, strongKeys } = this.#dependencies;
     const { declared, founded } = strongKeys.prefixes;
     const mayReturn = ring.inForce.removed.some(({ how }) => how === 'may-return');
-    return [...(mayReturn ? new Set(declared.map(({ home }) => home)) : founded)]
-      .flatMap((home) => ring.inForce.table.map((_, at) => shardId(partitionId(at), home)))
-      .filter((shard) => !rows.epochs.has(shard));
+    const homes = mayReturn ? declared.map(({ home }) => home) : founded;
+    return this.#shardsOf(homes).filter((shard) => !rows.epochs.has(shard));
+  }
+
+  /** The shards that this node owns, and in which it cannot vote yet. */
+  get withoutVote(): readonly ShardId[] {
+    const { self, strongKeys } = this.#dependencies;
+    return this.#shardsOf(strongKeys.prefixes.declared.map(({ home }) => home)).filter(
+      (shard) =>
+        this.ownersOf(shard).includes(self) &&
+        (this.epochOf(shard) === undefined || this.standingIn(shard) !== 'voting'),
+    );
+  }
+
+  /** The shards that still have an acceptor which is no longer among their owners. */
+  get moving(): readonly ShardId[] {
+    return this.epochs.flatMap(({ shard, epoch }) => {
+      const owners = this.ownersOf(shard);
+      return epoch.acceptors.every(({ node }) => owners.includes(node)) ? [] : [shard];
+    });
+  }
+
+  #shardsOf(homes: Iterable<string>): readonly ShardId[] {
+    const { table } = this.#dependencies.ring.inForce;
+    return [...new Set(homes)].flatMap((home) =>
+      table.map((_, at) => shardId(partitionId(at), home)),
+    );
   }
 
   epochOf(shard: ShardId): Epoch | undefined {

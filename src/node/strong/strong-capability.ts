@@ -39,7 +39,7 @@ export const strongKeysCapability = (
         ['strong.seen', 'strong.promised', 'strong.accepted', 'strong.objected'],
         (from, answer) => {
           const isOther = answer.type === 'strong.objected' && answer.objection === 'other-disk';
-          if (isOther) changes.forgetDiskOf(from);
+          if (isOther) changes.heardOfOtherDisk(from, answer.shard);
           requests.proposer.answered(from, answer);
         },
       ),
@@ -97,11 +97,21 @@ export const strongKeysCapability = (
         requests.proposer.stop();
       },
     },
-    status: () => ({ strong: prefixReports({ ...dependencies, shards }) }),
+    status: () => ({
+      strong: prefixReports({ ...dependencies, shards }),
+      votes: {
+        missing: shards.withoutVote.length,
+        moving: shards.moving.length,
+        digest: shards.digest,
+      },
+    }),
     notes: () => {
       const [{ obstacle }, shardsDown] = [firstEpochs, unavailable()];
+      const missing = shards.withoutVote.length;
       return [
         obstacle !== undefined && `strong keys have no acceptors yet: ${obstacle}`,
+        missing > 0 &&
+          `${dependencies.self} has no vote on the strong keys of ${missing} partitions: stop no other node until \`coterie status --wait\` ends`,
         shardsDown > 0 &&
           `the strong keys of ${shardsDown} partitions have no majority in reach: see \`coterie strong\``,
       ];
@@ -128,6 +138,11 @@ export const strongKeysCapability = (
           'coterie_strong_shards_unavailable',
           'Partitions whose strong keys have no majority of acceptors in reach of this node.',
           unavailable(),
+        ),
+        one(
+          'coterie_strong_votes_missing',
+          'Owned partitions on whose strong keys this node cannot vote yet, as after a change of its disk.',
+          shards.withoutVote.length,
         ),
       ];
     },

@@ -100,6 +100,10 @@ export type Status = {
   readonly features: FeaturesReport;
   /** Absent in the answer of an earlier release. */
   readonly strong?: readonly StrongPrefixReport[];
+  /** The answering node's votes on strong keys. Earlier releases do not report them. */
+  readonly votes?: VotesReport;
+  /** The answering node's default R and W. Earlier releases do not report them. */
+  readonly quorums?: { readonly r: number; readonly w: number };
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
 };
@@ -142,6 +146,16 @@ export type StrongPrefixReport = {
   readonly site: string;
   /** `proposed`: it is being added, and its keys take no requests meanwhile. */
   readonly state: 'strong' | 'proposed';
+};
+
+/** A partition counts once for each home site of strong prefixes. */
+export type VotesReport = {
+  /** Partitions that the node owns, and on whose strong keys it cannot vote yet. */
+  readonly missing: number;
+  /** In the whole cluster, partitions in which a former owner is still an acceptor. */
+  readonly moving: number;
+  /** This number is equal on nodes that know the same acceptors. */
+  readonly digest: number;
 };
 
 export type FeaturesReport = {
