@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: '{{ $labels.node }} has no majority for the strong keys of {{ $value }} partitions'
           description: 'They can be neither read nor written there. coterie strong names the missing nodes.'
+      - alert: CoterieStrongVotesMissing
+        expr: coterie_strong_votes_missing > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} has no vote on the strong keys of {{ $value }} partitions'
+          description: 'They may lose their majority with one more node. Stop none until coterie status --wait ends.'
       - alert: CoterieQuorumNotMet
         expr: sum by (node) (rate(coterie_request_duration_seconds_count{outcome="QUORUM_NOT_MET"}[5m])) > 0
         # As long as the range: a single request that asks for too much wakes nobody.

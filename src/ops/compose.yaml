@@ -8,6 +8,8 @@
 #   docker compose up --detach
 #   COTERIE_TOKEN=… coterie status --url ws://127.0.0.1:7400
 #
+# Restart nodes or replace volumes one at a time, and run `coterie status --wait` after each.
+#
 # With rootless Docker say --user 0, which is you there.
 #
 # After a change of tokens: docker compose up --detach --force-recreate. Containers keep the file that

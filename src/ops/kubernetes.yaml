@@ -30,6 +30,8 @@ spec:
   ports:
     - { name: coterie, port: 7400 }
 ---
+# A pod is ready before it has its data and its votes on strong keys back. After you have replaced a
+# volume, stop no other pod until `coterie status --wait` ends.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

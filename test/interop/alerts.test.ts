@@ -79,6 +79,15 @@ rule('a majority that is missing for a moment wakes nobody, one that stays away 
   fires: ['node="n2"'],
 });
 
+rule('votes that do not return are told, and a change of disk is not', {
+  alert: 'CoterieStrongVotesMissing',
+  series: {
+    'coterie_strong_votes_missing{node="n1"}': '0x60 213 40 0x58',
+    'coterie_strong_votes_missing{node="n2"}': '0x60 213 4x59',
+  },
+  fires: ['node="n2"'],
+});
+
 rule('damage that only the scrubber sees is told', {
   alert: 'CoterieDamagedRows',
   series: {

@@ -90,6 +90,7 @@ strong('a restore needs the prefixes, writes only absent keys, and raises tokens
   try {
     const other = node.client();
     await other.put('user:alice', 'newer', { timeoutMs: 60_000 });
+    await says('status --wait', 3, /no node can be spared: there is only one/, node.url);
     await says(['restore', backup], 3, /coterie strong add lock: n:\n/, node.url);
     await says('strong add lock: n:', 0, /n: is strong/, node.url);
     await says(['restore', backup], 0, /only where they had no value/, node.url);
@@ -102,6 +103,19 @@ strong('a restore needs the prefixes, writes only absent keys, and raises tokens
   } finally {
     await node.stop();
   }
+});
+
+strong('disks that are replaced one by one, with status --wait, lose no majority', async () => {
+  for (const id of ['n1', 'n2']) {
+    await cluster.kill(id);
+    rmSync(cluster.dataDir(id), { recursive: true });
+    await Promise.all([
+      says('status --wait 60', 0, /safe to stop one node/),
+      cluster.startNode(id),
+    ]);
+  }
+  await says('strong', 0, /a majority answers for each of 8/);
+  assert.equal((await db.get('user:alice')).text(), 'kept');
 });
 
 strong('a lost majority fails until an operator accepts the loss', async () => {
@@ -126,6 +140,7 @@ strong('a lost majority fails until an operator accepts the loss', async () => {
   await Promise.all(['n2', 'n3'].map((id) => cluster.startNode(id)));
   await cluster.until(({ nodes }) => nodes.every(({ health }) => health === 'healthy'));
   await cluster.until(({ notes }) => notes.some((note) => note.includes('no majority')));
+  await says('status --wait 1ms --json', 4, /"not yet".*n2 has no vote on the strong keys of 8/);
   await says('strong recover', 3, /n2, n3 +n1 +8\n.*may be lost.*add --yes/s);
   await says('strong recover --yes', 0, /recovered the strong keys of 8 partitions/);
   assert.equal((await db.get('user:alice')).text(), 'kept');

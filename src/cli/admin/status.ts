@@ -1,4 +1,5 @@
 /** `coterie status`: the cluster as one node sees it. */
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
@@ -8,19 +9,33 @@ import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts'
 import type { OperatorFlags } from './operator.ts';
 import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
 import type { StatusOfSites } from './site-status.ts';
+import { waitUntilSafe } from './status-wait.ts';
+import { durationIn } from '../shared/flag-values.ts';
 import { counted } from '../shared/counted.ts';
 import { byName, tableText } from '../shared/table.ts';
+
+type StatusFlags = OperatorFlags & { readonly wait?: number | true };
 
 export const addStatusCommand = (program: Command): void => {
   shows(program.command('status'), 'status --url ws://127.0.0.1:7400 --watch')
     .description('show the nodes of the cluster and their health, as one node sees them')
     .option('--every-node', 'combine what all nodes report, not only the node at --url')
-    .action((flags: OperatorFlags) =>
-      showing(
-        flags,
-        flags.everyNode === true ? (client) => notedByAll(client, flags) : seenByOne,
-        tableOf,
-      ),
+    .addOption(
+      new Option(
+        '--wait [limit]',
+        'wait until it is safe to stop one node; the limit is seconds or a duration',
+      )
+        .argParser(durationIn('seconds'))
+        .conflicts('watch'),
+    )
+    .action((flags: StatusFlags) =>
+      flags.wait !== undefined
+        ? waitUntilSafe(flags, flags.wait === true ? Infinity : 1000 * flags.wait)
+        : showing(
+            flags,
+            flags.everyNode === true ? (client) => notedByAll(client, flags) : seenByOne,
+            tableOf,
+          ),
     );
 };
 

@@ -1,0 +1,90 @@
+/** `coterie status --wait`: asks all nodes until it is safe to stop one of them. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import { print, withClient } from '../data/data.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { printable } from '../shared/terminal.ts';
+import { answered, askEveryNode, statusOf } from './operator.ts';
+import type { OperatorFlags } from './operator.ts';
+import { hasSites } from './site-status.ts';
+import { obstaclesIn, whyNoneToSpare, withUnknownVotes } from './status-safety.ts';
+
+type Verdict = {
+  readonly verdict: 'safe' | 'not yet' | 'never';
+  /** In a cluster of several sites, the verdict is about the nodes of this one. */
+  readonly site?: string;
+  readonly reasons: readonly string[];
+  readonly votesUnknown?: readonly string[];
+};
+
+const POLL_MS = 500;
+const PROGRESS_MS = 5000;
+const REASONS_SHOWN = 5;
+/** The node at --url may be the one that is restarting. */
+const PASSING: ReadonlySet<string> = new Set([
+  'UNREACHABLE',
+  'CONNECTION_LOST',
+  'TIMEOUT',
+  'GOING_AWAY',
+  'NOT_READY',
+  'OVERLOADED',
+]);
+
+/** Throws CommandFailure after `limitMs`, and at once if no node can ever be spared. */
+export const waitUntilSafe = (flags: OperatorFlags, limitMs: number): Promise<void> =>
+  withClient(flags, async (client) => {
+    const dueMs = performance.now() + limitMs;
+    let toldMs = -Infinity;
+    for (;;) {
+      const found = await judge(client, flags);
+      const nowMs = performance.now();
+      if (found.verdict !== 'not yet' || nowMs >= dueMs) return conclude(found, flags);
+      if (flags.json !== true && nowMs - toldMs >= PROGRESS_MS) {
+        toldMs = nowMs;
+        process.stderr.write(printable(`waiting: ${reasonsText(found)}\n`));
+      }
+      await sleep(POLL_MS);
+    }
+  });
+
+const judge = async (client: Client, flags: OperatorFlags): Promise<Verdict> => {
+  try {
+    const status = await statusOf(client);
+    const site = hasSites(status) && { site: status.site };
+    const never = whyNoneToSpare(status);
+    if (never !== undefined) return { verdict: 'never', ...site, reasons: [never] };
+    const all = await askEveryNode(client, flags, statusOf);
+    const reasons = obstaclesIn([{ node: status.node, answer: status }, ...all]);
+    const votesUnknown = withUnknownVotes(answered(all));
+    return { verdict: reasons.length === 0 ? 'safe' : 'not yet', ...site, reasons, votesUnknown };
+  } catch (error) {
+    if (!(error instanceof CoterieError) || !PASSING.has(error.code)) throw error;
+    return { verdict: 'not yet', reasons: [error.message] };
+  }
+};
+
+const conclude = (found: Verdict, { json }: OperatorFlags): void => {
+  const { verdict, site, votesUnknown = [] } = found;
+  const node = site === undefined ? 'node' : `node of the site ${site}`;
+  if (json === true) print(found);
+  if (verdict !== 'safe') {
+    const what =
+      verdict === 'never' ? `no ${node} can be spared` : `not yet safe to stop a ${node}`;
+    throw new CommandFailure(
+      printable(`${what}: ${reasonsText(found)}`),
+      verdict === 'never' ? EXIT.refused : EXIT.unknown,
+    );
+  }
+  if (json === true) return;
+  const note =
+    votesUnknown.length === 0
+      ? ''
+      : `note: the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them\n`;
+  process.stdout.write(printable(`it is safe to stop one ${node}\n${note}`));
+};
+
+const reasonsText = ({ reasons }: Verdict): string => {
+  const more = reasons.length - REASONS_SHOWN;
+  return reasons.slice(0, REASONS_SHOWN).join('; ') + (more > 0 ? `; and ${more} more` : '');
+};

@@ -1,0 +1,51 @@
+/** When a node may be stopped, judged from the statuses of simulated nodes. */
+import * as assert from 'node:assert/strict';
+import {
+  obstaclesIn,
+  whyNoneToSpare,
+  withUnknownVotes,
+} from '../../../src/cli/admin/status-safety.ts';
+import { clusterOf, until } from '../../sim/cluster.ts';
+import { suite } from '../../suite.ts';
+
+const safety = suite('whether a node may be stopped');
+const strong = [{ prefix: 'k', home: 'default' }];
+const statusesIn = ({ hosts }) => hosts.map(({ node }) => node.status());
+const obstaclesOf = (statuses) =>
+  obstaclesIn(statuses.map((answer) => ({ node: answer.node, answer })));
+
+safety('none can be spared where some request needs every copy', () => {
+  const config = { defaultR: 1 };
+  for (const [options, why] of [
+    [{ nodes: 2, n: 1 }, 'each key has only one copy'],
+    [{ nodes: 3, n: 2 }, 'reads need all 2 copies of a key (R = 2)'],
+    [{ nodes: 2, config }, 'writes need all 2 nodes (W = 2)'],
+    [{ nodes: 3, n: 2, config, strong }, 'strong keys need both of their 2 acceptors'],
+    [{ nodes: 3, n: 2, config }, undefined],
+    [{ nodes: 3, sites: ['eu', 'us', 'us'] }, 'there is only one'],
+  ]) {
+    assert.equal(whyNoneToSpare(statusesIn(clusterOf({ seed: 1, ...options }).world)[0]), why);
+  }
+});
+
+safety('each disk can be wiped at the first moment without an obstacle', () => {
+  const { world, put, get } = clusterOf({ seed: 1, nodes: 3, strong });
+  put(0, 'kept');
+  for (const host of world.hosts) {
+    world.crash(host);
+    host.disk.wipe();
+    world.start(host);
+    until(world, 'safety', () => obstaclesOf(statusesIn(world)).length === 0);
+  }
+  assert.deepEqual(get(0).texts, ['kept']);
+});
+
+safety('a node with outdated epochs is waited for, and one of an earlier release is named', () => {
+  const [first, ...others] = statusesIn(clusterOf({ seed: 1, nodes: 3, strong }).world);
+  const outdated = { ...first, votes: { ...first.votes, digest: 0 } };
+  assert.match(obstaclesOf([outdated, ...others]).join(), /do not agree on the acceptors/);
+  const mixed = [{ ...first, votes: undefined }, ...others];
+  assert.deepEqual([obstaclesOf(mixed), withUnknownVotes(mixed)], [[], ['n1']]);
+});
+
+safety.run();
