@@ -51,6 +51,7 @@ import type { RedisListener } from './server/redis.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 import { withHomeSite } from './server/strong-prefixes.ts';
+import { planStrongStart, runStrongStart } from './server/strong-start.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
@@ -186,6 +187,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     };
     // It loads what the last life stored: trees, registers, what it knew of its peers.
     const node: Node = readStored(options.dataDir, () => new Node(parts));
+    const strongStart = planStrongStart(node, id, claim.strong, options);
     warnOfSettled(node.ringView.inForce, id, options, trace);
     if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
@@ -199,7 +201,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
     };
     checkCertificate();
     redis = redisAddress && (await openRedis(redisAddress, node, parts, tls));
-    // The last step that can fail: a node already started would go on without its caller.
+    // The last step that may throw here: a node already started would go on without its caller.
     const admin = await openAdmin(options, node, storage, inspector, credentials, trace);
     node.start();
     const clock = clockOfClients(node);
@@ -210,7 +212,7 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       unlock();
       await redis?.close();
     });
-    return {
+    const running: RunningNode = {
       id,
       url,
       inspectorUrl: admin?.inspectorUrl,
@@ -235,6 +237,11 @@ export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
       stop,
       [Symbol.asyncDispose]: stop,
     };
+    // This is not awaited, since `stop` closes a started node, and the `catch` below must not.
+    return runStrongStart(node, strongStart, trace).then(
+      () => running,
+      (error: unknown) => stop().then(() => Promise.reject(error)),
+    );
   } catch (error) {
     void redis?.close();
     links?.close(() => undefined);

@@ -11,7 +11,7 @@ import type { NodeOptions } from './node-options.ts';
 import { formatFault, loadBook, loadIdentity } from '../node/storage/book-store.ts';
 import type { Storage } from '../ports/storage.ts';
 import { readStored } from './storage.ts';
-import { checkStrongIn, parseStrongPrefixes } from './strong-prefixes.ts';
+import { parseStrongPrefixes } from './strong-prefixes.ts';
 
 /** What a node is told about itself. */
 export type Claim = {
@@ -108,18 +108,7 @@ const isListed = (founders: readonly Founder[] | undefined, id: NodeId): boolean
  */
 export const claimDataDirectory = (
   storage: Storage,
-  {
-    dataDir,
-    id: wanted,
-    founders,
-    seeds,
-    site,
-    sitesWithN,
-    zone,
-    weight,
-    clusterName,
-    strong,
-  }: Claim,
+  { dataDir, id: wanted, founders, seeds, site, sitesWithN, zone, weight, clusterName }: Claim,
 ): { readonly id: NodeId; readonly founders: readonly Founder[] | undefined } => {
   const earlier = readStored(dataDir, () => loadIdentity(storage));
   const id = wanted ?? nodeId(earlier?.id ?? randomId());
@@ -140,7 +129,6 @@ export const claimDataDirectory = (
       `${found}: a node keeps its site, so leave --site out or start a new node`,
     );
   }
-  checkStrongIn(history, strong);
   // All nodes may be started with the same list: those not on it join later.
   if (history.length > 0 || !isListed(founders, id)) return { id, founders: undefined };
   if (founders === undefined && seeds.length > 0) return { id, founders };

@@ -57,14 +57,19 @@ export type NodeOptions = {
   /** Partitions of the ring, a power of two, fixed when the cluster is founded (default 256). */
   readonly partitions?: number | undefined;
   /**
-   * The prefixes whose keys are linearizable (src/docs/strong.md) when the cluster is founded, the
-   * same on each founder. A member does not start with one that is not strong in its cluster.
+   * The prefixes whose keys are linearizable (src/docs/strong.md), the same on each founder.
+   * A member adds those that its cluster lacks, and does not start if that fails.
    */
   readonly strong?: readonly string[] | undefined;
-  /** The home site of `strong`; required if the founders are in several sites. */
+  /** The home site of `strong`; required if the cluster has several sites. */
   readonly strongSite?: string | undefined;
   /** `dataDir` was put back to an earlier state, as by a volume snapshot. For one start only. */
   readonly restored?: boolean | undefined;
+  /**
+   * In a cluster of one member, goes on with the strong keys of a `dataDir` that was copied, moved
+   * or restored. Writes that it lacks are lost, and versions and tokens jump.
+   */
+  readonly recoverStrong?: boolean | undefined;
   /** Default: `info`. */
   readonly logLevel?: LogLevel | 'silent' | undefined;
   /** Where log lines go; default: stderr. */
@@ -127,6 +132,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   strong: 'texts',
   strongSite: 'text',
   restored: 'any',
+  recoverStrong: 'any',
   logLevel: LOG_LEVELS,
   logTo: 'any',
   logKeys: OPTIONS.logKeys.choices,

@@ -29,6 +29,7 @@ const SETTING_OF = {
   strong: 'strong',
   strongSite: 'strongSite',
   restored: 'restored',
+  recoverStrong: 'recoverStrong',
 } as const satisfies Partial<Record<keyof NodeOptions, string>>;
 
 /** `given` with each value in its one spelling. Throws RangeError that names the option. */

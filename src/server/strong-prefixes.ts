@@ -1,9 +1,9 @@
 /** Checks the options `strong` and `strongSite`. A prefix is strong for good, so doubts are errors. */
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';
-import type { Founder, History, StrongPrefix } from '../core/ring/members.ts';
+import type { Founder, StrongPrefix } from '../core/ring/members.ts';
 import { DEFAULT_SITE } from '../core/ring/sites.ts';
-import { coveringOf, overlap, strongPrefixesIn } from '../core/strong/prefixes.ts';
+import { overlap } from '../core/strong/prefixes.ts';
 
 /** Throws RangeError for a prefix that is too long, looks like a pattern, or overlaps another. */
 export const parseStrongPrefixes = (
@@ -31,33 +31,21 @@ const prefixOf = (text: string, where: string): Key => {
   );
 };
 
-/** Gives the prefixes of a new cluster their home site. Throws RangeError unless it is clear which. */
+/** Gives new prefixes their home site. Throws RangeError unless it is clear which. */
 export const withHomeSite = (
   prefixes: readonly Key[],
   site: string | undefined,
-  founders: readonly Founder[],
+  members: readonly Pick<Founder, 'site'>[],
 ): readonly StrongPrefix[] => {
   if (prefixes.length === 0) {
     if (site === undefined) return [];
     throw new RangeError('--strong-site needs --strong');
   }
-  const sites = [...new Set(founders.map((founder) => founder.site ?? DEFAULT_SITE))];
+  const sites = [...new Set(members.map((member) => member.site ?? DEFAULT_SITE))];
   const home = site ?? (sites.length === 1 ? sites[0] : undefined);
   if (home !== undefined && sites.includes(home))
     return prefixes.map((prefix) => ({ prefix, home }));
   throw new RangeError(
     `--strong-site: expected the home site of the strong prefixes, one of ${sites.join(', ')}, found ${site ?? 'nothing'}`,
-  );
-};
-
-/** Throws RangeError if the cluster lacks one of `prefixes`: its programs would rely on plain keys. */
-export const checkStrongIn = (history: History, prefixes: readonly Key[]): void => {
-  if (history.length === 0) return;
-  const { declared, open } = strongPrefixesIn(history);
-  const plain = prefixes.find((prefix) => !coveringOf([...declared, ...open], prefix));
-  if (plain === undefined) return;
-  throw new RangeError(
-    `--strong only founds a cluster, and ${showKey(plain)} is not strong in this one: ` +
-      'start without it, and run `coterie strong add`',
   );
 };

@@ -156,7 +156,6 @@ strong('a node keeps its vote through a compaction, and not if it was restored',
   assert.equal((await cli(['compact', join(cluster.dir, 'single')])).code, 0);
   await during({}, async (own) => assert.equal((await own.get('s:k')).text(), 'v'));
   await during({ restored: true }, (own) => assert.rejects(own.get('s:k'), /has lost its disk/));
-  await assert.rejects(alone('single', { strong: ['t:'] }), /t: is not strong in this one/);
 });
 
 strong('prefixes that were probably meant otherwise found no cluster', async () => {

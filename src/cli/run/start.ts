@@ -84,6 +84,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     strong: lists['strong'],
     strongSite: texts['strongSite'],
     restored: values.get('restored') === true,
+    recoverStrong: values.get('recoverStrong') === true,
     hosts: lists['hosts']!.length === 0 ? undefined : lists['hosts'],
   };
 };

@@ -85,13 +85,14 @@ export const OPTIONS = {
     65_536,
   ),
   strong: list(
-    'Key prefixes of a new cluster whose keys are linearizable: lock:,user:. Give each first node the same list. Add others later with `coterie strong add`.',
+    'Key prefixes whose keys are linearizable: lock:,user:. Give each first node the same list. A member adds those that its cluster lacks, as `coterie strong add` does.',
   ),
-  strongSite: text(
-    'Home site of the strong prefixes of a new cluster. Required if the cluster has several sites.',
-  ),
+  strongSite: text('Home site of new strong prefixes. Required if the cluster has several sites.'),
   restored: flag(
     'The data directory was put back to an earlier state, as by a volume snapshot. The node then trusts none of it until it has caught up. For one start only.',
+  ),
+  recoverStrong: flag(
+    'In a cluster of one member, go on with the strong keys of a data directory that was copied, moved or restored. Writes that it lacks are lost.',
   ),
   cluster: text('Name of the cluster. It tells apart clusters that have the same bootstrap list.'),
   'tls.cert': path('TLS certificate (PEM) for the listen address. Requires tls.key.'),

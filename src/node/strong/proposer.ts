@@ -384,6 +384,11 @@ const REASONS: Partial<Record<Missing['why'], string>> = {
   full: 'has a full disk',
 };
 
+/** The cause and the cure, once so many acceptors have other disks that no majority can return. */
+export const LOST_DISKS_ADVICE =
+  'A data directory that was wiped, copied, moved or restored has no vote. ' +
+  'To go on, run `coterie strong recover`, or start a lone node with --recover-strong (recoverStrong in startNode)';
+
 /** `left`: the acceptors that could vote. */
 export const noMajority = (
   { acceptors }: Epoch,
@@ -398,5 +403,7 @@ export const noMajority = (
   });
   const message = `a strong key needs a majority of its acceptors, ${wanted} of ${acceptors.length}: ${reasons.join(', ')}`;
   const details = { outcome: 'refused', strong: true, wanted, got: left.length, missing };
-  return failed('QUORUM_NOT_MET', message, details);
+  const lost = objections.filter(({ why }) => why === 'other-disk').length;
+  const advice = acceptors.length - lost < wanted ? `. ${LOST_DISKS_ADVICE}` : '';
+  return failed('QUORUM_NOT_MET', message + advice, details);
 };

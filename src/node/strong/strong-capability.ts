@@ -4,6 +4,7 @@ import type { Capability } from '../capability/capability.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
 import type { Acceptor } from '../../core/strong/epochs.ts';
+import { LOST_DISKS_ADVICE } from './proposer.ts';
 import { prefixReports, strongCommands } from './strong-commands.ts';
 import type { StrongDependencies, StrongParts } from './strong-parts.ts';
 
@@ -28,6 +29,18 @@ export const strongKeysCapability = (
     ).length;
   const agreeOnFirstEpochs = (): void => {
     if (isRunning()) firstEpochs.step();
+  };
+  let hasWarned = false;
+  // Where this node was the only acceptor, nobody is left to let its new disk in.
+  const warnOfLostVotes = (): void => {
+    const { self, trace } = dependencies;
+    const { length } = shards.epochs.filter(({ epoch }) =>
+      epoch.acceptors.every(({ node, disk }) => node === self && disk !== rows.disk),
+    );
+    if (length === 0 || hasWarned) return;
+    hasWarned = true;
+
+    trace.log('error', 'strong.unavailable', { shards: length, why: LOST_DISKS_ADVICE });
   };
   return {
     messages: {
@@ -74,6 +87,7 @@ export const strongKeysCapability = (
         strong.sweep.round();
       },
       ringChanged: () => {
+        warnOfLostVotes();
         searches.tidy();
         agreeOnFirstEpochs();
         if (isRunning()) changes.wake();
