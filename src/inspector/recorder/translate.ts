@@ -168,7 +168,7 @@ const callParts = (name: string, given: readonly unknown[]): CallParts => {
     case 'forward':
       return [name, String(given[2]), undefined];
     case 'submit':
-      return ['operate', String(given[2]), undefined];
+      return ['operate', String(given[1]), undefined];
     case 'read':
       return ['read', String(given[2]), { want: String(given[3]) }];
     case 'list':

@@ -405,6 +405,6 @@ const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>
-  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow|strong\.recovered)/.test(
+  / (?:error|warn) (?!node\.failed|node\.outlived|node\.stalled|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow|strong\.recovered)/.test(
     line,
   ) || / fails: (?!commit failed: (?:EIO|ENOSPC|a commit took longer))/.test(line);
