@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { redisAddressOf } from '../../src/server/redis.ts';
@@ -252,6 +253,25 @@ redis(
     assert.deepEqual([await removed.next(), await kept.call('INCR k')], [CLOSED, ':2']);
   },
 );
+
+redis('a token that expires loses its idle connections, on the client port too', async () => {
+  const entry = { name: 'brief', hash: tokenHash(nodeDigest, 'brief'), roles: ['read'] };
+  const tokensFile = fileOf('brief', JSON.stringify({ tokens: [entry] }));
+  await using own = await startNodes(1, { security: { tokensFile } });
+  const [node] = own.nodes;
+  assert.equal(await own.connect().call('AUTH brief'), '+OK');
+  const native = await connect(node.url, { token: 'brief' });
+  try {
+    await native.get('k', PATIENT);
+    const expires = new Date(Date.now() + 300).toISOString();
+    fileOf('brief', JSON.stringify({ tokens: [{ ...entry, expires }] }));
+    node.reload();
+    await eventually('no native client', () => node.status().clients === 0);
+    await eventually('no Redis client', () => node.status().redis.connections === 0);
+  } finally {
+    await native.close();
+  }
+});
 
 redis('it limits its connections, closes those of HTTP, and has metrics of that', async () => {
   await using own = await startNodes(1, {

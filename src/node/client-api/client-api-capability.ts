@@ -30,7 +30,10 @@ export const clientApi = ({
         if (version > announcedVersion) clientPort.announceRing(version);
         announcedVersion = version;
       },
-      housekeeping: () => clientPort.checkTimes(clocks.agreedMs()),
+      housekeeping: () => {
+        clientPort.closeExpired();
+        clientPort.checkTimes(clocks.agreedMs());
+      },
       healthChanged: () => stalls.look(),
       stopping: () => {
         clientPort.announceGoingAway();

@@ -121,6 +121,11 @@ export class ClientPort {
     for (const session of this.#sessions) session.checkAccess();
   }
 
+  /** Closes connections whose token has expired. Unlike `checkTokens`, it looks at no watch. */
+  closeExpired(): void {
+    for (const session of this.#sessions) session.checkToken();
+  }
+
   /**
    * Has clients that go by another time than `nowMs` connect again, which tells them anew. They may
    * date their writes by it, for as long as they stay.
