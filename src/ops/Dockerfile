@@ -2,6 +2,8 @@
 #
 #   docker build -t coterie -f src/ops/Dockerfile .
 #   docker run --rm -v coterie:/data -p 127.0.0.1:7400:7400 -e COTERIE_LISTEN=0.0.0.0:7400 -e COTERIE_INSECURE=true coterie
+#
+# For Redis clients, add: -p 127.0.0.1:6379:6379 -e COTERIE_REDIS=0.0.0.0:6379
 
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
@@ -26,7 +28,7 @@ ENV NODE_ENV=production \
     COTERIE_ADMIN=127.0.0.1:7500
 USER node
 VOLUME /data
-EXPOSE 7400 7500
+EXPOSE 7400 7500 6379
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s \
     CMD ["node", "-e", "fetch('http://127.0.0.1:7500/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]

@@ -91,12 +91,13 @@ groups:
           summary: '{{ $labels.node }} refuses puts of keys with too many siblings'
           description: 'Their writers do not pass the context of a get. coterie story names the keys; one put with --context merges the siblings of a key.'
       - alert: CoterieSlowPuts
-        expr: histogram_quantile(0.99, sum by (le, node) (rate(coterie_request_duration_seconds_bucket{op="put"}[5m]))) > 0.3
+        # Reads and writes of Redis clients, and of counters, sets and maps, count as operate.
+        expr: histogram_quantile(0.99, sum by (le, node, op) (rate(coterie_request_duration_seconds_bucket{op=~"put|operate"}[5m]))) > 0.3
         for: 10m
         labels:
           severity: ticket
         annotations:
-          summary: 'p99 of puts on {{ $labels.node }} is above 300 ms'
+          summary: 'p99 of {{ $labels.op }} requests on {{ $labels.node }} is above 300 ms'
           description: 'A slow disk or a late event loop, here or on a node that it writes to. Where coterie_buffered_objects is highest, the disk is slow.'
       - alert: CoterieHintsOld
         expr: max by (target) (coterie_hint_oldest_age_seconds) > 86400

@@ -7,6 +7,7 @@
 #   chmod 644 secret tokens.json     # read by the user of the image
 #   docker compose up --detach
 #   COTERIE_TOKEN=… coterie status --url ws://127.0.0.1:7400
+#   REDISCLI_AUTH=… redis-cli -p 7600 ping     # the password is the token
 #
 # Restart nodes or replace volumes one at a time, and run `coterie status --wait` after each.
 #
@@ -28,6 +29,7 @@ x-node: &node
 
 x-environment: &environment
   COTERIE_LISTEN: 0.0.0.0:7400
+  COTERIE_REDIS: 0.0.0.0:6379
   # Take it out once you have run `coterie strong add`.
   COTERIE_BOOTSTRAP: n1,n2,n3
   COTERIE_SEED: ws://n1:7400,ws://n2:7400,ws://n3:7400
@@ -39,17 +41,17 @@ services:
     <<: *node
     environment: { <<: *environment, COTERIE_ID: n1, COTERIE_ADVERTISE: ws://n1:7400 }
     volumes: [n1:/data]
-    ports: ['127.0.0.1:7400:7400']
+    ports: ['127.0.0.1:7400:7400', '127.0.0.1:7600:6379']
   n2:
     <<: *node
     environment: { <<: *environment, COTERIE_ID: n2, COTERIE_ADVERTISE: ws://n2:7400 }
     volumes: [n2:/data]
-    ports: ['127.0.0.1:7401:7400']
+    ports: ['127.0.0.1:7401:7400', '127.0.0.1:7601:6379']
   n3:
     <<: *node
     environment: { <<: *environment, COTERIE_ID: n3, COTERIE_ADVERTISE: ws://n3:7400 }
     volumes: [n3:/data]
-    ports: ['127.0.0.1:7402:7400']
+    ports: ['127.0.0.1:7402:7400', '127.0.0.1:7602:6379']
 
 volumes:
   n1:

@@ -18,6 +18,7 @@ spec:
   ports:
     - { name: coterie, port: 7400 }
     - { name: admin, port: 7500 }
+    - { name: redis, port: 6379 }
 ---
 # For clients: only nodes that serve.
 apiVersion: v1
@@ -29,6 +30,9 @@ spec:
   selector: { app: coterie }
   ports:
     - { name: coterie, port: 7400 }
+    # redis://:TOKEN@coterie-clients:6379. A node that is cut off stays ready, and so stays in this
+    # Service; src/docs/redis.md shows a load balancer that drops it.
+    - { name: redis, port: 6379 }
 ---
 # A pod is ready before it has its data and its votes on strong keys back. After you have replaced a
 # volume, stop no other pod until `coterie status --wait` ends.
@@ -93,6 +97,7 @@ spec:
             - { name: COTERIE_ADVERTISE, value: 'ws://$(COTERIE_ID).coterie:7400' }
             - { name: COTERIE_LISTEN, value: '0.0.0.0:7400' }
             - { name: COTERIE_ADMIN, value: '0.0.0.0:7500' }
+            - { name: COTERIE_REDIS, value: '0.0.0.0:6379' }
             # Zones place data, so founders agree on them here: coterie-0@zone-a,coterie-1@zone-b,…
             # where the zone of each volume is known. A node that joins later is given its own by whoever
             # lets it in: coterie node join coterie-3 --zone zone-a
@@ -106,6 +111,7 @@ spec:
           ports:
             - { name: coterie, containerPort: 7400 }
             - { name: admin, containerPort: 7500 }
+            - { name: redis, containerPort: 6379 }
           startupProbe:
             httpGet: { path: /startupz, port: admin }
             periodSeconds: 2

@@ -70,6 +70,25 @@ rule('a single request without a quorum wakes nobody, a node without one does', 
   fires: ['node="n2"'],
 });
 
+/** Requests that take up to 10 ms or up to a second, so many of each a minute. */
+const timed = (node: string, op: string, fast: number, slow: number): Series =>
+  Object.fromEntries(
+    Object.entries({ '0.01': fast, '1': fast + slow, '+Inf': fast + slow }).map(([le, count]) => [
+      `coterie_request_duration_seconds_bucket{node="${node}",op="${op}",le="${le}"}`,
+      `0+${count}x120`,
+    ]),
+  );
+rule('slow Redis commands are told, and fast ones do not hide slow puts', {
+  alert: 'CoterieSlowPuts',
+  series: {
+    ...timed('n1', 'operate', 0, 10),
+    ...timed('n2', 'operate', 10_000, 0),
+    ...timed('n2', 'put', 0, 10),
+    ...timed('n3', 'operate', 10, 0),
+  },
+  fires: ['node="n1"', 'node="n2"'],
+});
+
 rule('a majority that is missing for a moment wakes nobody, one that stays away does', {
   alert: 'CoterieStrongKeysUnavailable',
   series: {

@@ -311,7 +311,7 @@ admin('the dashboard and the alert rules name only metrics that exist', async ()
   const expressions = dashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
   const rules = [...texts[1]!.matchAll(/^ +expr: (.*)$/gm)].map((match) => match[1]!);
   assert.ok(rules.length > 5);
-  await withNode({}, async (_, base) => {
+  await withNode({ redis: '127.0.0.1:0' }, async (_, base) => {
     const { helped } = parsed(await (await fetch(`${base}/metrics`)).text());
     for (const text of [...expressions, ...rules]) {
       for (const [name] of text.matchAll(/\b(?:coterie|nodejs|process)_[a-z0-9_]+/g)) {
