@@ -336,6 +336,9 @@ export class OnlineJudge {
     } else if (event.type === 'said' && event.text.includes(' warn strong.dropped ')) {
       const isTrue = this.#scenario.strong === 'added' && this.#history.hasLostDiskSince(0);
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
+    } else if (event.type === 'said' && event.text.includes(' error strong.unavailable ')) {
+      const isTrue = this.#world.damagedRows > 0 || this.#history.hasLostDiskSince(0);
+      this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
     }
