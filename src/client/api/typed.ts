@@ -14,15 +14,11 @@ import type { Values } from './values.ts';
 import { mapped } from './watch-loop.ts';
 import type { GroupChange } from './watches.ts';
 
-/** All siblings of a key, decoded, and the context that lets a put replace them. */
-export type TypedValues<T> = {
-  readonly values: readonly T[];
-  readonly context: Uint8Array;
-  /** Present if fewer than R owners answered. */
-  readonly degraded?: true;
-  /** Only of a strong key. It grows with each change, also after a delete. */
-  readonly version?: number;
-};
+/** The fields of what a get returns, with all siblings decoded. */
+export type TypedValues<T> = Pick<
+  Values,
+  'state' | 'content' | 'context' | 'node' | 'degraded' | 'version'
+> & { readonly values: readonly T[] };
 
 /** A row of a group, with its siblings decoded. */
 export type TypedRow<T> = TypedValues<T> & { readonly sort: Uint8Array };
@@ -45,7 +41,10 @@ export class TypedClient<T> {
   /** Like `Client.range`, with the siblings of each row decoded. */
   range(group: KeyPart, options: RangeOptions = {}): Range<TypedRow<T>> {
     const rows = this.#client.range(group, options);
-    return withCursor(this.#typedRows(rows), () => rows.cursor);
+    return withCursor(
+      mapped(rows, (row) => this.#typed(row)),
+      () => rows.cursor,
+    );
   }
 
   deleteRange(
@@ -60,8 +59,7 @@ export class TypedClient<T> {
     key: KeyInput,
     options: SiteReadOptions = {},
   ): AsyncGenerator<TypedValues<T> & { readonly reset: boolean }, void, void> {
-    const states = this.#client.watch(key, options);
-    return mapped(states, (state) => ({ ...this.#typed(state), reset: state.reset }));
+    return mapped(this.#client.watch(key, options), (state) => this.#typed(state));
   }
 
   /** Like `Client.watchGroup`, with the siblings of each row decoded. */
@@ -70,22 +68,12 @@ export class TypedClient<T> {
     options: WatchGroupOptions = {},
   ): AsyncGenerator<GroupChange<TypedRow<T>>, void, void> {
     return mapped(this.#client.watchGroup(group, options), (change) =>
-      change.caughtUp || change.reset ? change : { sort: change.sort, ...this.#typed(change) },
+      change.caughtUp || change.reset ? change : this.#typed(change),
     );
   }
 
-  #typed(read: Values): TypedValues<T> {
-    const { context, version } = read;
-    const typed = {
-      values: read.decoded(this.#codec),
-      context,
-      ...(version !== undefined && { version }),
-    };
-    return read.degraded ? { ...typed, degraded: true } : typed;
-  }
-
-  async *#typedRows(rows: Range): AsyncGenerator<TypedRow<T>, void, void> {
-    for await (const row of rows) yield { sort: row.sort, ...this.#typed(row) };
+  #typed<Read extends Values>(read: Read): Omit<Read, keyof Values> & TypedValues<T> {
+    return { ...read, values: read.decoded(this.#codec) };
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {
