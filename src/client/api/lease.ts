@@ -14,11 +14,14 @@ import type { Key } from '../../core/base/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import { jitteredMs } from '../transport/operation.ts';
+import type { Executor } from './executor.ts';
 import type { Internals } from './internals.ts';
 import { checkLeaseOptions } from './option-checks.ts';
 import type { LeaseOptions, OperationOptions } from './options.ts';
 import { pause } from './pause.ts';
 import { isConflict } from './requests.ts';
+import { mayPass } from './watch-loop.ts';
+import { watchKey } from './watches.ts';
 
 export type Lease = {
   /** A fencing token: it is greater than that of every earlier holder of this key. */
@@ -33,8 +36,12 @@ export type Lease = {
 /** The shares of `ttlMs` after which a write is renewed, and no longer trusted. */
 const RENEWED_AFTER = 1 / 4;
 const TRUSTED_FOR = 3 / 4;
-/** A waiter pauses between two looks as a request does after so many failures: up to 200 ms. */
+/** Two tries are as far apart as those of a request after so many failures: up to 200 ms. */
 const WAIT_BACKOFF = 3;
+/** While its watch shows a holder, a waiter still reads this often, since a watch may lag (S9). */
+const SLOW_POLL_MS = 10_000;
+/** A waiter whose grants always come too late must give up, or it would keep all others out. */
+const LATE_GRANTS_MAX = 3;
 
 /** An applied write of the holder, and until when it is trusted, on the monotonic clock. */
 type Written = { readonly version: number; readonly untilMs: number };
@@ -54,24 +61,86 @@ export const acquireLease = async (
   // Null, since the check passes over an option that is undefined.
   checkLeaseOptions({ ...options, ttlMs: options?.ttlMs ?? null });
   const { ttlMs, timeoutMs = Infinity, signal } = options;
-  const { clock, random } = internals.executor;
+  const { executor } = internals;
+  const { clock, random } = executor;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const write = writeOfNewHolder(internals, key, ttlMs);
-  for (;;) {
-    const written = await write('acquire', { signal });
-    const nowMs = clock.monotonicMs();
-    if (written !== undefined) {
-      if (nowMs < written.untilMs) return hold(internals, write, written, ttlMs);
-      throw new CoterieError('TIMEOUT', 'taking the lease used up its ttlMs');
+  let watch: LockWatch | undefined;
+  let lateGrants = 0;
+  try {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const written = await write('acquire', { signal });
+        const nowMs = clock.monotonicMs();
+        if (written !== undefined) {
+          if (nowMs < written.untilMs) return hold(internals, write, written, ttlMs);
+          lateGrants += 1;
+          throw new CoterieError('TIMEOUT', 'taking the lease used up its ttlMs');
+        }
+        if (nowMs >= deadlineMs) {
+          throw new CoterieError('TIMEOUT', 'the lease has another holder', {
+            outcome: 'refused',
+            held: true,
+          });
+        }
+        watch ??= watchLock(executor, key, signal);
+        await watch.untilFree(Math.min(nowMs + SLOW_POLL_MS, deadlineMs));
+      } catch (error) {
+        const leftMs = deadlineMs - clock.monotonicMs();
+        const isOver = leftMs <= 0 || lateGrants >= LATE_GRANTS_MAX;
+        if (!(error instanceof CoterieError) || isOver || !mayTryAgain(error)) throw error;
+        // A majority may be lost for good, so only a wait with a deadline goes on without one.
+        if (error.details['strong'] && timeoutMs === Infinity) throw error;
+        executor.events.emit({ type: 'retrying', attempt, code: error.code });
+        await pause(clock, Math.min(jitteredMs(random, attempt), leftMs), signal);
+      }
     }
-    if (nowMs >= deadlineMs) {
-      throw new CoterieError('TIMEOUT', 'the lease has another holder', {
-        outcome: 'refused',
-        held: true,
-      });
-    }
-    await pause(clock, Math.min(jitteredMs(random, WAIT_BACKOFF), deadlineMs - nowMs), signal);
+  } finally {
+    watch?.end();
   }
+};
+
+/** The next try reads first, so it also settles a write that is too old to be repeated. */
+const mayTryAgain = (error: CoterieError): boolean =>
+  error.code === 'RETRY_TOO_OLD' || (error.code !== 'CANCELLED' && mayPass(error));
+
+type LockWatch = {
+  /** Resolves when the lock may be free, and at `latestMs` on the monotonic clock in any case. */
+  untilFree(latestMs: number): Promise<void>;
+  end(): void;
+};
+
+/** A watch that fails for good shows no holder, so its waiter polls at the short interval. */
+const watchLock = (executor: Executor, key: Key, signal: AbortSignal | undefined): LockWatch => {
+  const { clock, random } = executor;
+  const states = watchKey(executor, key, { signal });
+  const waiting = new Set<() => void>();
+  let isHeld = false;
+  let pauses = 0;
+  const wake = (): void => {
+    isHeld = false;
+    for (const end of waiting) end();
+  };
+  const follow = async (): Promise<void> => {
+    for await (const { state } of states) {
+      if (state === 'found') isHeld = true;
+      else wake();
+    }
+  };
+  follow().then(wake, wake);
+  return {
+    untilFree: async (latestMs) => {
+      const leftMs = (): number => Math.max(0, latestMs - clock.monotonicMs());
+      for (;;) {
+        const pauseMs = jitteredMs(random, Math.min(++pauses, WAIT_BACKOFF));
+        if (isHeld) await pause(clock, leftMs(), signal, waiting);
+        // Waiters that wake together spread out, so most see the next holder and send nothing.
+        await pause(clock, Math.min(pauseMs, leftMs()), signal);
+        if (!isHeld || leftMs() < 1 || signal?.aborted) return;
+      }
+    },
+    end: () => void states.return(),
+  };
 };
 
 /** Each write reads first, since an earlier one of unknown outcome may have changed the version. */

@@ -108,7 +108,7 @@ export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
 export type LeaseOptions = {
   /** How long the lock outlasts a holder that has stopped renewing it, 100 ms to a day. */
   readonly ttlMs: number;
-  /** How long to wait while another holds it, ms; 0 tries once. Default: for ever. */
+  /** How long to wait for another holder or for the nodes, ms; 0 tries once. Default: for ever. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait. It has no effect on a lease that is held. */
   readonly signal?: AbortSignal | undefined;

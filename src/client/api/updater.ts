@@ -13,7 +13,7 @@
  * against another client starts over, however often.
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { hexOf } from '../../core/base/ids.ts';
+import { hexOf, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Executor, Timed } from './executor.ts';
 import { bytesOf } from './inputs.ts';
@@ -45,6 +45,8 @@ const AT_ONCE = 8;
 const ROUNDS_MAX = 10;
 /** Longer pauses than those of this round would let newer updates of a strong key always go first. */
 const STRONG_BACKOFF_ROUND = 4;
+/** An update of a strong key reports each time that it has lost this many more rounds. */
+const STARVED_CONFLICTS = 10;
 
 /** The updates of one key: how many are under way, and what lets the others begin. */
 type Line = { underWay: number; readonly waiting: Set<() => void> };
@@ -79,7 +81,8 @@ export class Updater {
   /** Does it `once` and, if nothing was written because the context was old, again. */
   async #inTurn(turn: Turn, once: () => Promise<Applied>): Promise<Applied> {
     const { key, options } = turn;
-    const { clock, random } = this.#executor;
+    const { clock, random, events } = this.#executor;
+    let conflicts = 0;
     for (let round = 1; ; round++) {
       await this.#enter(turn);
       // Contention alone does not use up the default deadline: each try gets all of it.
@@ -89,8 +92,12 @@ export class Updater {
       try {
         return await once();
       } catch (error) {
-        if (this.#executor.isStrong(key) && isConflict(error))
+        if (this.#executor.isStrong(key) && isConflict(error)) {
           round = Math.min(round, STRONG_BACKOFF_ROUND);
+          if (++conflicts % STARVED_CONFLICTS === 0) {
+            events.emit({ type: 'update-starved', key: showKey(key), conflicts });
+          }
+        }
         // Without a majority, those that wait must not fail one after the other.
         if (error instanceof CoterieError && error.details['strong']) {
           for (const begin of this.#lineOf(key).waiting) begin();

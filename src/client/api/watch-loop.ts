@@ -16,7 +16,8 @@ import { expected } from './requests.ts';
 /** A watch that has lasted this long is opened again without a longer pause. */
 const STABLE_MS = 5000;
 
-const mayPass = ({ details, retryable }: CoterieError): boolean =>
+/** Whether a later try may succeed. What the node says of that goes before the code. */
+export const mayPass = ({ details, retryable }: CoterieError): boolean =>
   (details['retryable'] ?? retryable) === true;
 
 /**

@@ -24,6 +24,8 @@ export type ClientEvent =
   | { readonly type: 'retrying'; readonly attempt: number; readonly code: string }
   /** A retry waits: the client has used up its retry budget for now. */
   | { readonly type: 'retry-held-back'; readonly attempt: number }
+  /** An update of a strong key has lost against other writes so often, and goes on trying. */
+  | { readonly type: 'update-starved'; readonly key: string; readonly conflicts: number }
   | { readonly type: 'closed' };
 
 /** Events kept for a slow iterator; older ones are dropped. */

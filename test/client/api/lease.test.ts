@@ -8,6 +8,7 @@ const story = (name, tell) => leases(name, () => simulatedStrong(tell));
 
 const KEY = 's:lock';
 const ttlMs = 2000;
+const failure = (code, details = {}) => ({ type: 'failed', code, message: 'no', details });
 
 story('holders take turns, each with a greater token', async ({ connect, after }) => {
   const tokens = [];
@@ -108,6 +109,90 @@ story('a grant that comes too late to be trusted is an error', async ({ connect,
   const { send } = link;
   link.send = (request, reply) => send(request, (answer) => after(400).then(() => reply(answer)));
   await assert.rejects(client.lease(KEY, { ttlMs: 500 }), /used up its ttlMs/);
+});
+
+story('one grant that comes too late is taken again', async ({ connect, after }) => {
+  const { client, link } = connect(0);
+  const { send } = link;
+  link.send = (request, reply) => {
+    if (request.type !== 'put') return send(request, reply);
+    link.send = send;
+    send(request, (answer) => after(400).then(() => reply(answer)));
+  };
+  assert.equal(await (await client.lease(KEY, { ttlMs: 500 })).release(), true);
+});
+
+story(
+  'a wait outlasts errors that may pass, until its deadline',
+  async ({ world, connect, after }) => {
+    const { client, link } = connect(0, 0, { timeoutMs: 200 });
+    const { send } = link;
+    for (const code of ['TIMEOUT', 'UNREACHABLE', 'GOING_AWAY', 'QUORUM_NOT_MET']) {
+      link.send = (_, reply) => reply(failure(code));
+      const deadlineMs = world.clock.nowMs + 1000;
+      await assert.rejects(client.lease(KEY, { ttlMs, timeoutMs: 1000 }), { code });
+      assert.ok(world.clock.nowMs >= deadlineMs, code);
+      void after(1000).then(() => (link.send = send));
+      assert.equal(await (await client.lease(KEY, { ttlMs })).release(), true);
+    }
+    link.send = (_, reply) => reply(failure('QUORUM_NOT_MET', { strong: true }));
+    void after(1000).then(() => (link.send = send));
+    assert.equal(await (await client.lease(KEY, { ttlMs, timeoutMs: 5000 })).release(), true);
+    for (const final of [failure('FORBIDDEN'), failure('GOING_AWAY', { retryable: false })]) {
+      link.send = (_, reply) => reply(final);
+      await assert.rejects(client.lease(KEY, { ttlMs }), { code: final.code });
+    }
+  },
+);
+
+story('a waiter takes over its own write of unknown outcome', async ({ world, connect }) => {
+  const { client, link } = connect(0, 0, { retriesMax: 0 });
+  for (const code of ['TIMEOUT', 'RETRY_TOO_OLD']) {
+    loseAnswer(link, 'put', code);
+    const expiryMs = world.clock.nowMs + 20_000;
+    const lease = await client.lease(KEY, { ttlMs: 20_000 });
+    assert.ok(world.clock.nowMs < expiryMs);
+    assert.equal(await lease.release(), true);
+  }
+});
+
+for (const end of ['release', 'expiry']) {
+  story(
+    `an idle waiter rarely reads, and wakes at the ${end}`,
+    async ({ world, connect, after }) => {
+      const holder = connect(0).client;
+      await holder.put(KEY, 'another', { ttlMs: end === 'expiry' ? 5000 : Infinity });
+      const { client, link } = connect(1);
+      const { send } = link;
+      let gets = 0;
+      link.send = (request, reply) => {
+        if (request.type === 'get') gets += 1;
+        send(request, reply);
+      };
+      const waiting = client.lease(KEY, { ttlMs });
+      await after(5000);
+      assert.ok(gets < 4, `${gets} gets`);
+      if (end === 'release') await holder.delete(KEY);
+      assert.ok(await Promise.race([waiting, after(300)]), 'the watch has woken it');
+      assert.equal(world.hosts[1].node.status().watches.open, 0);
+    },
+  );
+}
+
+story('a waiter gets the lock even if its watch lags or is refused', async ({ connect, after }) => {
+  const silent = { next: () => undefined, cancel: () => undefined };
+  for (const spoil of [
+    (first) => ({ ...first, watch: silent }),
+    () => failure('TOO_MANY_WATCHES'),
+  ]) {
+    const held = await connect(0).client.lease(KEY, { ttlMs });
+    const { client, link } = connect(1);
+    const { send } = link;
+    link.send = (request, reply) =>
+      send(request, (answer) => reply(request.type === 'watch' ? spoil(answer) : answer));
+    void after(1000).then(() => held.release());
+    assert.equal(await (await client.lease(KEY, { ttlMs })).release(), true);
+  }
 });
 
 story('a plain key and wrong options are refused, with nothing written', async ({ connect }) => {

@@ -62,6 +62,21 @@ story('an update that keeps losing ends at its own timeoutMs, refused', async ({
   });
 });
 
+story('an update that keeps losing says so, and goes on', async ({ connect }) => {
+  const { client } = connect(0);
+  const events = [];
+  client.on((event) => events.push(event));
+  let tries = 0;
+  await client.update('s:k', async () => {
+    if (++tries <= 25) await client.put('s:k', 'other');
+    return 'mine';
+  });
+  assert.deepEqual(
+    events.filter(({ type }) => type === 'update-starved'),
+    [10, 20].map((conflicts) => ({ type: 'update-starved', key: 's:k', conflicts })),
+  );
+});
+
 story('a write whose answer is lost applies once, and learns its result', async ({ connect }) => {
   const { client, link } = connect(0);
   loseAnswer(link, 'operate');
