@@ -19,6 +19,7 @@ import type { Transaction } from './commands/transaction.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
+import { failureOf } from './requests/failures.ts';
 import { InputQueue } from './resp/input-queue.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
@@ -73,6 +74,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #slowed: { readonly plan: Plan; timer: Timer | undefined } | undefined;
   /** Runs while the session waits for the client to read. */
   #unread: Timer | undefined;
+  /** Tells whether the oldest unparsed input has waited through a stall of the node (RULES A17). */
+  #inputMark = 0;
   #hasInputEnded = false;
   #isReading = true;
   #isStepDue = false;
@@ -108,6 +111,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   received(bytes: Uint8Array): void {
     if (this.#state !== 'serving') return;
     this.server.statistics.inputBytes += bytes.length;
+    if (this.#isUsedUp && this.#slowed === undefined)
+      this.#inputMark = this.server.requests.stalls?.mark() ?? 0;
     this.#input.add(bytes);
     if (this.#owesMuch) this.#renewPatience();
     this.#takeCommands();
@@ -248,7 +253,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       if (plan === undefined) break;
       this.#slowed = undefined;
       const waitMs = this.#waitMsOf(plan);
-      if (waitMs === 0) this.#pipeline.add(this.#commandName, plan);
+      if (waitMs === 0) this.#pipeline.add(this.#commandName, this.#unlessStalled(plan));
       else this.#slow(plan, waitMs);
     }
     this.#pipeline.advance();
@@ -259,10 +264,30 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   #regulateInput(): void {
     if (this.#state !== 'serving') return;
-    const isUsedUp = !this.#parser.hasInput && this.#input.isEmpty;
+    const isUsedUp = this.#isUsedUp;
     if (isUsedUp && this.#hasInputEnded && this.#slowed === undefined) return this.quit();
     const shouldRead = isUsedUp || this.#mayReadAhead;
-    if (shouldRead !== this.#isReading) this.#stream.setReading((this.#isReading = shouldRead));
+    if (shouldRead === this.#isReading) return;
+    if (isUsedUp && this.#hasUnreadFromStall) this.quit();
+    else this.#stream.setReading((this.#isReading = shouldRead));
+  }
+
+  get #isUsedUp(): boolean {
+    return !this.#parser.hasInput && this.#input.isEmpty;
+  }
+
+  /** Whether the socket may hold writes from before a stall, which would now pass for new ones. */
+  get #hasUnreadFromStall(): boolean {
+    const { stalls } = this.server.requests;
+    if (stalls?.refusalSince(this.#inputMark) === undefined) return false;
+    return stalls.refusalSince(stalls.mark()) === undefined;
+  }
+
+  #unlessStalled(plan: Plan): Plan {
+    const refusal = this.server.requests.stalls?.refusalSince(this.#inputMark);
+    if (refusal === undefined || plan.type === 'local') return plan;
+    const isWrite = needsOf(plan).some((need) => need.type === 'role' && need.role !== 'read');
+    return isWrite ? rejection(failureOf(refusal, 'write').text, this) : plan;
   }
 
   /**

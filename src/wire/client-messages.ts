@@ -370,7 +370,9 @@ export type ClientHandler = {
 export type StallCheck = {
   /** Stands for the moment at which input is read. It changes when a stall begins and ends. */
   mark(): number;
-  /** `mark` is that of the request's input; by default it has been read just now. */
+  /** The answer to a write whose input has this mark, if it must be refused. */
+  refusalSince(mark: number): FailedReply | undefined;
+  /** The same for any request; by default its input has been read just now. */
   refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined;
 };
 

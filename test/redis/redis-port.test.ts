@@ -6,6 +6,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { parseGrant } from '../../src/core/access/access.ts';
 import { bytesOfString } from '../../src/core/base/ids.ts';
 import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
+import { Stalls } from '../../src/node/client-api/stalls.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
 import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
@@ -23,7 +24,7 @@ const token = (name, more = {}) => ({
 });
 
 /** `asked` lists the requests that reached the node, each with ways to answer it. */
-const portWith = ({ tokens, links, ...config } = {}) => {
+const portWith = ({ tokens, links, stalls, ...config } = {}) => {
   const time = new WorldClock();
   const clock = new LifeClock(time);
   const asked = [];
@@ -42,7 +43,7 @@ const portWith = ({ tokens, links, ...config } = {}) => {
       ),
     });
   const port = new RedisPort({
-    handler: { handle },
+    handler: { handle, stalls: stalls?.(clock) },
     node: { partitions: () => 0, nowMs: () => clock.wallMs() },
     config: { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } },
     clock,
@@ -98,6 +99,42 @@ redis('a pipeline runs across keys at once, in order for each key, and replies i
   assert.equal(asked[2].text, 'a: decr strlen');
   asked[2].answer(3n, 4n);
   assert.deepEqual(client.heard(), [':3', ':4']);
+});
+
+/** `stall` lets five seconds pass at once on the clock by which the node notices stalls. */
+const stallingPort = (config = {}) => {
+  let nowMs = 0;
+  const parts = {
+    config: DEFAULT_CONFIG,
+    trace: { log: () => {} },
+    deadlines: { nowMs: () => nowMs },
+  };
+  const made = portWith({ ...config, stalls: (clock) => new Stalls({ ...parts, clock }) });
+  return { ...made, stall: () => (nowMs += 5000) };
+};
+
+redis('writes that waited through a stall are refused, in the socket or behind their key', () => {
+  const { client, asked, texts, time, stall } = stallingPort();
+  client.send('INCR a');
+  client.send('SET a old');
+  stall();
+  client.send('SET b old', 'STRLEN c');
+  time.advance(200);
+  client.send('DECR a');
+  for (const at of [0, 1, 2]) asked[at].answer(1n);
+  assert.deepEqual(texts(), ['a: incr', 'c: strlen', 'a: decr']);
+  assert.deepEqual(client.heard(), [':1', '-REFUSED', '-REFUSED', ':1', ':1']);
+});
+
+redis('a connection that was not read during a stall and soon after it is closed', () => {
+  const { client, connect, asked, time, stall } = stallingPort({ inFlightMax: 1 });
+  client.send('INCR a', 'INCR b', 'FLUSHDB');
+  stall();
+  connect().send('PING');
+  time.advance(200);
+  asked[0].answer(1n);
+  assert.deepEqual(client.heard(), [':1', '-REFUSED', '-REFUSED']);
+  assert.deepEqual([asked.length, client.state], [1, 'ended']);
 });
 
 redis('HELLO changes the protocol only of the replies after it, also of inline commands', () => {

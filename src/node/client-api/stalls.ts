@@ -54,12 +54,15 @@ export class Stalls implements StallCheck {
     return this.#turnsLeft > 0 ? STALE : this.#count;
   }
 
+  refusalSince(mark: number): FailedReply | undefined {
+    return mark !== STALE && mark === this.mark() ? undefined : STALLED;
+  }
+
   refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined {
     const { type } = request;
     if (type !== 'put' && type !== 'put-many' && type !== 'operate') return undefined;
-    const now = this.mark();
-    if (now !== STALE && now === (mark ?? now)) return undefined;
-    return type === 'operate' && isReadOnly(request) ? undefined : STALLED;
+    if (type === 'operate' && isReadOnly(request)) return undefined;
+    return this.refusalSince(mark ?? this.mark());
   }
 
   close(): void {

@@ -8,6 +8,7 @@ import { COMMANDS } from '../../core/datatypes/commands/table.ts';
 import { isNotRun } from '../../core/datatypes/operation.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failureOf } from './failures.ts';
 import type { NodeRequests } from './node-requests.ts';
@@ -18,6 +19,8 @@ export type KeyCommands = { readonly key: Key; readonly commands: readonly Comma
 type Entry = {
   readonly commands: readonly Command[];
   readonly done: (results: readonly Result[]) => void;
+  /** Tells whether it has waited through a stall of the node. */
+  readonly mark: number | undefined;
   readonly weight: number;
   readonly bytes: number;
   readonly largeReplies: number;
@@ -86,6 +89,7 @@ export class KeyQueues {
     const entry: Entry = {
       commands,
       done,
+      mark: this.#requests.stalls?.mark(),
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
@@ -113,7 +117,7 @@ export class KeyQueues {
     const { key, entries } = queue;
     const sent = entries.splice(0, this.#fitting(entries));
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
-    this.#requests.operate({ key, commands }, (reply) => {
+    const hear = (reply: OperationReply): void => {
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
       // Commands that were not run because the reply was full go first in the next operation.
       const ran = results.findLastIndex((result) => !isNotRun(result)) + 1;
@@ -130,7 +134,8 @@ export class KeyQueues {
         this.#reservedBytes -= reservedBytes;
         done(own === commands ? results : results.slice(at, (at += own.length)));
       }
-    });
+    };
+    this.#requests.operate({ key, commands }, hear, sent[0]!.mark);
   }
 
   /** How many of the first entries make one operation: one at least. */
@@ -148,6 +153,7 @@ export class KeyQueues {
       const mayBeSplit = commands.length > 1 && large > Number(hasLargeReply(commands.at(-1)!));
       return (
         mayBeSplit ||
+        entry.mark !== entries[0]!.mark ||
         count > OPERATION_COMMANDS_MAX ||
         large > OPERATION_LARGE_REPLIES_MAX ||
         bytes > bytesMax

@@ -13,6 +13,7 @@ import type {
   KeysReply,
   OperateRequest,
   ScanRequest,
+  StallCheck,
 } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -28,6 +29,8 @@ export type NodeRequestsParts = {
 type Pending = {
   readonly request: OperateRequest | ScanRequest;
   readonly done: (reply: HandledReply) => void;
+  /** Tells whether it has waited through a stall of the node. */
+  readonly mark: number | undefined;
   /** Set when it first has to wait. */
   deadlineMs: number | undefined;
   before: Pending | undefined;
@@ -49,14 +52,19 @@ export class NodeRequests {
     this.#parts = parts;
   }
 
+  get stalls(): StallCheck | undefined {
+    return this.#parts.handler.stalls;
+  }
+
   /** `done` may be called within this call. */
   operate(
     { key, commands }: Pick<OperateRequest, 'key' | 'commands'>,
     done: (reply: OperationReply) => void,
+    mark = this.stalls?.mark(),
   ): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
     const request = { type: 'operate', key, commands, stopsAtError: false, timeoutMs } as const;
-    this.#send(request, done as Pending['done']);
+    this.#send(request, done as Pending['done'], mark);
   }
 
   scan(page: Omit<ScanRequest, 'type' | 'timeoutMs'>): Promise<KeysReply | FailedReply> {
@@ -66,8 +74,15 @@ export class NodeRequests {
     );
   }
 
-  #send(request: Pending['request'], done: Pending['done']): void {
-    const pending = { request, done, deadlineMs: undefined, before: undefined, after: undefined };
+  #send(request: Pending['request'], done: Pending['done'], mark?: number): void {
+    const pending = {
+      request,
+      done,
+      mark,
+      deadlineMs: undefined,
+      before: undefined,
+      after: undefined,
+    };
     if (this.#waiting.size === 0 && this.#attempt(pending)) return;
     this.#timeLeftMs(pending);
     this.#waiting.add(pending);
@@ -97,7 +112,9 @@ export class NodeRequests {
       }
     };
     try {
-      handler.handle(pending.request, hear);
+      const stalled = this.stalls?.refusalOf(pending.request, pending.mark);
+      if (stalled === undefined) handler.handle(pending.request, hear);
+      else hear(stalled);
     } catch (error) {
       trace.log('error', 'client-request.crashed', { error: String(error) });
       hear(failedReply(new CoterieError('INTERNAL', `the ${pending.request.type} crashed`)));
