@@ -17,6 +17,7 @@ import type { MessageHandler, NodeBasics } from './capability/capability.ts';
 import type { ClientPort } from './client-api/client-port.ts';
 import { Stalls } from './client-api/stalls.ts';
 import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
+import { ForwardedRequests } from './coordinator/forwarded-requests.ts';
 import { Nursery } from './coordinator/nursery.ts';
 import { ReadRepairs } from './coordinator/read-repairs.ts';
 import { Router } from './coordinator/router.ts';
@@ -93,6 +94,7 @@ export type Components = NodeBasics &
     readonly replica: Replica;
     readonly admission: AdmissionDesk;
     readonly nursery: Nursery;
+    readonly forwarded: ForwardedRequests;
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
     readonly router: Router;
@@ -302,6 +304,7 @@ export const composeComponents = (
     replica,
     admission,
     nursery,
+    forwarded: new ForwardedRequests(deadlines),
     readRepairs,
     send,
   };

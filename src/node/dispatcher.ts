@@ -15,7 +15,7 @@ type Dependencies = Pick<
   | 'takesPart'
   | 'features'
   | 'config'
-  | 'deadlines'
+  | 'forwarded'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -40,7 +40,7 @@ export const dispatcher = (
     takesPart,
     features,
     config,
-    deadlines,
+    forwarded,
   }: Dependencies,
   capabilities: CapabilitySet,
 ): MessageHandler =>
@@ -69,12 +69,12 @@ export const dispatcher = (
       case 'answer':
       case 'refused':
         return coordinators.replicaReplied(from, message);
-      default:
-        if ('beginByMs' in message && deadlines.hasPassed(message.beginByMs)) {
-          return reply({ type: 'late', request: message.request, clockMs: deadlines.nowMs() });
-        }
-        for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
+      case 'forward':
+      case 'operate':
+      case 'strong.request':
+        if (!forwarded.take(from, message, reply)) return;
     }
+    for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
   };
 
 type RecordCarrier = 'write' | 'relay' | 'site.write' | 'deliver' | 'surrender' | 'page';

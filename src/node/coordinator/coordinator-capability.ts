@@ -35,10 +35,10 @@ export const coordinator = (dependencies: Dependencies): Capability => {
   const { admission, ring, rounds, sites } = dependencies;
   return {
     messages: {
-      forward: (from, { request, put, scope, beginByMs }, reply) => {
+      forward: (_, { request, put, scope, beginByMs }, reply) => {
         const refusal = stateRefusal(state()) ?? siteRefusal(ring);
         if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
-        router.forwarded(from, request, { ...put, scope, beginByMs }, (result) =>
+        router.forwarded({ ...put, scope, beginByMs }, (result) =>
           reply({ type: 'forwarded', request, reply: result }),
         );
       },

@@ -17,7 +17,6 @@ import type { ForwardPorts } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
 import type { Minted, PutPorts } from '../../../actors/put.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
-import { LastSeen } from '../../core/collections/last-seen.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
 import { startWrite } from '../../core/quorum/quorum.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
@@ -88,8 +87,6 @@ export class Router {
   readonly #crowds = new Crowds();
   /** Those of them that are in batches. */
   readonly #batched = new Crowds();
-  /** Puts that other nodes forwarded. */
-  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
   /** The most puts that waited here at once, in this turn and in the one before. */
   #together = { turn: 0, most: 0, mostBefore: 0 };
 
@@ -128,16 +125,9 @@ export class Router {
 
   /**
    * A put that another node forwarded, with its defaults filled in there, except quorums: the two
-   * may see different owners. It is not forwarded again, and a duplicate of its message is ignored:
-   * a put that was refused must stay refused.
+   * may see different owners. It is not forwarded again.
    */
-  forwarded(
-    from: NodeId,
-    request: RequestId,
-    put: PutCommand,
-    reply: (reply: PutReply) => void,
-  ): void {
-    if (this.#taken.seen(from, request)) return;
+  forwarded(put: PutCommand, reply: (reply: PutReply) => void): void {
     const overload = this.overload(put.key);
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
     const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
@@ -498,8 +488,6 @@ export class Router {
 
 /** A key is hot at a node where so many requests for it are unanswered (A16). */
 const HOT_FROM = 4;
-/** Enough, since a duplicate arrives soon after its original. */
-const TAKEN_MAX = 4096;
 /** The longest read ahead of a put, ms. */
 const LOOK_MS = 1000;
 

@@ -7,7 +7,6 @@
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import { LastSeen } from '../../core/collections/last-seen.ts';
 import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { DATATYPES } from '../../core/ring/features.ts';
@@ -20,6 +19,7 @@ import type {
 import type { FailedReply, Late, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
+import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
 import {
   TOO_LATE,
   crashed,
@@ -43,6 +43,7 @@ export type OperationsDependencies = KeyRoundsDependencies &
     readonly clocks: Pick<PeerClocks, 'nowMs'>;
     readonly admission: Pick<AdmissionDesk, 'timed'>;
     readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
+    readonly forwarded: ForwardedRequests;
     readonly state: () => NodeState;
     readonly send: (to: NodeId, message: OperationMessage) => void;
   };
@@ -52,14 +53,10 @@ type Hear = (reply: OperationReply) => void;
 /** The last operation of a key that went to another node, which may begin it until `untilMs`. */
 type Sent = { readonly request: RequestId; readonly node: NodeId; readonly untilMs: number };
 
-/** Enough, since a duplicate of a message arrives soon after its original. */
-const TAKEN_MAX = 4096;
-
 export class Operations {
   readonly #dependencies: OperationsDependencies;
   readonly #replies: Replies<OperationReply>;
   readonly #rounds: KeyRounds;
-  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
   readonly #unanswered = new Map<Key, Sent>();
 
   constructor(dependencies: OperationsDependencies) {
@@ -86,19 +83,20 @@ export class Operations {
     });
   }
 
-  /** An operation that another node wants applied here. A duplicate of its message is ignored. */
+  /** An operation that another node wants applied here. */
   forwarded(
     from: NodeId,
     operation: ForwardedOperation & { readonly request: RequestId },
     send: (message: OperationMessage | Late) => void,
   ): void {
     const { request, beginByMs } = operation;
-    if (this.#taken.seen(from, request)) return;
     const hear: Hear = (reply) => {
-      if (reply !== TOO_LATE || beginByMs === undefined)
-        return send({ type: 'operated', request, reply });
-      this.#taken.forget(from, request);
-      send({ type: 'late', request, clockMs: this.#dependencies.deadlines.nowMs() });
+      const isLate = reply === TOO_LATE && beginByMs !== undefined;
+      send(
+        isLate
+          ? this.#dependencies.forwarded.giveBack(from, operation)
+          : { type: 'operated', request, reply },
+      );
     };
     const refusal = this.#stateRefusal();
     if (refusal !== undefined) return hear(refusal);

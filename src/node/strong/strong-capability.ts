@@ -60,7 +60,7 @@ export const strongKeysCapability = (
       'strong.reap': (_, message) => acceptor.reap(message, message.stamp),
       'strong.request': (from, message, reply) => {
         const { request, submission, shard } = message;
-        requests.forwarded(from, message, (answer) => {
+        requests.forwarded(message, (answer) => {
           if (answer.type === 'declined') shards.tell(from, shard);
           reply({ type: 'strong.reply', request, submission, reply: answer });
         });

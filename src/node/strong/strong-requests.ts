@@ -7,7 +7,6 @@ import type {
 } from '../../../actors/strong-request.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import { LastSeen } from '../../core/collections/last-seen.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
 import { applyCommands, isRead } from '../../core/strong/commands.ts';
 import type { StrongCommand } from '../../core/strong/commands.ts';
@@ -43,10 +42,6 @@ type Forwarded = Extract<StrongMessage, { readonly type: 'strong.request' }>;
 type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'timeoutMs'> &
   Pick<Forwarded, 'beginByMs'>;
 
-/** Enough, since a duplicate of a message arrives soon after its original. */
-const TAKEN_MAX = 4096;
-/** Above the number of times that one request is sent within the longest timeout. */
-const SUBMISSIONS_MAX = 2 ** 18;
 const PAUSE_MS = 20;
 /** A proposer that has not answered by then is passed over. Sooner, two would compete under load. */
 const PATIENCE_MS = 1500;
@@ -58,7 +53,6 @@ export class StrongRequests {
   readonly proposer: Proposer;
   readonly #dependencies: RequestsDependencies;
   readonly #replies: Replies<StrongReply>;
-  readonly #taken = new LastSeen<NodeId>(TAKEN_MAX);
   /** The requests that wait for another node as their proposer. */
   readonly #awaiting = new Map<RequestId, NodeId>();
 
@@ -85,10 +79,9 @@ export class StrongRequests {
     );
   }
 
-  /** A request that another node has sent here. A duplicate of its message is ignored. */
-  forwarded(from: NodeId, message: Forwarded, hear: (reply: StrongReply) => void): void {
-    const { request, submission, passed, isRelayed, timeoutMs, beginByMs } = message;
-    if (this.#taken.seen(from, request * SUBMISSIONS_MAX + submission)) return;
+  /** A request that another node has sent here. */
+  forwarded(message: Forwarded, hear: (reply: StrongReply) => void): void {
+    const { passed, isRelayed, timeoutMs, beginByMs } = message;
     this.#start(message, { hops: isRelayed ? 2 : 1, passed, timeoutMs, beginByMs }, hear);
   }
 

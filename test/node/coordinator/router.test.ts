@@ -15,6 +15,7 @@ import { Router } from '../../../src/node/coordinator/router.ts';
 import type { RouterParts } from '../../../src/node/coordinator/router.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { PutCommand, PutReply } from '../../../src/wire/peer-messages.ts';
+import { ForwardedRequests } from '../../../src/node/coordinator/forwarded-requests.ts';
 import { Deadlines } from '../../../src/node/peers/deadlines.ts';
 import { suite } from '../../suite.ts';
 
@@ -48,27 +49,13 @@ routers('the requests for a key are counted apart from others, until each is ans
 });
 
 routers('one that was handed on is taken once, though its message comes twice', () => {
-  const replies: string[] = [];
-  const refused: string[] = [];
-  const router = routerOf({
-    ...{ clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
-    nursery: {
-      ...{ isFull: true, alive: 1, upcoming: 1 },
-      refused: (machine: string) => refused.push(machine),
-    },
-    ports: { putReplies: { size: 0 }, getReplies: { size: 0 } },
-  } as unknown as RouterParts);
-  const put = { key: keyOfText('k') } as PutCommand;
-  for (const [from, request] of [
-    ['a', 7],
-    ['a', 7],
-    ['a', 8],
-    ['b', 7],
-  ] as const) {
-    router.forwarded(nodeId(from), request, put, () => replies.push(`${from}${request}`));
-  }
-  assert.deepEqual(replies, ['a7', 'a8', 'b7']);
-  assert.deepEqual(refused, ['put', 'put', 'put']);
+  const forwarded = new ForwardedRequests(new Deadlines(new LifeClock(new WorldClock())));
+  const take = (from: string, request: number) =>
+    forwarded.take(nodeId(from), { request }, () => assert.fail());
+  assert.deepEqual(
+    [take('a', 7), take('a', 7), take('a', 8), take('b', 7)],
+    [true, false, true, true],
+  );
 });
 
 routers('nor is it handed on again, though this node is no owner either', () => {
@@ -95,7 +82,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
   } as unknown as RouterParts);
   const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
   router.put(put as PutCommand, () => undefined);
-  router.forwarded(a, 1, put as PutCommand, () => undefined);
+  router.forwarded(put as PutCommand, () => undefined);
   assert.ok(born.length === 2 && born[0] === forwardMachine && born[1] === putMachine);
 });
 
