@@ -2,7 +2,8 @@
  * The admin listener: a separate port for health checks, metrics and the inspector. It answers only
  * GET, for exact paths from a fixed table, and checks host name and origin of every request. Beyond
  * loopback all routes except the open ones ask for the token: as `Authorization: Bearer`, or as the
- * cookie that a first visit with `?token=` sets.
+ * cookie that a first visit with `?token=` sets. A page cannot set headers on a WebSocket, so its
+ * bearer token may come in hex as the subprotocol `bearer.HEX`.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { ServerResponse, createServer } from 'node:http';
@@ -36,6 +37,8 @@ export type AdminListenerOptions = {
   readonly heartbeatMs?: number;
   /** Whether another token, issued by the operator, gives access to `path`. */
   readonly admits?: (token: string, path: string) => boolean;
+  /** Where no `token` is asked for: the role of a viewer that `admits` does not know. Default: admin. */
+  readonly anonymous?: AdminSocket['role'];
 };
 
 export type AdminListener = {
@@ -98,8 +101,9 @@ export const openAdminListener = async (options: AdminListenerOptions): Promise<
         : (strangeness(request, options) ?? intruder());
     if (refusal !== undefined) return refuseUpgrade(socket, refusal.status, refusal.reason);
     upgrader.handleUpgrade(request, socket, head, (ws) => {
-      const mayStay = (): boolean => intruder() === undefined;
-      const viewer = new ViewerSocket(ws, mayStay);
+      const role = roleOf(request, options);
+      const mayStay = (): boolean => intruder() === undefined && roleOf(request, options) === role;
+      const viewer = new ViewerSocket(ws, role, mayStay);
       open.add(viewer);
       viewer.deliverTo(accept!(viewer), () => open.delete(viewer));
     });
@@ -131,11 +135,13 @@ const plainResponse = (request: IncomingMessage, upgraded: Duplex): ServerRespon
 };
 
 class ViewerSocket implements AdminSocket {
+  readonly role: AdminSocket['role'];
   readonly #ws: WebSocket;
   readonly #mayStay: () => boolean;
   #heard = true;
 
-  constructor(ws: WebSocket, mayStay: () => boolean) {
+  constructor(ws: WebSocket, role: AdminSocket['role'], mayStay: () => boolean) {
+    this.role = role;
     this.#ws = ws;
     this.#mayStay = mayStay;
     ws.on('error', () => undefined);
@@ -261,7 +267,7 @@ const intrusion = (
   path?: string,
 ): Refusal | undefined => {
   if (token === undefined) return undefined;
-  const bearer = /^Bearer (.+)$/.exec(request.headers.authorization ?? '')?.[1];
+  const bearer = bearerOf(request);
   if (bearer !== undefined && admits?.(bearer, path ?? '') === true) return undefined;
   const name = cookieName(request);
   const cookie = new RegExp(`(?:^|; )${name}=([^;]+)`).exec(request.headers.cookie ?? '')?.[1];
@@ -275,6 +281,22 @@ const intrusion = (
     };
   }
   return { status: 403, reason: 'expected the token of this start; see the log of the node' };
+};
+
+const bearerOf = ({ headers }: IncomingMessage): string | undefined => {
+  const hex = /^bearer\.([0-9a-f]+)$/.exec(headers['sec-websocket-protocol'] ?? '')?.[1];
+  if (hex !== undefined) return Buffer.from(hex, 'hex').toString();
+  return /^Bearer (.+)$/.exec(headers.authorization ?? '')?.[1];
+};
+
+/** The role of a viewer that was let in. Where a token is asked for, only admins are let in. */
+const roleOf = (
+  request: IncomingMessage,
+  { token, admits, anonymous = 'admin' }: AdminListenerOptions,
+): AdminSocket['role'] => {
+  if (token !== undefined) return 'admin';
+  const bearer = bearerOf(request);
+  return bearer !== undefined && admits?.(bearer, '') === true ? 'admin' : anonymous;
 };
 
 /** Browsers send a host's cookies to all of its ports, so each port has its own name for it. */

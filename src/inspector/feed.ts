@@ -12,6 +12,7 @@ import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { DataSession } from './data-session.ts';
 import type { Desk } from './desk.ts';
 import type { Ask, FeedMessage, PageMessage, Tell } from './data/records.ts';
+import { mayGuestAsk, toldToGuest } from './guests.ts';
 
 export type FeedParts = {
   readonly self: NodeId;
@@ -72,7 +73,8 @@ export class Feed {
       asksLeft: ASKS_PER_SECOND_MAX,
     };
     this.#viewers.set(name, viewer);
-    send(viewer, { type: 'welcome', node: self, mayFault, valuesShown });
+    const asGuest = socket.role === 'guest' && ({ isGuest: true, valuesShown: false } as const);
+    send(viewer, { type: 'welcome', node: self, mayFault, valuesShown, ...asGuest });
     this.#renew(viewer);
     this.#timer ??= this.#renewLater();
     return {
@@ -135,6 +137,10 @@ export class Feed {
   /** Passes on a question of the page, unless it may not ask that. */
   #askFor(viewer: Viewer, to: NodeId, ask: Ask): void {
     const { mayFault, self } = this.#parts;
+    if (viewer.socket.role === 'guest' && !mayGuestAsk(ask)) {
+      const reason = "this may show keys or values, so it needs an admin's token";
+      return this.#tell(viewer, to, { type: 'refused', id: 'id' in ask ? ask.id : 0, reason });
+    }
     if (ask.type === 'data') return this.#askData(viewer, ask);
     if (mayFault || (ask.type !== 'fault' && ask.type !== 'operate')) {
       return this.#ask(viewer, to, ask);
@@ -184,7 +190,8 @@ export class Feed {
     }, LEASE_RENEWAL_MS);
   }
 
-  #tell(viewer: Viewer, node: NodeId, tell: Tell): void {
+  #tell(viewer: Viewer, node: NodeId, told: Tell): void {
+    const tell = viewer.socket.role === 'guest' ? toldToGuest(told) : told;
     const { valuesShown } = this.#parts;
     const full = viewer.socket.bufferedBytes() > SOCKET_BYTES_MAX;
     if (tell.type === 'gauges' && full) return;

@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { Desk } from './desk.ts';
 import { machineOf } from './data/machines.ts';
 import type { InspectionRecord, Tell } from './data/records.ts';
+import { toldToGuest } from './guests.ts';
 
 export type StatelyParts = {
   readonly self: NodeId;
@@ -73,7 +74,8 @@ export class StatelyFeed {
     }
     const name = `${self} stately ${clock.wallMs()} ${++this.#named}`;
     const translate = statelyTranslator();
-    const hear = (tell: Tell): void => {
+    const hear = (told: Tell): void => {
+      const tell = socket.role === 'guest' ? toldToGuest(told) : told;
       if (tell.type !== 'records') return;
       for (const record of tell.records) {
         for (const event of translate(record)) socket.send(JSON.stringify(event));

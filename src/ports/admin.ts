@@ -24,6 +24,8 @@ export type AdminRoute = {
 
 /** A viewer's socket, which carries text both ways. */
 export type AdminSocket = {
+  /** A guest was let in without a token, and must see no keys or values. */
+  readonly role: 'admin' | 'guest';
   send(text: string): void;
   /** Bytes that the other side's kernel has not taken yet: check it, or memory grows without bound. */
   bufferedBytes(): number;

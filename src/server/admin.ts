@@ -30,7 +30,7 @@ export type Admin = { readonly inspectorUrl: string; close(): void };
 
 /** Opens the admin listener. Beyond loopback it asks for a token drawn at this start. */
 export const openAdmin = async (
-  options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise'>,
+  options: Pick<NodeOptions, 'admin' | 'hosts' | 'advertise' | 'security'>,
   node: Node,
   storage: Storage,
   inspector: Inspector | undefined,
@@ -60,6 +60,7 @@ export const openAdmin = async (
     },
     failed: (path, error) => trace.log('error', 'admin.failed', { path, error: String(error) }),
     admits: (bearer, path) => mayWatch(credentials.tokens(), bearer, path),
+    anonymous: options.security?.tokensFile === undefined ? 'admin' : 'guest',
     ...(token === undefined ? {} : { token }),
     // On all addresses health checks come by address, whatever the names are.
     ...(isWildcard(host) ? {} : hostsOf(host, options)),

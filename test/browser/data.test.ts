@@ -1,11 +1,13 @@
 /** The inspector's Data view in a real Chromium, over three nodes that allow different things. */
 import * as assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { until } from '../live/lone-node.ts';
 import { suite } from '../suite.ts';
 
@@ -317,6 +319,35 @@ data('a strong put leads to its round, with both phases and their ballot', async
   }
   await says('story', 'votes 2 of majority = 2');
   assert.ok(!frames.join().includes('its secret'));
+});
+
+data("with a tokens file, keys show only while the page has an admin's token", async () => {
+  const tokensFile = join(directory, 'tokens.json');
+  const tokens = [{ name: 'ops', hash: tokenHash(nodeDigest, 'größe 1'), roles: ['admin'] }];
+  writeFileSync(tokensFile, JSON.stringify({ tokens }));
+  nodes.guarded = await startNode({
+    dataDir: join(directory, 'guarded'),
+    partitions: 16,
+    admin: '127.0.0.1:0',
+    logLevel: 'silent',
+    security: { tokensFile },
+  });
+  await nodes.guarded.client().put('session:hush', 'x');
+  const enter = async (token) => {
+    await page.getByLabel("an admin's token").fill(token);
+    await page.keyboard.press('Enter');
+  };
+  await visit('guarded');
+  await page.getByText("Keys and values need an admin's token").waitFor();
+  await enter('wrong');
+  await page.getByText('That token is unknown here').waitFor();
+  assert.doesNotMatch(frames.join(), /hush/);
+  await enter('größe 1');
+  await says('search', 'session:hush');
+  writeFileSync(tokensFile, JSON.stringify({ tokens: [] }));
+  nodes.guarded.reload();
+  await page.getByText('That token is unknown here').waitFor();
+  assert.doesNotMatch(await page.content(), /hush/);
 });
 
 data.run();

@@ -31,8 +31,9 @@ export class Viewer {
     ws.on('message', (data: Buffer) => this.#hear(data.toString()));
   }
 
-  static async open(inspectorUrl: string): Promise<Viewer> {
-    const ws = new WebSocket(`${inspectorUrl.replace('http', 'ws')}/feed`);
+  static async open(inspectorUrl: string, token?: string): Promise<Viewer> {
+    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+    const ws = new WebSocket(`${inspectorUrl.replace('http', 'ws')}/feed`, { headers });
     const viewer = new Viewer(ws);
     await new Promise((resolve, reject) => {
       ws.once('open', resolve);

@@ -281,6 +281,8 @@ export type FeedMessage =
       readonly node: string;
       readonly mayFault: boolean;
       readonly valuesShown: boolean;
+      /** Present if keys and values need an admin's token, and this viewer has shown none. */
+      readonly isGuest?: true;
     }
   | { readonly type: 'tell'; readonly node: string; readonly tell: Tell };
 

@@ -8,7 +8,8 @@ import type { RowsResult, SearchResult } from '../data/data-messages.ts';
 import { Empty, Panel, moveFocus } from './bits.tsx';
 import { OpenKey, Trouble } from './data-key.tsx';
 import { openKeyOf, place, useLive } from './data-store.ts';
-import { recording } from './store.ts';
+import { isGuest, recording } from './store.ts';
+import { KeysHidden } from './token.tsx';
 
 /** Counts searches, since the same prefix may find other keys now. */
 const turn = signal(0);
@@ -17,6 +18,7 @@ export const Data = () => {
   if (recording.value !== undefined) {
     return <Empty title="A recording holds no data">This view needs a live cluster.</Empty>;
   }
+  if (isGuest.value) return <KeysHidden />;
   const { key, group } = place.value;
   const name = openKeyOf(place.value);
   const searchAgain = (): void => {

@@ -16,12 +16,14 @@ import { selectStory } from './story.tsx';
 import { Ring } from './ring.tsx';
 import { Faults } from './faults.tsx';
 import { Timeline } from './timeline.tsx';
+import { TokenForm } from './token.tsx';
 import { TourCard, closeTour, openTour, tour } from './tour.tsx';
 import { VIEWS, show, view } from './views.ts';
 import {
   chooseSample,
   closeRecording,
   connect,
+  isGuest,
   isSilent,
   link,
   memberIds,
@@ -52,6 +54,7 @@ const Page = () => {
     <>
       <Bar />
       <Banner />
+      <TokenForm />
       <Timeline />
       <main data-view={view.value}>
         {view.value === 'ring' ? <Ring /> : null}
@@ -127,8 +130,9 @@ const Bar = () => (
   </header>
 );
 
-/** The tour plays on a live cluster. */
-const mayTour = (): boolean => welcome.value?.mayFault === true && recording.value === undefined;
+/** The tour plays on a live cluster, and reads and writes keys. */
+const mayTour = (): boolean =>
+  welcome.value?.mayFault === true && !isGuest.value && recording.value === undefined;
 
 const Chip = ({ id }: { readonly id: string }) => {
   const seen = nodes.value.get(id);

@@ -6,7 +6,8 @@ import { KeyDetail, lookUp, looked, typed } from './key.tsx';
 import { RecordedMoment } from './moment.tsx';
 import { Legend, Moves, RingDrawing } from './ring-drawing.tsx';
 import { SiteChoice, Sites, shownRing } from './sites.tsx';
-import { isSilent, memberIds, nodes, recording, ring, welcome } from './store.ts';
+import { isGuest, isSilent, memberIds, nodes, recording, ring, welcome } from './store.ts';
+import { KeysHidden } from './token.tsx';
 
 export const Ring = () => {
   if (recording.value !== undefined) {
@@ -41,6 +42,7 @@ export const Ring = () => {
                 type="search"
                 placeholder="type a key, Enter   /"
                 aria-label="key to look up"
+                disabled={isGuest.value}
                 value={typed.value}
                 onInput={(event) => {
                   typed.value = event.currentTarget.value;
@@ -57,7 +59,7 @@ export const Ring = () => {
       </Panel>
       <div class="column">
         <Sites />
-        {looked.value === undefined ? <HotKeys /> : <KeyDetail />}
+        {looked.value === undefined || isGuest.value ? <HotKeys /> : <KeyDetail />}
         {memberIds.value.length > PAIRED_NODES_MAX ? <Troubled /> : <Members />}
       </div>
     </div>
@@ -75,7 +77,9 @@ const HotKeys = () => {
   const hot = [...sums.values()].sort((a, b) => b.count - a.count).slice(0, 8);
   return (
     <Panel name="hot" title="Hot keys">
-      {hot.length === 0 ? (
+      {isGuest.value ? (
+        <KeysHidden />
+      ) : hot.length === 0 ? (
         <Empty title="No request was seen lately">
           Keys are counted only while somebody watches. Type one to see its place, its preference
           list and what each replica holds.

@@ -1,5 +1,6 @@
 /** What the page knows: nodes, records and stories, kept from the feed or from a recording. */
 import { computed, signal } from '@preact/signals';
+import { hexOf } from '../../core/base/ids.ts';
 import type {
   Ask,
   FeedMessage,
@@ -37,6 +38,10 @@ export const SILENT_MS = 2500;
 export const link = signal<Link>('connecting');
 export const welcome = signal<Extract<FeedMessage, { type: 'welcome' }> | undefined>(undefined);
 export const recording = signal<Recording | undefined>(undefined);
+/** Whether the live cluster is shown without its keys and values. */
+export const isGuest = computed(
+  (): boolean => welcome.value?.isGuest === true && recording.value === undefined,
+);
 export const nodes = signal<ReadonlyMap<string, NodeSeen>>(new Map());
 export const ring = signal<RingPicture | undefined>(undefined);
 const chosenSample = (): string | null => localStorage.getItem('coterie.sample');
@@ -99,8 +104,19 @@ const told = new Map<string, NodeSeen>();
 let gaugesChanged = false;
 const waiting = new Map<number, (tell: Tell) => void>();
 
+/** The token is kept for this tab only. A cookie would be sent to every port of this host. */
+export const savedToken = (): string => sessionStorage.getItem('coterie.token') ?? '';
+
+/** Loads the page again, since the records that it holds have no keys. */
+export const signIn = (token: string): void => {
+  sessionStorage.setItem('coterie.token', token);
+  location.reload();
+};
+
 export const connect = (): void => {
-  const ws = new WebSocket(`${location.origin.replace('http', 'ws')}/inspector/feed`);
+  const token = hexOf(new TextEncoder().encode(savedToken()));
+  const protocols = token === '' ? [] : [`bearer.${token}`];
+  const ws = new WebSocket(`${location.origin.replace('http', 'ws')}/inspector/feed`, protocols);
   socket = ws;
   ws.onopen = () => send({ type: 'watch', sampleEvery: sampleEvery.value });
   ws.onmessage = ({ data }) => hear(JSON.parse(String(data)) as FeedMessage);
@@ -205,6 +221,8 @@ const send = (message: PageMessage): void => {
 
 const hear = (message: FeedMessage): void => {
   if (message.type === 'welcome') {
+    // The token has been revoked or granted meanwhile, so what is shown is not for this viewer.
+    if (welcome.value && welcome.value.isGuest !== message.isGuest) return location.reload();
     // Not when the socket opened: one viewer too many is sent away after that.
     link.value = 'connected';
     pauseMs = 250;

@@ -1,0 +1,143 @@
+/** What the inspector on loopback shows to whom, once the nodes have a tokens file. */
+import * as assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { WebSocket } from 'ws';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { startNode } from '../../src/index.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { suite } from '../suite.ts';
+import { until } from './lone-node.ts';
+import { Viewer } from './viewer.ts';
+
+const access = suite('the inspector of nodes with tokens');
+const dir = mkdtempSync(join(tmpdir(), 'coterie-inspector-access-'));
+const tokensFile = join(dir, 'tokens.json');
+const nodes = [];
+
+/** Each key and value has this word in it. */
+const PRIVATE = new RegExp(`hush|${Buffer.from('hush').toString('hex')}`);
+const QUESTIONS = [
+  { type: 'key', key: 'hush' },
+  { type: 'context', actor: 'handoff' },
+  { type: 'operate', operation: { type: 'get', key: 'hush' } },
+  { type: 'data', request: { type: 'follow', query: { type: 'search', prefix: '' } } },
+];
+
+/** The token of each role is the role's name. */
+const grant = (...roles) => {
+  const tokens = roles.map((name) => ({ name, hash: tokenHash(nodeDigest, name), roles: [name] }));
+  writeFileSync(tokensFile, JSON.stringify({ tokens }));
+};
+
+access.before(async () => {
+  grant('admin', 'write');
+  for (const id of ['n1', 'n2']) {
+    const node = await startNode({
+      id,
+      dataDir: join(dir, id),
+      bootstrap: 'n1,n2',
+      seeds: nodes.map(({ url }) => url),
+      partitions: 8,
+      strong: ['s:'],
+      admin: '127.0.0.1:0',
+      showValues: true,
+      faults: 'allowed',
+      security: { tokensFile },
+      config: { slowRequestMs: 1 },
+      logLevel: 'silent',
+    });
+    nodes.push(node);
+  }
+  await until('strong keys are served', () =>
+    nodes[0]
+      .client()
+      .get('s:')
+      .catch(() => false),
+  );
+});
+
+access.after(async () => {
+  await Promise.all(nodes.map((node) => node.stop()));
+  rmSync(dir, { recursive: true, force: true });
+});
+
+const makeRequests = async (node) => {
+  const db = node.client();
+  for (const key of ['hush', 's:hush', ['hush', 'hush']]) {
+    await db.put(key, 'hush');
+    await assert.rejects(db.put(key, 'hush', { ifAbsent: true }), PRIVATE);
+    await db.get(key);
+  }
+  await db.setOf('hush set').add('hush');
+  await db.range('hush', { from: 'hush' }).next();
+  await db.scan({ prefix: 'hush' }).next();
+};
+
+const openStately = (headers) => {
+  const heard = { text: '' };
+  const ws = new WebSocket(`${nodes[0].inspectorUrl.replace('http', 'ws')}/stately`, { headers });
+  ws.on('message', (data) => (heard.text += data));
+  return heard;
+};
+
+access("only an admin's token shows keys and values, of any node and in either feed", async () => {
+  const viewers = await Promise.all(
+    ['admin', undefined, 'write', 'wrong'].map((token) =>
+      Viewer.open(nodes[0].inspectorUrl, token),
+    ),
+  );
+  const [admin, ...guests] = viewers;
+  admin.watch(1);
+  await admin.until('all is recorded', () => admin.gauges.get('n2')?.sampleEvery === 1);
+  for (const node of nodes) await makeRequests(node);
+  await admin.until('keys are hot', () => admin.gauges.get('n2').hotKeys.length > 0);
+  for (const viewer of viewers) {
+    await viewer.until('the last request is told', () =>
+      viewer.records.some(({ node, what }) => node === 'n2' && what === 'scan'),
+    );
+    const refusal = () => viewer.stories.find(({ outcome }) => outcome === 'CONDITION_NOT_MET');
+    await viewer.until('a refusal is told', refusal);
+    const { node, cause } = refusal();
+    assert.ok((await viewer.ask(node, { type: 'story', cause })).length > 0);
+    assert.equal((await viewer.ask('n2', { type: 'ring' })).owners.length, 8);
+  }
+  assert.match(admin.everything, PRIVATE);
+  for (const guest of guests) assert.doesNotMatch(guest.everything, PRIVATE);
+  for (const question of QUESTIONS) {
+    await admin.ask('n2', question);
+    for (const guest of guests) await assert.rejects(guest.ask('n2', question), /admin's token/);
+  }
+
+  const [shown, hidden] = [openStately({ authorization: 'Bearer admin' }), openStately({})];
+  await until(
+    'both have the requests',
+    () => PRIVATE.test(shown.text) && hidden.text.includes('n1:scan'),
+  );
+  assert.doesNotMatch(hidden.text, PRIVATE);
+});
+
+access('the page, the metrics and the probes need no token', async () => {
+  const { inspectorUrl } = nodes[0];
+  assert.match(inspectorUrl, /^http:\/\/127\.0\.0\.1:\d+\/inspector$/);
+  for (const path of ['/inspector', '/metrics', '/livez', '/startupz', '/readyz']) {
+    const response = await fetch(new URL(path, inspectorUrl));
+    assert.equal(response.status, 200, path);
+    assert.doesNotMatch(await response.text(), /hush/);
+  }
+});
+
+access(
+  'a revoked token loses its feed, and a file without tokens lets nobody see keys',
+  async () => {
+    const admin = await Viewer.open(nodes[0].inspectorUrl, 'admin');
+    grant();
+    nodes[0].reload();
+    const again = await Viewer.open(nodes[0].inspectorUrl, 'admin');
+    await assert.rejects(again.ask('n1', QUESTIONS[0]), /admin's token/);
+    assert.equal(await admin.closed, 4401);
+  },
+);
+
+access.run();
