@@ -64,41 +64,46 @@ export class Glob {
   #isAt(from: number, to: number, text: string, at: number): boolean {
     for (let item = to - 1; item >= from; item--) {
       this.steps += 1;
-      if (!hasBit(this.#maskOf(text.charCodeAt(at + item - from)), item)) return false;
+      const byte = text.charCodeAt(at + item - from);
+      const mask = this.#masks[byte] ?? this.#addMask(byte);
+      if ((mask[item >> 5]! & (1 << item)) === 0) return false;
     }
     return true;
   }
 
   /** Where the first match of those items ends. The Shift-And algorithm tries 32 places at once. */
   #search(from: number, to: number, text: string, start: number, end: number): number {
+    const masks = this.#masks;
     const state = this.#state;
     const first = from >> 5;
     const last = (to - 1) >> 5;
-    for (let word = first; word <= last; word++) state[word] = 0;
+    const lastBit = 1 << (to - 1);
+    for (let word = first; word < last; word++) state[word] = 0;
+    // The last word of the state is mostly the only one, and is faster in a variable.
+    let lastWord = 0;
     let at = start;
-    while (at < end && !hasBit(state, to - 1)) {
-      const mask = this.#maskOf(text.charCodeAt(at++));
-      for (let word = first, carry = 1 << from; word <= last; word++) {
+    while (at < end && (lastWord & lastBit) === 0) {
+      const byte = text.charCodeAt(at++);
+      const mask = masks[byte] ?? this.#addMask(byte);
+      let carry = 1 << from;
+      for (let word = first; word < last; word++) {
         const bits = state[word]!;
         state[word] = ((bits << 1) | carry) & mask[word]!;
         carry = bits >>> 31;
       }
+      lastWord = ((lastWord << 1) | carry) & mask[last]!;
     }
-    this.steps += (at - start) * (1 + ((last - first) >> 2));
-    return hasBit(state, to - 1) ? at : NOT_FOUND;
+    this.steps += (at - start) * (1 + ((last - first) >> 1));
+    return (lastWord & lastBit) === 0 ? NOT_FOUND : at;
   }
 
-  #maskOf(byte: number): Int32Array {
-    return (this.#masks[byte] ??= this.#newMask(byte));
-  }
-
-  #newMask(byte: number): Int32Array {
+  #addMask(byte: number): Int32Array {
     const mask = new Int32Array(this.#state.length);
     this.steps += this.#pattern.length;
     this.#items.forEach((item, at) => {
       if (accepts(item, byte)) mask[at >> 5]! |= 1 << at;
     });
-    return mask;
+    return (this.#masks[byte] = mask);
   }
 
   /**
@@ -124,8 +129,6 @@ export class Glob {
 
 const isEscape = (pattern: string, at: number): boolean =>
   pattern[at] === '\\' && at + 1 < pattern.length;
-
-const hasBit = (words: Int32Array, bit: number): boolean => (words[bit >> 5]! & (1 << bit)) !== 0;
 
 const accepts = ({ ranges, isNegated }: Item, byte: number): boolean => {
   for (let at = 0; at < ranges.length; at += 2) {
