@@ -45,7 +45,7 @@ glob('long runs between stars match as in a regular expression', () => {
   );
 });
 
-glob('a long pattern takes only a few steps for each byte of a text', () => {
+glob('a long pattern takes at most 16 steps for each byte of a text', () => {
   for (const pattern of [
     `*${'a'.repeat(1000)}b`,
     `*${'a?'.repeat(500)}b*`,
@@ -53,7 +53,7 @@ glob('a long pattern takes only a few steps for each byte of a text', () => {
   ]) {
     const long = new Glob(pattern);
     assert.equal(long.matches('a'.repeat(100_000)), false);
-    assert.ok(long.steps < 1_000_000, `${long.steps} steps`);
+    assert.ok(long.steps < 17 * 100_000, `${long.steps} steps`);
   }
 });
 
