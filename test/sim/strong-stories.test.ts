@@ -359,6 +359,20 @@ stories('with a majority lost the keys wait for an operator, and tokens go on gr
   assert.ok(put(1, 'next').version > version + 2 ** 31);
 });
 
+stories('after a recovery, an acceptor that misses a source copies from one that votes', () => {
+  const { world, owners, at, put, get, admin, restart } = strong();
+  const [late, gone, survivor] = owners;
+  put(0, 'kept');
+  for (const host of [late, gone]) restart(host, (disk) => disk.wipe());
+  world.clock.advance(10_000);
+  world.network.cut(late.name, gone.name);
+  world.network.cut(gone.name, late.name);
+  assert.equal(admin(at(survivor), 'strong.recover', { confirmed: true }).recovered, true);
+  world.killForGood(gone);
+  until(world, 'the votes', () => late.node.status().votes.missing === 0, 20_000, 500);
+  assert.deepEqual(get(at(late)).texts, ['kept']);
+});
+
 stories('nodes that have all lost their epochs agree on no others without an operator', () => {
   const { world, put, get, read, admin } = strong();
   const { version } = put(0, 'kept');

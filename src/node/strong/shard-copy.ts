@@ -56,6 +56,7 @@ export class ShardCopy {
   readonly #silent: NodeId[] = [];
   /** Sources that never voted in the epoch before. */
   #abstainers = 0;
+  #hasMissedSource = false;
   #floor: Floor;
   #highest: Stamp = NO_STAMP;
 
@@ -73,7 +74,7 @@ export class ShardCopy {
     const own = rows.votes.get(this.#shard)?.epoch;
     const isSource = isAmong(sources, { node: self, disk: rows.disk });
     const keepsRows = isSource && own !== undefined && (isRecovery || own === number - 1);
-    const named = [...sources, ...(isRecovery ? [] : acceptors)].map(({ node }) => node);
+    const named = [...sources, ...acceptors].map(({ node }) => node);
     const others = number === 1 ? [] : [...new Set(named)].filter((node) => node !== self);
     if (this.#isAbstainer(self, rows.disk, rows.lastVotedIn(this.#shard))) this.#abstainers += 1;
     if (keepsRows) this.#fromNext([self, ...others]);
@@ -95,12 +96,21 @@ export class ShardCopy {
       return this.#finish(this.#doubtfulKeys());
     }
     if (source !== undefined) {
-      return this.#pull(source, undefined, undefined, new Set(), (isCopied) =>
-        isCopied || !isRecovery ? this.#fromNext(others) : this.#done(false, this.#silent),
-      );
+      return this.#pull(source, undefined, undefined, new Set(), (isCopied) => {
+        this.#hasMissedSource ||= !isCopied && this.#isSource(source);
+        this.#fromNext(others);
+      });
     }
-    if (isRecovery) this.#adoptPublished(undefined);
+    // An acceptor that votes after a recovery has the rows of all sources, which may have left since.
+    const hasVoter = this.#copied.some(
+      ({ epoch, doubtful }) => epoch === number && doubtful.size === 0,
+    );
+    if (isRecovery && (hasVoter || !this.#hasMissedSource)) this.#adoptPublished(undefined);
     else this.#done(false, this.#silent);
+  }
+
+  #isSource(node: NodeId): boolean {
+    return this.#epoch.sources.some((source) => source.node === node);
   }
 
   #suffice(copied: readonly Copied[]): boolean {
@@ -156,7 +166,7 @@ export class ShardCopy {
 
   #counts(node: NodeId, { disk, epoch }: Page): boolean {
     const { number, acceptors, sources, isRecovery } = this.#epoch;
-    if (isRecovery) return true;
+    if (isRecovery && this.#isSource(node)) return true;
     if (epoch === number) return isAmong(acceptors, { node, disk });
     return epoch === number - 1 && isAmong(sources, { node, disk });
   }
