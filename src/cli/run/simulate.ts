@@ -1,6 +1,5 @@
 /** `coterie simulate`: whole clusters in one process, under faults, one seed each. */
 import { spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { resolve } from 'node:path';
@@ -22,6 +21,8 @@ import type { MergerOnTrial } from '../../sim/merger-on-trial.ts';
 import { CommandFailure, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { asUsage } from '../shared/settings.ts';
+import { RunDigests } from './run-digests.ts';
+import type { Digests } from './run-digests.ts';
 
 type SimulateFlags = {
   readonly seed?: number;
@@ -42,6 +43,7 @@ type SimulateFlags = {
   readonly jobs?: number;
   readonly shrink: boolean;
   readonly trace?: boolean;
+  readonly digests?: boolean;
   /** A file, or `true` for one named after the seed. */
   readonly inspect?: string | true;
   readonly json?: boolean;
@@ -62,6 +64,8 @@ type Totals = {
   /** For one seed: SHA-256 of its transcript, equal on every run and machine, and its recording. */
   transcript?: string;
   recording?: string;
+  /** With `--digests`, those of each seed. */
+  digests?: Digests[];
 };
 
 /** How long a failing story is shortened. */
@@ -99,6 +103,7 @@ export const addSimulateCommand = (program: Command): void => {
     .option('--jobs <count>', 'processes to run in parallel (default: one per core)', integer)
     .option('--no-shrink', 'do not reduce a failing run to a smaller one')
     .option('--trace', 'print what happened, line by line')
+    .option('--digests', 'print digests of each transcript, and of its frames and stored bytes')
     .option('--inspect [file]', "record the run of one seed for the inspector's page")
     .option('--json', 'print the totals as JSON')
     .option(
@@ -180,7 +185,11 @@ const runBatch = (first: number, runs: number, flags: SimulateFlags, wishes: Wis
   const recorder = flags.inspect === undefined ? undefined : new RunRecorder();
   for (let seed = first; seed < first + runs && performance.now() < endMs; seed++) {
     const options = { seed, ...wishes };
-    const result = runSeed({ ...options, watch: recorder?.watch });
+    const hashes = new RunDigests();
+    const observer = flags.digests === true && { observe: hashes.observe };
+    const result = runSeed({ ...options, ...observer, watch: recorder?.watch });
+    const digests = hashes.finish(result);
+    if (flags.digests === true) (totals.digests ??= []).push(digests);
     const { operations, virtualMs, counters, broken } = result;
     const failed = broken === undefined ? [] : [seed];
     count(totals, { runs: 1, failed, operations, virtualMs, paths: Object.fromEntries(counters) });
@@ -189,7 +198,7 @@ const runBatch = (first: number, runs: number, flags: SimulateFlags, wishes: Wis
       process.stdout.write(tell(result, options, flags));
     }
     if (recorder !== undefined) totals.recording = recordingOf(recorder, result, flags.inspect!);
-    if (flags.seed !== undefined) totals.transcript = digestOf(result);
+    if (flags.seed !== undefined) totals.transcript = digests.transcript;
   }
   return totals;
 };
@@ -204,6 +213,7 @@ const runShared = async (
 ): Promise<Totals> => {
   const share = Math.ceil(runs / jobs);
   const same = [...flagsOf(wishes), ...(flags.merge === undefined ? [] : ['--merge', flags.merge])];
+  if (flags.digests === true) same.push('--digests');
   const parts = await Promise.all(
     // Rounded up, the shares may be fewer than the jobs.
     Array.from({ length: Math.ceil(runs / share) }, (_, job) => {
@@ -228,6 +238,7 @@ const count = (totals: Totals, part: Omit<Totals, 'first'>): void => {
   totals.operations += part.operations;
   totals.virtualMs += part.virtualMs;
   totals.failed.push(...part.failed);
+  if (part.digests !== undefined) totals.digests = [...(totals.digests ?? []), ...part.digests];
   for (const [path, times] of Object.entries(part.paths)) {
     totals.paths[path] = (totals.paths[path] ?? 0) + times;
   }
@@ -263,6 +274,9 @@ const print = (totals: Totals, tookMs: number, flags: SimulateFlags): void => {
     process.stdout.write(`${JSON.stringify({ ...totals, ...rate })}\n`);
     return;
   }
+  for (const each of totals.digests ?? []) {
+    process.stdout.write(`digests ${each.seed} ${each.transcript} ${each.bytes}\n`);
+  }
   if (recording !== undefined) process.stdout.write(`recorded: coterie inspect ${recording}\n`);
   if (transcript !== undefined) process.stdout.write(`transcript ${transcript}\n`);
   const visited = Object.entries(paths).map(
@@ -292,6 +306,3 @@ const recordingOf = (recorder: RunRecorder, result: RunResult, file: string | tr
   writeFileSync(path, JSON.stringify(recorder.recording(result)));
   return path;
 };
-
-const digestOf = ({ transcript }: RunResult): string =>
-  createHash('sha256').update(transcript.join('\n')).digest('hex');
