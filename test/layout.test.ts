@@ -19,7 +19,7 @@ const LAYERS = {
   node: 'core wire ports actors host xstate',
   client: 'core wire ports actors host ws node:',
   redis: 'core wire ports node',
-  sim: 'core wire ports actors node',
+  sim: 'core wire ports actors node redis',
   inspector: 'core wire ports actors node client sim xstate',
   server: 'core ports adapters node client redis inspector node:',
   index: 'core ports adapters node client inspector server node:',

@@ -6,9 +6,12 @@
  *   pipeline.ts plans to operations, replies in order       requests/    operations to the node
  */
 import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
+import { positionOf } from '../core/ring/position.ts';
 import type { Capability } from '../node/capability/capability.ts';
 import type { Admit } from '../node/client-api/client-access.ts';
 import type { Config } from '../node/config/config.ts';
+import type { NodeParts } from '../node/node-parts.ts';
+import type { Node } from '../node/node.ts';
 import { rateLimited } from '../node/telemetry/log-rate.ts';
 import { counter, one, total } from '../node/telemetry/metric-kinds.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
@@ -40,6 +43,19 @@ export type RedisPortParts = {
 
 /** Scripts choose their own prefixes, so all others are counted as `other`. */
 const ERROR_PREFIXES = 'ERR WRONGTYPE TOOLARGE NOAUTH WRONGPASS NOPERM NOSCRIPT REFUSED UNKNOWN';
+
+export const factsOf = (
+  node: Node,
+  { self, clock, digest }: Pick<NodeParts, 'self' | 'clock' | 'digest'>,
+): Omit<NodeFacts, 'memory'> => ({
+  id: self,
+  state: () => node.state,
+  isWritable: () => node.takesOperations,
+  partitions: () => node.ringView.inForce.partitions,
+  positionOf: (key) => positionOf(digest.md5, key),
+  isStrong: (key) => node.isStrong(key),
+  nowMs: () => node.agreedMs() ?? clock.wallMs(),
+});
 
 export class RedisPort {
   readonly #host: SessionHost;

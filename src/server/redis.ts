@@ -2,12 +2,11 @@
 import { hash } from 'node:crypto';
 import { openTcpListener } from '../adapters/tcp-listener.ts';
 import type { HostAndPort } from '../core/input/addresses.ts';
-import { positionOf } from '../core/ring/position.ts';
 import type { NodeParts } from '../node/node-parts.ts';
 import type { Node } from '../node/node.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import type { NodeFacts } from '../redis/commands/plan.ts';
-import { RedisPort } from '../redis/redis-port.ts';
+import { RedisPort, factsOf } from '../redis/redis-port.ts';
 import { isLoopback, parseListen } from './listen.ts';
 import type { NodeOptions } from './node-options.ts';
 
@@ -51,16 +50,7 @@ export const openRedis = async (
 ): Promise<RedisListener> => {
   const port = new RedisPort({
     handler: node.handler,
-    node: {
-      id: self,
-      state: () => node.state,
-      isWritable: () => node.takesOperations,
-      memory: memoryOncePerTurn(clock),
-      partitions: () => node.ringView.inForce.partitions,
-      positionOf: (key) => positionOf(digest.md5, key),
-      isStrong: (key) => node.isStrong(key),
-      nowMs: () => node.agreedMs() ?? clock.wallMs(),
-    },
+    node: { ...factsOf(node, { self, clock, digest }), memory: memoryOncePerTurn(clock) },
     config,
     clock,
     trace,

@@ -1,6 +1,7 @@
 /**
  * Simulated clients of counters, sets, maps and sessions. They meet on a few keys, each through any
- * node, and never repeat a request. A key that has had its share of changes gives way to a new one.
+ * node and either port, and never repeat a request. A key that has had its share of changes gives
+ * way to a new one.
  */
 import { hexOf, keyOfText, putId } from '../../core/base/ids.ts';
 import { contentOf } from '../../core/datatypes/content.ts';
@@ -21,6 +22,8 @@ import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
 import { hasTrueClocks } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
+import type { Host } from '../world/world.ts';
+import { RedisClients } from './redis-clients.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -38,6 +41,8 @@ type Plan = TypedKey & {
 };
 
 const CLIENTS = 4;
+/** So many of them send their operations through the Redis port. */
+const REDIS_CLIENTS = 2;
 const KEYS_AT_ONCE = 3;
 const PAUSE_MS_MAX = 300;
 const TTL_MS_MAX = 1500;
@@ -53,6 +58,7 @@ export const hasTypedKeys = (scenario: Scenario): boolean =>
 export class TypedWorkload implements SideWorkload {
   readonly #dependencies: SideDependencies;
   readonly #random: Random;
+  readonly #redis: RedisClients;
   readonly #keys: Plan[] = [];
   /** The keys that still take changes. */
   readonly #open: Plan[];
@@ -62,11 +68,12 @@ export class TypedWorkload implements SideWorkload {
   constructor(dependencies: SideDependencies) {
     this.#dependencies = dependencies;
     this.#random = dependencies.world.random('typed keys');
+    this.#redis = new RedisClients(dependencies);
     this.#open = Array.from({ length: KEYS_AT_ONCE }, () => this.#newKey());
   }
 
   start(): void {
-    for (; this.#running < CLIENTS; this.#running++) this.#next();
+    for (; this.#running < CLIENTS; this.#running++) this.#next(this.#running);
   }
 
   end(stepper: Stepper): void {
@@ -135,31 +142,37 @@ export class TypedWorkload implements SideWorkload {
   }
 
   /** A client sends one change or several at once, which then share a round. */
-  #next(): void {
+  #next(client: number): void {
     this.#dependencies.world.clock.schedule(() => {
       if (this.#isEnding) return void (this.#running -= 1);
       const slot = this.#random.integer(KEYS_AT_ONCE);
+      const redisHost = client < REDIS_CLIENTS ? this.#anyHost() : undefined;
       let open = this.#pick([1, 1, 1, 3]);
       for (let left = open; left > 0; left--) {
         if (this.#open[slot]!.changes.length === CHANGES_MAX) this.#open[slot] = this.#newKey();
-        this.#change(this.#open[slot]!, () => --open === 0 && this.#next());
+        this.#change(this.#open[slot]!, redisHost, () => --open === 0 && this.#next(client));
       }
     }, this.#random.fraction() * PAUSE_MS_MAX);
   }
 
-  #change(key: Plan, ended: () => void): void {
+  #anyHost(): Host {
+    return this.#pick(this.#dependencies.world.hosts.filter(({ gone }) => !gone));
+  }
+
+  #change(key: Plan, redisHost: Host | undefined, ended: () => void): void {
     const { world, scenario, judge, count } = this.#dependencies;
     const change = this.#drawn(key);
     key.changes.push(change);
     const n = Math.min(scenario.n, scenario.founders);
     const w = Math.min(this.#pick([1, 2, 2]), n);
-    const dw = this.#pick([1, w]);
+    const isRedis = redisHost !== undefined && !change.isPlain;
+    const dw = isRedis ? scenario.config.defaultDw : this.#pick([1, w]);
     const scope = scenario.layout !== undefined && this.#chance(0.1) ? 'all' : undefined;
     const line = key.dialect.commandOf(change);
     const request = change.isPlain
       ? this.#plainWrite(key, change)
       : operationOf(key, [key.dialect.read, line]);
-    const host = this.#pick(world.hosts.filter(({ gone }) => !gone));
+    const host = redisHost ?? this.#anyHost();
     const said = `#${change.id} of ${key.name}`;
     world.say(`${said} goes to ${host.id}: ${change.isPlain ? 'plain ' : ''}${line} (dw=${dw})`);
     const end = (outcome: Change['outcome'], words: string): void => {
@@ -171,7 +184,7 @@ export class TypedWorkload implements SideWorkload {
       ended();
     };
     const silence = world.clock.schedule(() => end('unknown', 'no answer'), TRY_TIMEOUT_MS + 200);
-    world.ask(host, { ...request, w, dw, scope }, (reply) => {
+    const hear = (reply: HandledReply): void => {
       if (!change.isPlain) change.beginByMs = Math.min(change.beginByMs, world.clock.nowMs);
       if (reply.type === 'failed') {
         end(marksOf(reply.code, reply.details).outcome, reply.code);
@@ -185,7 +198,12 @@ export class TypedWorkload implements SideWorkload {
         if (reply.degraded) count('operation on a degraded read');
         end('applied', `${reply.node} saw ${shown(change.saw)}`);
       }
-    });
+    };
+    if (!isRedis) return world.ask(host, { ...request, w, dw, scope }, hear);
+    count('operation through the Redis port');
+    // The timeout of a command runs only once the earlier ones of its key are answered.
+    change.beginByMs = Infinity;
+    this.#redis.operate(host, key.name, [key.dialect.read, line], hear);
   }
 
   #drawn({ changes, dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): Change {

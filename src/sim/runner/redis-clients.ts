@@ -1,0 +1,119 @@
+/**
+ * Sends operations through the Redis port of simulated nodes, each as one MULTI. All clients share
+ * one connection to each node, so their commands are pipelined and batched.
+ */
+import type { ErrorCode } from '../../core/base/errors.ts';
+import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import { isError } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { failed } from '../../node/coordinator/refusals.ts';
+import type { Node } from '../../node/node.ts';
+import type { ByteStreamEvents } from '../../ports/byte-stream.ts';
+import { RedisPort, factsOf } from '../../redis/redis-port.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
+import type { Host } from '../world/world.ts';
+import type { SideDependencies } from './side-workload.ts';
+import { TRY_TIMEOUT_MS } from './tries.ts';
+
+type Connection = {
+  readonly events: ByteStreamEvents;
+  /** Who takes each of the replies to come, in order. */
+  readonly waiting: ((result: Result) => void)[];
+  /** What has been sent, and not read by the node yet. */
+  unread: string;
+};
+
+const DELAY_MS = 0.3;
+
+export class RedisClients {
+  readonly #dependencies: SideDependencies;
+  readonly #connections = new WeakMap<Node, Connection>();
+
+  constructor(dependencies: SideDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Each of `lines` is a command without its key. There is no reply if the node dies or stops. */
+  operate(
+    host: Host,
+    key: string,
+    lines: readonly string[],
+    hear: (reply: OperationReply) => void,
+  ): void {
+    const { node, clock, id } = host;
+    if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
+    const connection = this.#connections.get(node) ?? this.#connect(host, node);
+    const queued = ['multi', ...lines.map((line) => line.replace(/^\S+/, `$& ${key}`))];
+    connection.waiting.push(...queued.map(() => ignore), (result) => {
+      this.#dependencies.world.clock.schedule(() => hear(replyOf(result, id)), DELAY_MS);
+    });
+    connection.unread += [...queued, 'exec'].map(encoded).join('');
+    // The clock of the node holds this back while its process stands still.
+    clock.setTimeout(() => {
+      if (connection.unread !== '') connection.events.received(bytesOfString(connection.unread));
+      connection.unread = '';
+    }, DELAY_MS);
+  }
+
+  #connect({ id, clock }: Host, node: Node): Connection {
+    const { world, scenario, digest } = this.#dependencies;
+    const port = new RedisPort({
+      handler: node.handler,
+      node: { ...factsOf(node, { self: id, clock, digest }), memory: notSimulated },
+      config: { ...scenario.config, requestTimeoutMs: TRY_TIMEOUT_MS },
+      clock,
+      trace: { log: (level, event) => world.say(`${id} ${level} ${event}`) },
+      admit: undefined,
+      engine: undefined,
+      sha1: notSimulated,
+    });
+    node.extend({ on: { stopping: () => port.stop() }, drain: port.drain });
+    const waiting: Connection['waiting'] = [];
+    const close = (): void => void this.#connections.delete(node);
+    const events = port.accept({
+      remote: 'client:1',
+      write: (bytes) => {
+        const lines = byteString(bytes).split('\r\n').slice(0, -1);
+        while (lines.length > 0) waiting.shift()!(takeResult(lines));
+      },
+      bufferedBytes: () => 0,
+      setReading: ignore,
+      end: close,
+      terminate: close,
+    });
+    const connection = { events, waiting, unread: '' };
+    this.#connections.set(node, connection);
+    return connection;
+  }
+}
+
+const ignore = (): void => undefined;
+
+const notSimulated = (): never => {
+  throw new Error('simulated clients use neither scripts nor INFO');
+};
+
+const encoded = (command: string): string => {
+  const words = command.split(' ');
+  return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+};
+
+/** Reads one reply in RESP2. Simulated values are short, and hold no line breaks. */
+const takeResult = (lines: string[]): Result => {
+  const line = lines.shift()!;
+  const [sign, text] = [line[0], line.slice(1)];
+  if (sign === '+' || sign === '-') return { type: sign === '+' ? 'status' : 'error', text };
+  if (sign === ':') return BigInt(text);
+  if (text === '-1') return null;
+  if (sign === '$') return bytesOfString(lines.shift()!);
+  return { type: 'array', items: Array.from({ length: Number(text) }, () => takeResult(lines)) };
+};
+
+/** The outcome of a transaction is that of its last command. */
+const replyOf = (exec: Result, node: Host['id']): OperationReply => {
+  const results = isError(exec) ? [exec] : (exec as { readonly items: readonly Result[] }).items;
+  const last = results.at(-1)!;
+  const failure = isError(last) ? /^(REFUSED|UNKNOWN) .*?\((\w+):/.exec(last.text) : null;
+  if (failure === null) return { type: 'operated', results, node, degraded: false };
+  return failed(failure[2] as ErrorCode, failure.input, { outcome: failure[1]!.toLowerCase() });
+};
