@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The commits that count as released. Each has a folder beside this file's source. */
-export const RELEASES = ['f69e112'];
+export const RELEASES = ['f69e112', '515f42c3'];
 
 /** Commits that raised the data format and are no release. Only data directories are kept of them. */
 export const FORMAT_COMMITS = ['3fd167ed'];
@@ -42,12 +42,12 @@ export const buildAt = (root) => {
       child.stderr.on('data', (text) => (log += text));
       const exit = once(child, 'close');
       const early = exit.then(([code]) => assertFails(`the node exited with ${code}: ${log}`));
-      const [{ url }] = await Promise.race([once(child, 'message'), early]);
+      const [{ url, redis }] = await Promise.race([once(child, 'message'), early]);
       const end = async (signal = 'SIGTERM') => {
         child.kill(signal);
         return (await exit)[0];
       };
-      return { url, log: () => log, end };
+      return { url, redis, log: () => log, end };
     },
   };
 };

@@ -12,7 +12,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { buildAt, eventually, isSettled, keptOf } from './build.ts';
+import { textsIn, writeRows } from './sample-rows.ts';
+import { PREFIXES, nextToken, writeKeys } from './sample-strong.ts';
 import { writeSample } from './sample.ts';
 import { surfaceOf } from './surface.ts';
 
@@ -118,6 +121,57 @@ const keepStreaming = async () => {
   };
 };
 
+/**
+ * Two sites of one node each, with rows, typed keys and strong keys. The node of `us` is stopped,
+ * and that of `eu` is killed after an increment that has not crossed.
+ */
+const keepSites = async () => {
+  const [founded, added] = PREFIXES;
+  const start = (id, at, ...flags) =>
+    build.start([
+      ...`--id ${id} --bootstrap eu/eu1,us/us1 --n 1 --partitions 2 --listen 127.0.0.1:0`.split(
+        ' ',
+      ),
+      `--strong=${founded}`,
+      '--strong-site=eu',
+      `--advertise=ws://127.0.0.${at}:0`,
+      `--data=${join(scratch, id)}`,
+      ...flags,
+    ]);
+  const eu = await start('eu1', 1);
+  const us = await start('us1', 2, `--seed=${eu.url}`);
+  const [db, far] = [eu, us].map(({ url }) =>
+    library.connect(url, { addresses: 'given', coordination: 'server', timeoutMs: 60_000 }),
+  );
+  await featuresAreEnabled(db);
+  await run('strong', 'add', added, '--site=eu', '--url', eu.url);
+  await writeRows(db, library);
+  await writeKeys(db);
+  const token = await nextToken(db);
+  const context = Buffer.from((await db.get('added:value')).context).toString('base64');
+  const firstRows = db.range('room', { limit: 2 });
+  await textsIn(firstRows);
+  await db.increment('crossing', 1);
+  await far.increment('crossing', 10);
+  for (const each of [db, far]) {
+    await eventually('the writes cross', async () => (await each.get('crossing')).text() === '11');
+  }
+  await run('backup', join(kept, 'sites-backup'), '--url', eu.url);
+  await far.close();
+  await us.end();
+  await db.increment('crossing', 100);
+  await db.close();
+  await eu.end('SIGKILL');
+  const nodes = {};
+  for (const id of ['eu1', 'us1']) {
+    const directory = await keepDirectory(join(scratch, id), id);
+    const storage = openStorage(join(scratch, id));
+    nodes[id] = { ...directory, birthmark: storage.birthmark() };
+    await new Promise((resolve) => storage.close(resolve));
+  }
+  return { nodes, token, context, cursor: firstRows.cursor };
+};
+
 const keepTokens = async () => {
   const add = async (flags) =>
     JSON.parse(
@@ -140,6 +194,7 @@ if (facts.stopped.format >= 3) facts.streaming = await keepStreaming();
 if (!isDataOnly) {
   writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
   facts.crashed = await keepCrashed();
+  facts.sites = await keepSites();
   facts.tokens = await keepTokens();
 }
 writeFileSync(join(kept, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);

@@ -14,7 +14,10 @@ import { decodeCursors } from '../../src/node/streaming/cursors.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 import { FORMAT_COMMITS, RELEASES, ROOT, buildAt, eventually, isSettled, keptOf } from './build.ts';
+import { checkRows, textsIn } from './sample-rows.ts';
+import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
 import { checkSample } from './sample.ts';
+import { markAsOriginal, run } from './scratch.ts';
 import { surfaceOf } from './surface.ts';
 
 const promises = suite('what a release promised');
@@ -103,11 +106,13 @@ for (const commit of [...RELEASES, ...FORMAT_COMMITS]) {
   );
 }
 
+let surface;
+
 for (const release of RELEASES) {
   const { kept, facts, unpack } = keptBy(release);
 
   promises(`${release}: no export, command, flag, setting, metric or route has gone`, async () => {
-    const offered = new Set(await surfaceOf(today));
+    const offered = new Set(await (surface ??= surfaceOf(today)));
     const promised = readFileSync(join(kept, 'surface.txt'), 'utf8').trim().split('\n');
     assert.ok(promised.length > 500);
     assert.deepEqual(
@@ -170,8 +175,53 @@ for (const release of RELEASES) {
         return ends.map(({ reason }) => reason?.code ?? 'ok').join(' ');
       };
       assert.equal(await outcomes(facts.tokens.shop), 'ok ok FORBIDDEN ok');
-      assert.equal(await outcomes(facts.tokens.starred), 'FORBIDDEN ok FORBIDDEN FORBIDDEN');
+      // Only the first release stored the star of `write:cart:*` as a part of the prefix.
+      const onCart = release === RELEASES[0] ? 'FORBIDDEN' : 'ok';
+      assert.equal(await outcomes(facts.tokens.starred), `${onCart} ok FORBIDDEN FORBIDDEN`);
       assert.equal(await outcomes(facts.tokens.admin), 'ok ok ok ok');
+    }),
+  );
+
+  if (facts.sites === undefined) continue;
+  const { nodes, token, context, cursor } = facts.sites;
+
+  promises(`${release}: two sites open with their rows, typed keys and votes, and catch up`, () =>
+    inScratch(async (dir, start) => {
+      for (const [id, { found, birthmark }] of Object.entries(nodes)) {
+        assert.deepEqual(await countsIn(unpack(id, join(dir, `verified-${id}`))), found);
+        await markAsOriginal(unpack(id, join(dir, id)), birthmark);
+      }
+      const us = await start('us1');
+      const far = us.client({ timeoutMs: 60_000 });
+      const count = async () => (await far.get('crossing')).text();
+      await checkRows(far, library);
+      assert.equal(await count(), '11');
+
+      const eu = await start('eu1', { seeds: [us.url] });
+      const db = eu.client({ timeoutMs: 60_000 });
+      assert.deepEqual(
+        eu.status().nodes.map(({ site }) => site),
+        ['eu', 'us'],
+      );
+      await checkRows(db, library);
+      await checkKeys(db);
+      assert.deepEqual(await textsIn(db.range('room', { cursor })), ['is carol']);
+      await db.put('added:value', 'next', { context: Buffer.from(context, 'base64') });
+      assert.ok((await nextToken(db)) > token);
+      await eventually('the last increment crosses', async () => (await count()) === '111');
+      assert.equal((await far.get('added:value')).text(), 'next');
+    }),
+  );
+
+  promises(`${release}: a backup with rows, typed keys and strong keys is restored whole`, () =>
+    inScratch(async (_, start) => {
+      const node = await start('new', { partitions: 1, strong: PREFIXES });
+      await run('restore', join(kept, 'sites-backup'), '--url', node.url);
+      const db = node.client({ timeoutMs: 60_000 });
+      await checkRows(db, library);
+      await checkKeys(db);
+      assert.equal((await db.get('crossing')).text(), '11');
+      assert.ok((await nextToken(db)) > token);
     }),
   );
 }

@@ -3,12 +3,10 @@ import * as assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { carryMarks } from '../../src/node/replica/completeness.ts';
-import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 import { keptOf } from './build.ts';
 import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
-import { inScratch, run } from './scratch.ts';
+import { inScratch, markAsOriginal, run } from './scratch.ts';
 
 const stored = suite('stored typed and strong keys');
 const kept = keptOf('strong');
@@ -23,10 +21,7 @@ const unpack = (dataDir) =>
 stored('a data directory opens with its votes, contexts and tokens', () =>
   inScratch(async (dataDir, start) => {
     unpack(dataDir);
-    // An upgrade keeps the file, so this one must not count as a copy.
-    const storage = openStorage(dataDir);
-    await new Promise((resolve) => carryMarks(storage, birthmark, resolve));
-    await new Promise((resolve) => storage.close(resolve));
+    await markAsOriginal(dataDir, birthmark);
     await run('verify', dataDir);
     const db = (await start({ dataDir })).client();
     await checkKeys(db);

@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { respClient } from '../redis/resp-client.ts';
 
 export const surfaceOf = async (build) => {
   const lists = [exportsOf, commandsOf, settingsOf, runningOf].map((list) => list(build));
@@ -64,13 +65,23 @@ const settingsOf = async (build) => {
 
 const ROUTES = ['/livez', '/startupz', '/readyz', '/metrics', '/inspector'];
 
+/** Members of the handles of typed keys that their types hide from programs. */
+const PROTECTED = ['ask', 'change', 'codec', 'count', 'isBig', 'readWith', 'wholeOf'];
+
 /** What only a running node shows. */
 const runningOf = async (build) => {
   const { startNode } = await build.load('.');
-  const { connect } = await build.load('./client');
+  const { connect, json } = await build.load('./client');
   const dataDir = mkdtempSync(join(tmpdir(), 'coterie-surface-'));
-  const node = await startNode({ dataDir, admin: '127.0.0.1:0', logLevel: 'silent' });
-  const db = connect(node.url);
+  const node = await startNode({
+    dataDir,
+    admin: '127.0.0.1:0',
+    redis: '127.0.0.1:0',
+    strong: ['strong:'],
+    partitions: 4,
+    logLevel: 'silent',
+  });
+  const db = connect(node.url, { timeoutMs: 60_000 });
   try {
     const applied = await db.put('k', 'v');
     const read = await db.get('k');
@@ -79,7 +90,18 @@ const runningOf = async (build) => {
     const bodies = await Promise.all(answers.map((answer) => answer.text()));
     const { details } = await db.admin('no-such-command').catch((error) => error);
     const { message } = await startNode({ dataDir, noSuchOption: 1 }).catch((error) => error);
-    const objects = { RunningNode: node, Client: db, Applied: applied, Values: read };
+    await using lease = await db.lease('strong:lock', { ttlMs: 120_000 });
+    const objects = {
+      RunningNode: node,
+      Client: db,
+      Applied: applied,
+      Values: read,
+      Lease: lease,
+      TypedClient: db.as(json()),
+      Counter: db.counterOf('c'),
+      Set: db.setOf('s'),
+      Map: db.mapOf('m'),
+    };
     return [
       ...ROUTES.filter((_, at) => answers[at].ok).map((route) => `route ${route}`),
       ...metricsIn(bodies[ROUTES.indexOf('/metrics')]),
@@ -88,9 +110,12 @@ const runningOf = async (build) => {
         .split('one of ')[1]
         .match(/\w+/g)
         .map((name) => `option startNode ${name}`),
+      ...(await redisNamesAt(node.redisUrl)),
       ...pathsOf(await db.status(), 'status '),
       ...Object.entries(objects).flatMap(([type, object]) =>
-        membersOf(object).map((name) => `member ${type}.${name}`),
+        membersOf(object)
+          .filter((name) => !PROTECTED.includes(name))
+          .map((name) => `member ${type}.${name}`),
       ),
     ];
   } finally {
@@ -98,6 +123,35 @@ const runningOf = async (build) => {
     await node.stop();
     rmSync(dataDir, { recursive: true, force: true });
   }
+};
+
+const SUBCOMMANDS = [
+  'client id',
+  'client info',
+  'client getname',
+  'client setname a',
+  'client setinfo lib-name a',
+  'command count',
+  'command info get',
+  'script load return',
+  'script exists 0',
+  'script flush',
+];
+
+/** The commands of the Redis port, the fields of INFO and the parameters of CONFIG GET. */
+const redisNamesAt = async (url) => {
+  using redis = respClient(url);
+  const wordsOf = async (command) =>
+    (await redis.call(command)).slice(1).map((word) => word.slice(1));
+  const parameters = (await wordsOf('config get *')).filter((_, at) => at % 2 === 0);
+  const replies = await redis.pipeline(SUBCOMMANDS);
+  const served = SUBCOMMANDS.filter((_, at) => replies[at][0] !== '-');
+  return [
+    ...(await wordsOf('command list')).map((name) => `redis command ${name}`),
+    ...served.map((words) => `redis command ${words.split(' ', 2).join(' ')}`),
+    ...(await redis.call('info')).match(/^\w+(?=:)/gm).map((name) => `redis info ${name}`),
+    ...parameters.map((name) => `redis parameter ${name}`),
+  ];
 };
 
 /** Each metric with its type, and each of its labels. Node's own vary with its version. */

@@ -1,44 +1,17 @@
 /**
- * Today's code beside each release, built from the git history: its client against today's nodes,
- * a rolling upgrade and rollback under load, a join beside it, a second site, and what it says
- * once a cluster feature is enabled.
+ * Today's code beside the first release, which has no cluster features: its client against today's
+ * nodes, a rolling upgrade and rollback under load, a join beside it, a second site, and what it
+ * says once a cluster feature is enabled.
  */
 import * as assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import {
-  appendFileSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { appendFileSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { RELEASES, ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
+import { buildRelease, scratch, today, withCluster } from './clusters.ts';
 
-const upgrade = suite('beside a release');
-const today = buildAt(ROOT);
-const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
-process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
-
-/** With the packages of its own lock file. */
-const buildRelease = (commit) => {
-  const cwd = join(scratch, commit);
-  mkdirSync(cwd);
-  const input = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 28 });
-  execFileSync('tar', ['-x'], { cwd, input });
-  execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
-  execFileSync(join(cwd, 'node_modules/.bin/tsc'), ['--noCheck', '--declaration', 'false'], {
-    cwd,
-  });
-  return buildAt(cwd);
-};
+const upgrade = suite('beside the first release');
 
 /** A copy of today's build that supports one more cluster feature, which backups need. */
 const buildWithProbe = () => {
@@ -52,43 +25,6 @@ const buildWithProbe = () => {
   );
   appendFileSync(join(root, 'dist/src/core', file), "FEATURES.push('probe');\n");
   return buildAt(root);
-};
-
-/** Runs `body` with three nodes of `build`, and kills whatever still runs after it. */
-const withCluster = async (build, body) => {
-  const dir = mkdtempSync(join(scratch, 'cluster-'));
-  const urls = (await freePorts(5)).map((port) => `ws://127.0.0.1:${port}`);
-  const { connect } = await today.load('./client');
-  const running = new Map();
-  const start = async (at, of, flags = []) => {
-    const args = [`--id=n${at + 1}`, `--data=${join(dir, `n${at + 1}`)}`, '--bootstrap=n1,n2,n3'];
-    const seeds = urls.slice(0, 3).map((url) => `--seed=${url}`);
-    running.set(at, await of.start([...args, `--listen=${urls[at].slice(5)}`, ...seeds, ...flags]));
-    return running.get(at);
-  };
-  /** Waits until the status of each of the first `count` nodes satisfies `met`. */
-  const settled = async (met = isSettled, count = 3) => {
-    for (const url of urls.slice(0, count)) {
-      const db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
-      await eventually(`${url} is settled`, async () => met(await db.status())).finally(() =>
-        db.close(),
-      );
-    }
-  };
-  const roll = async (to, flags) => {
-    for (const at of [0, 1, 2]) {
-      assert.equal(await running.get(at).end(), 0);
-      await start(at, to, flags);
-      await settled();
-    }
-  };
-  try {
-    await Promise.all([0, 1, 2].map((at) => start(at, build)));
-    await settled();
-    await body({ dir, urls: urls.slice(0, 3), start, roll, settled, running });
-  } finally {
-    await Promise.all([...running.values()].map((node) => node.end('SIGKILL')));
-  }
 };
 
 /** Puts fresh keys and reads earlier ones until stopped; then reads back all that was applied. */
@@ -151,169 +87,165 @@ const checkStrongKeys = async (old, urls) => {
   assert.equal((await db.get('strong:k')).state, 'deleted');
 };
 
-for (const commit of RELEASES) {
-  const release = buildRelease(commit);
+const [commit] = RELEASES;
+const release = buildRelease(commit);
 
-  upgrade(`${commit}: its client and its command work against today's nodes`, async () => {
-    const library = await release.load('./client');
-    for (const coordination of ['server', 'client']) {
-      await withCluster(today, async ({ urls }) => {
-        const db = library.connect(urls, { coordination });
-        try {
-          await writeSample(db, library);
-          await checkSample(db, library);
-          await checkTypedKeys(db, urls);
-          await checkStrongKeys(db, urls);
-        } finally {
-          await db.close();
-        }
-        const run = (...args) => release.cli([...args, '--url', urls[0]]);
-        assert.equal((await run('get', 'overwritten')).stdout, 'new\n');
-        assert.equal((await run('status', '--every-node')).code, 0);
-      });
-    }
-  });
-
-  upgrade(`${commit}: an upgrade, a rollback, an upgrade and a second site fail no request`, () =>
-    withCluster(release, async ({ urls, start, roll, settled }) => {
-      const [old, current] = [await release.load('./client'), await today.load('./client')];
-      const run = (...args) => today.cli([...args, '--url', urls[0]]);
-      await using first = old.connect(urls);
-      await writeSample(first, old);
-      const { cluster } = await first.status();
-      assert.match(
-        (await run('node', 'set-n', '2', '--site=us', '--yes')).stderr,
-        /knows no sites/,
-      );
-      const loads = [loadOn(old.connect(urls), 'old'), loadOn(current.connect(urls), 'new')];
-      let ends, far;
+upgrade(`${commit}: its client and its command work against today's nodes`, async () => {
+  const library = await release.load('./client');
+  for (const coordination of ['server', 'client']) {
+    await withCluster(today, async ({ urls }) => {
+      const db = library.connect(urls, { coordination });
       try {
-        await roll(today, ['--hold-features']);
-        await roll(release);
-        await roll(today);
-        await settled(({ features }) => features.enabled.includes('streams'));
-        far = await Promise.all([3, 4].map((at) => start(at, today, ['--site=us'])));
-        const add = () => run('site', 'add', 'us', 'n4,n5', '--n=2', '--yes');
-        await eventually('the site is added', async () => (await add()).code === 0);
-        const isFilled = ({ sites }) => sites.length === 2 && sites.every(({ moving }) => !moving);
-        await settled((status) => isSettled(status) && isFilled(status), 5);
+        await writeSample(db, library);
+        await checkSample(db, library);
+        await checkTypedKeys(db, urls);
+        await checkStrongKeys(db, urls);
       } finally {
-        ends = await Promise.all(loads.map((stop) => stop()));
+        await db.close();
       }
-      for (const { written, failures } of ends) {
-        assert.deepEqual(failures, []);
-        assert.ok(written.length > 100, `only ${written.length} keys were written`);
+      const run = (...args) => release.cli([...args, '--url', urls[0]]);
+      assert.equal((await run('get', 'overwritten')).stdout, 'new\n');
+      assert.equal((await run('status', '--every-node')).code, 0);
+    });
+  }
+});
+
+upgrade(`${commit}: an upgrade, a rollback, an upgrade and a second site fail no request`, () =>
+  withCluster(release, async ({ urls, start, roll, settled }) => {
+    const [old, current] = [await release.load('./client'), await today.load('./client')];
+    const run = (...args) => today.cli([...args, '--url', urls[0]]);
+    await using first = old.connect(urls);
+    await writeSample(first, old);
+    const { cluster } = await first.status();
+    assert.match((await run('node', 'set-n', '2', '--site=us', '--yes')).stderr, /knows no sites/);
+    const loads = [loadOn(old.connect(urls), 'old'), loadOn(current.connect(urls), 'new')];
+    let ends, far;
+    try {
+      await roll(today, ['--hold-features']);
+      await roll(release);
+      await roll(today);
+      await settled(({ features }) => features.enabled.includes('streams'));
+      far = await Promise.all([3, 4].map((at) => start(at, today, ['--site=us'])));
+      const add = () => run('site', 'add', 'us', 'n4,n5', '--n=2', '--yes');
+      await eventually('the site is added', async () => (await add()).code === 0);
+      const isFilled = ({ sites }) => sites.length === 2 && sites.every(({ moving }) => !moving);
+      await settled((status) => isSettled(status) && isFilled(status), 5);
+    } finally {
+      ends = await Promise.all(loads.map((stop) => stop()));
+    }
+    for (const { written, failures } of ends) {
+      assert.deepEqual(failures, []);
+      assert.ok(written.length > 100, `only ${written.length} keys were written`);
+    }
+    await using last = current.connect(urls);
+    await checkSample(last, current);
+    assert.equal((await first.status()).cluster, cluster);
+
+    const idsOf = async (db) => (await db.ring()).nodes.map(({ id }) => id).join();
+    assert.equal(await idsOf(first), 'n1,n2,n3');
+    for (const coordination of ['server', 'client']) {
+      await using there = old.connect(far[0].url, { coordination });
+      assert.equal(await idsOf(there), 'n4,n5');
+      await checkSample(there, old);
+      assert.deepEqual((await there.put(coordination, 'v')).acks.toSorted(), ['n4', 'n5']);
+    }
+    await using there = current.connect(far[1].url, { timeoutMs: 60_000 });
+    const keys = ends.flatMap(({ written }) => written);
+    await eventually('every write has crossed', async () => {
+      for await (const { index, values } of there.getMany(keys)) {
+        if (values?.text() !== `value of ${keys[index]}`) return false;
       }
-      await using last = current.connect(urls);
-      await checkSample(last, current);
-      assert.equal((await first.status()).cluster, cluster);
+      return true;
+    });
+  }),
+);
 
-      const idsOf = async (db) => (await db.ring()).nodes.map(({ id }) => id).join();
-      assert.equal(await idsOf(first), 'n1,n2,n3');
-      for (const coordination of ['server', 'client']) {
-        await using there = old.connect(far[0].url, { coordination });
-        assert.equal(await idsOf(there), 'n4,n5');
-        await checkSample(there, old);
-        assert.deepEqual((await there.put(coordination, 'v')).acks.toSorted(), ['n4', 'n5']);
+upgrade(`${commit}: today's node joins beside it without streams, and its backup fits`, () =>
+  withCluster(release, async ({ dir, urls, start, settled, running }) => {
+    const library = await today.load('./client');
+    const run = async (build, url, ...args) => {
+      const { code, stdout, stderr } = await build.cli([...args, '--url', url]);
+      assert.equal(code, 0, stderr);
+      return stdout;
+    };
+    const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
+    running.set('alone', alone);
+    await using writer = library.connect(alone.url);
+    await writer.admin('features.require', { features: ['streams'] });
+    await writeSample(writer, library);
+    await run(today, alone.url, 'backup', join(dir, 'backup'));
+    await run(release, urls[0], 'restore', join(dir, 'backup'));
+
+    // So that the newcomer has sources of both kinds.
+    await running.get(0).end();
+    await start(0, today);
+    const joiner = await start(3, today);
+    await settled();
+    await run(today, urls[0], 'node', 'join', 'n4', '--yes');
+    const hasMoved = ({ nodes, transfers }) =>
+      nodes.length === 4 && transfers.moving === 0 && transfers.departing === 0;
+    await settled((status) => isSettled(status) && hasMoved(status), 4);
+    await using reader = library.connect(joiner.url);
+    const { features, streams } = await reader.status();
+    assert.deepEqual([features.enabled, streams.records], [[], 0]);
+    assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2, n3/);
+
+    // Before any read, which would repair what is missing.
+    const copies = new Map();
+    for (const url of [...urls, joiner.url]) {
+      await using db = library.connect(url, { addresses: 'given' });
+      for (const partition of (await db.admin('backup.plan')).owned) {
+        const { rows } = await db.admin('backup.read', { partition });
+        const keys = rows.map(([key]) => `${Buffer.from(key)}`);
+        for (const key of keys) copies.set(key, (copies.get(key) ?? 0) + 1);
       }
-      await using there = current.connect(far[1].url, { timeoutMs: 60_000 });
-      const keys = ends.flatMap(({ written }) => written);
-      await eventually('every write has crossed', async () => {
-        for await (const { index, values } of there.getMany(keys)) {
-          if (values?.text() !== `value of ${keys[index]}`) return false;
-        }
-        return true;
-      });
-    }),
-  );
+    }
+    const plain = [...copies].filter(([key]) => key.startsWith('plain:'));
+    assert.deepEqual(
+      plain.map(([, count]) => count),
+      Array(40).fill(3),
+    );
+    await checkSample(reader, library, { r: 3 });
+  }),
+);
 
-  upgrade(`${commit}: today's node joins beside it without streams, and its backup fits`, () =>
-    withCluster(release, async ({ dir, urls, start, settled, running }) => {
-      const library = await today.load('./client');
-      const run = async (build, url, ...args) => {
-        const { code, stdout, stderr } = await build.cli([...args, '--url', url]);
-        assert.equal(code, 0, stderr);
-        return stdout;
-      };
-      const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
-      running.set('alone', alone);
-      await using writer = library.connect(alone.url);
-      await writer.admin('features.require', { features: ['streams'] });
-      await writeSample(writer, library);
-      await run(today, alone.url, 'backup', join(dir, 'backup'));
-      await run(release, urls[0], 'restore', join(dir, 'backup'));
+upgrade(`${commit}: once a feature is enabled it refuses data and backups, and cannot join`, () =>
+  withCluster(release, async ({ dir, urls, start, roll, running }) => {
+    const run = (build, ...args) => build.cli([...args, '--url', urls[0]]);
+    const formatOf = (name) => JSON.parse(readFileSync(join(dir, name, 'manifest.json'))).format;
+    await roll(probe, ['--hold-features']);
+    await run(probe, 'put', 'k', 'v');
+    assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
+    await run(probe, 'backup', join(dir, 'before'));
+    assert.equal(formatOf('before'), 1);
+    assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe, .*streams/);
+    await run(probe, 'backup', join(dir, 'after'));
+    assert.match(
+      (await run(release, 'restore', join(dir, 'after'))).stderr,
+      /expected format 1, found 2/,
+    );
+    assert.match((await run(today, 'restore', join(dir, 'after'))).stderr, /needs .*probe/);
+    assert.equal((await run(probe, 'restore', join(dir, 'after'))).code, 0);
 
-      // So that the newcomer has sources of both kinds.
-      await running.get(0).end();
-      await start(0, today);
-      const joiner = await start(3, today);
-      await settled();
-      await run(today, urls[0], 'node', 'join', 'n4', '--yes');
-      const hasMoved = ({ nodes, transfers }) =>
-        nodes.length === 4 && transfers.moving === 0 && transfers.departing === 0;
-      await settled((status) => isSettled(status) && hasMoved(status), 4);
-      await using reader = library.connect(joiner.url);
-      const { features, streams } = await reader.status();
-      assert.deepEqual([features.enabled, streams.records], [[], 0]);
-      assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2, n3/);
+    const joiner = await start(3, release);
+    await eventually('it is told why', () =>
+      /has enabled the feature .* needs a newer release/.test(joiner.log()),
+    );
+    assert.match(
+      (await run(probe, 'node', 'join', 'n4', '--yes')).stderr,
+      /n4 cannot join: this cluster has enabled/,
+    );
 
-      // Before any read, which would repair what is missing.
-      const copies = new Map();
-      for (const url of [...urls, joiner.url]) {
-        await using db = library.connect(url, { addresses: 'given' });
-        for (const partition of (await db.admin('backup.plan')).owned) {
-          const { rows } = await db.admin('backup.read', { partition });
-          const keys = rows.map(([key]) => `${Buffer.from(key)}`);
-          for (const key of keys) copies.set(key, (copies.get(key) ?? 0) + 1);
-        }
-      }
-      const plain = [...copies].filter(([key]) => key.startsWith('plain:'));
-      assert.deepEqual(
-        plain.map(([, count]) => count),
-        Array(40).fill(3),
-      );
-      await checkSample(reader, library, { r: 3 });
-    }),
-  );
+    await running.get(0).end();
+    await assert.rejects(start(0, release), /exited with 3: .*its format is 3/s);
+    await assert.rejects(start(0, today), /exited with 3: .*has enabled probe/s);
 
-  upgrade(`${commit}: once a feature is enabled it refuses data and backups, and cannot join`, () =>
-    withCluster(release, async ({ dir, urls, start, roll, running }) => {
-      const run = (build, ...args) => build.cli([...args, '--url', urls[0]]);
-      const formatOf = (name) => JSON.parse(readFileSync(join(dir, name, 'manifest.json'))).format;
-      await roll(probe, ['--hold-features']);
-      await run(probe, 'put', 'k', 'v');
-      assert.match((await run(probe, 'features')).stdout, /probe is not enabled yet: it is held/);
-      await run(probe, 'backup', join(dir, 'before'));
-      assert.equal(formatOf('before'), 1);
-      assert.match((await run(probe, 'features', 'enable')).stdout, /^enabled: .*probe, .*streams/);
-      await run(probe, 'backup', join(dir, 'after'));
-      assert.match(
-        (await run(release, 'restore', join(dir, 'after'))).stderr,
-        /expected format 1, found 2/,
-      );
-      assert.match((await run(today, 'restore', join(dir, 'after'))).stderr, /needs .*probe/);
-      assert.equal((await run(probe, 'restore', join(dir, 'after'))).code, 0);
-
-      const joiner = await start(3, release);
-      await eventually('it is told why', () =>
-        /has enabled the feature .* needs a newer release/.test(joiner.log()),
-      );
-      assert.match(
-        (await run(probe, 'node', 'join', 'n4', '--yes')).stderr,
-        /n4 cannot join: this cluster has enabled/,
-      );
-
-      await running.get(0).end();
-      await assert.rejects(start(0, release), /exited with 3: .*its format is 3/s);
-      await assert.rejects(start(0, today), /exited with 3: .*has enabled probe/s);
-
-      const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
-      running.set('alone', alone);
-      const { code, stderr } = await probe.cli(['restore', join(dir, 'after'), '--url', alone.url]);
-      assert.equal(code, 3);
-      assert.match(stderr, /probe is not enabled yet: upgrade node-/);
-    }),
-  );
-}
+    const alone = await today.start([`--data=${join(dir, 'alone')}`, '--listen=127.0.0.1:0']);
+    running.set('alone', alone);
+    const { code, stderr } = await probe.cli(['restore', join(dir, 'after'), '--url', alone.url]);
+    assert.equal(code, 3);
+    assert.match(stderr, /probe is not enabled yet: upgrade node-/);
+  }),
+);
 
 upgrade.run();

@@ -1,0 +1,82 @@
+/** A rolling upgrade from each release that has sites, groups, watches, typed and strong keys. */
+import * as assert from 'node:assert/strict';
+import { RELEASES, eventually } from '../release/build.ts';
+import { checkRows, writeRows } from '../release/sample-rows.ts';
+import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
+import { checkSample, writeSample } from '../release/sample.ts';
+import { suite } from '../suite.ts';
+import { buildRelease, today, withCluster } from './clusters.ts';
+import { STRONG, clientWorkloads, redisWorkloads, startLoad } from './workloads.ts';
+
+const upgrade = suite('an upgrade with every feature in use');
+const PATIENT = { timeoutMs: 60_000 };
+const TWO_SITES = {
+  bootstrap: 'eu/n1,eu/n2,eu/n3,us/n4',
+  settings: [
+    '--site-n=us=1',
+    '--partitions=8',
+    `--strong=${[STRONG, ...PREFIXES]}`,
+    '--strong-site=eu',
+    '--redis=127.0.0.1:0',
+    '--request-timeout-ms=30000',
+  ],
+};
+
+const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
+  const [old, current] = [await release.load('./client'), await today.load('./client')];
+  await using oldClient = old.connect(urls.slice(0, 3), PATIENT);
+  await using newClient = current.connect(urls.slice(0, 3), PATIENT);
+  await using farClient = old.connect(urls[3], PATIENT);
+  const hasAllFeatures = ({ features }) => features.pending.length === 0;
+  await settled(hasAllFeatures);
+  await writeSample(oldClient, old);
+  await writeRows(oldClient, old);
+  await writeKeys(oldClient);
+
+  let restarting;
+  const workloads = [
+    ...Object.entries({ oldClient, newClient, farClient }).flatMap(([name, db]) =>
+      clientWorkloads(db, name),
+    ),
+    ...redisWorkloads(
+      (count) => running.get([0, 1, 2, 3].filter((at) => at !== restarting)[count % 3]).redis,
+    ),
+  ];
+  const load = startLoad(workloads);
+  const restart = async (at, build) => {
+    restarting = at;
+    await load.advanced();
+    assert.equal(await running.get(at).end(), 0);
+    await start(at, build);
+    await settled();
+  };
+  await restart(0, today);
+  await restart(1, today);
+  // The release must open what today's code has written in a mixed cluster.
+  await restart(0, release);
+  for (const at of [3, 2, 0]) await restart(at, today);
+  await settled(hasAllFeatures);
+  await load.advanced();
+  await load.stop();
+
+  for (const db of [newClient, farClient]) {
+    const isWhole = () => load.check(db).then(Boolean, () => false);
+    // The last check says what is missing.
+    await eventually('all writes cross', isWhole).catch(() => load.check(db));
+  }
+  await checkSample(farClient, old);
+  await checkRows(farClient, old);
+  await checkKeys(oldClient);
+  const run = (...args) => release.cli([...args, '--url', urls[0]]);
+  assert.equal((await run('get', 'founded:value')).stdout, 'text\n');
+  assert.equal((await run('status', '--every-node')).code, 0);
+};
+
+for (const commit of RELEASES.slice(1)) {
+  upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, () => {
+    const release = buildRelease(commit);
+    return withCluster(release, (cluster) => upgradeUnderLoad(release, cluster), TWO_SITES);
+  });
+}
+
+upgrade.run();

@@ -1,0 +1,79 @@
+/** Builds releases from the git history, and runs clusters whose nodes are of different builds. */
+import * as assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
+
+export const today = buildAt(ROOT);
+export const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
+process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
+
+const lockedIn = (root) => JSON.parse(readFileSync(join(root, 'package-lock.json'))).packages;
+
+/** A release runs with the packages of its own lock file. They are installed only if ours differ. */
+export const buildRelease = (commit) => {
+  const cwd = join(scratch, commit);
+  mkdirSync(cwd);
+  const input = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  execFileSync('tar', ['-x', '--exclude=test', '--exclude=bench'], { cwd, input });
+  const ours = lockedIn(ROOT);
+  const hasOurPackages = Object.entries(lockedIn(cwd)).every(
+    ([path, { dev, version }]) => path === '' || dev || version === ours[path]?.version,
+  );
+  if (hasOurPackages) symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
+  else execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
+  execFileSync(join(cwd, 'node_modules/.bin/tsc'), ['--noCheck', '--declaration', 'false'], {
+    cwd,
+  });
+  return buildAt(cwd);
+};
+
+/** Runs `body` with a cluster of `build`, and kills whatever still runs after it. */
+export const withCluster = async (build, body, { bootstrap = 'n1,n2,n3', settings = [] } = {}) => {
+  const founders = [...bootstrap.split(',').keys()];
+  const dir = mkdtempSync(join(scratch, 'cluster-'));
+  const urls = (await freePorts(5)).map((port) => `ws://127.0.0.1:${port}`);
+  const { connect } = await today.load('./client');
+  const running = new Map();
+  const start = async (at, of, flags = []) => {
+    const args = [
+      `--id=n${at + 1}`,
+      `--data=${join(dir, `n${at + 1}`)}`,
+      `--bootstrap=${bootstrap}`,
+      ...settings,
+    ];
+    const seeds = urls.slice(0, 3).map((url) => `--seed=${url}`);
+    running.set(at, await of.start([...args, `--listen=${urls[at].slice(5)}`, ...seeds, ...flags]));
+    return running.get(at);
+  };
+  /** Waits until the status of each of the first `count` nodes satisfies `met`. */
+  const settled = async (met = isSettled, count = founders.length) => {
+    for (const url of urls.slice(0, count)) {
+      const db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+      await eventually(`${url} is settled`, async () => met(await db.status())).finally(() =>
+        db.close(),
+      );
+    }
+  };
+  const roll = async (to, flags) => {
+    for (const at of founders) {
+      assert.equal(await running.get(at).end(), 0);
+      await start(at, to, flags);
+      await settled();
+    }
+  };
+  try {
+    await Promise.all(founders.map((at) => start(at, build)));
+    await settled();
+    await body({ dir, urls: urls.slice(0, founders.length), start, roll, settled, running });
+  } catch (error) {
+    // uvu prints nothing for an error with `details`, and suite.ts knows only today's CoterieError.
+    throw new Error(inspect(error), { cause: error });
+  } finally {
+    await Promise.all([...running.values()].map((node) => node.end('SIGKILL')));
+  }
+};
