@@ -22,7 +22,6 @@ const LONG: readonly string[] = [
   'live/membership',
   'live/operations',
   'live/operator',
-  'live/readme',
   'live/repair',
   'live/rolling',
   'live/security',

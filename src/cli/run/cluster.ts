@@ -59,7 +59,7 @@ export const addClusterCommand = (program: Command): void => {
     .option('--json', 'print one line of JSON when all nodes are ready, and no log')
     .addHelpText(
       'after',
-      '\nExample:\n  coterie cluster --nodes 3 --data ./data\n  coterie cluster --sites eu=3,us=3 --site-delay 40ms\n',
+      '\nExample:\n  coterie cluster --nodes 3 --data ./data\n  coterie cluster --sites eu=3,us=3 --site-delay 40ms --data data/sites\n',
     )
     .action(runCluster);
 };
