@@ -82,26 +82,16 @@ packaging(
   },
 );
 
-/**
- * npm gives a user neither our lock file nor our `overrides`, and ignores a shrinkwrap file. So
- * `dependencies` are exact, and `optionalDependencies` name each package that one of them asks for
- * by a range: npm installs those first, and they satisfy the range.
- */
-packaging('package.json pins every package that a user gets to its tested version', () => {
-  const { dependencies, optionalDependencies, overrides } = json('package.json');
-  const versionOf = (name) => lock.packages[`node_modules/${name}`].version;
-  const ranged = installed
-    .filter(({ dev }) => dev !== true)
-    .flatMap((each) => Object.entries({ ...each.dependencies, ...each.optionalDependencies }))
-    .filter(([, wanted]) => !/^\d+\.\d+\.\d+$/.test(wanted))
-    .map(([name]) => name);
-  const names = [...Object.keys(dependencies), ...ranged];
-  assert.deepEqual(
-    { ...dependencies, ...optionalDependencies },
-    Object.fromEntries(names.map((name) => [name, versionOf(name)])),
-  );
-  assert.equal(overrides, undefined);
-});
+packaging(
+  'package.json pins the direct dependencies to their tested versions, and no others',
+  () => {
+    const { dependencies, optionalDependencies, overrides } = json('package.json');
+    for (const [name, version] of Object.entries(dependencies)) {
+      assert.equal(version, lock.packages[`node_modules/${name}`].version, name);
+    }
+    assert.deepEqual([optionalDependencies, overrides], [undefined, undefined]);
+  },
+);
 
 packaging('what is packed is what a user runs or reads, and no more', async () => {
   const args = ['pack', '--dry-run', '--json', '--ignore-scripts', '--offline'];
