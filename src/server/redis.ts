@@ -37,7 +37,7 @@ const memoryOncePerTurn = (clock: NodeParts['clock']): NodeFacts['memory'] => {
   return () => {
     if (usage === undefined) clock.endOfTurn(() => (usage = undefined));
     usage ??= process.memoryUsage();
-    return { allocatedBytes: usage.heapUsed + usage.arrayBuffers, residentBytes: usage.rss };
+    return { allocatedBytes: usage.heapUsed + usage.external, residentBytes: usage.rss };
   };
 };
 
