@@ -10,7 +10,7 @@ import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
 import type { LogCheck } from '../../ports/storage.ts';
 import type { Forest } from './forest.ts';
-import type { RowParts } from './leaf-rows.ts';
+import type { RowParts } from './row-cursor.ts';
 import {
   eachEntry,
   hashOfRecord,
@@ -113,7 +113,7 @@ export class Audit {
         countOf(at).damaged.add(key);
       }
     }
-    for (const { place, row } of new Map(memtable.recordsIn(partition)).values()) {
+    for (const { place, row } of memtable.recordsIn(partition).values()) {
       const isAhead = leftAt !== undefined && compareBytes(place.name, leftAt) > 0;
       if (row === 'removed' || isAhead || isCounted(countOf(place.leaf), place.name)) continue;
       countOf(place.leaf).hash ^= row.hash;

@@ -2,12 +2,12 @@
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { rowKey, sortOf } from '../../core/base/row-keys.ts';
-import { comesBefore, endOfPrefix, isInRange } from '../../core/base/sort-range.ts';
+import { endOfPrefix } from '../../core/base/sort-range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
-import type { StorageEntry } from '../../ports/storage.ts';
-import type { RowParts } from './leaf-rows.ts';
 import type { Most } from './record-pages.ts';
-import { isWhole, recordBytesIn, recordKey, successorOf } from './stored.ts';
+import { RowCursor, byName, upTo } from './row-cursor.ts';
+import type { FoundRow, RowParts } from './row-cursor.ts';
+import { recordBytesIn, recordKey } from './stored.ts';
 
 /** `record` is encoded, or `corrupt` if the row fails its checksum. */
 export type GroupRow = { readonly sort: string; readonly record: Uint8Array | 'corrupt' };
@@ -19,9 +19,6 @@ export type GroupRows = {
   readonly last: string | undefined;
 };
 
-/** Rows in one read transaction. It begins with few, since they may be large. */
-const READ_ROWS = { first: 8, growth: 16 } as const;
-
 export const rowsOfGroup = (
   parts: RowParts,
   group: Key,
@@ -30,52 +27,36 @@ export const rowsOfGroup = (
 ): GroupRows => {
   const first = rowKey(group, '');
   const { partition, position } = parts.ring.placeOf(first);
-  const stored = storedRows(parts, byteString(recordKey(partition, position, first)), range, most);
-  const isCovered = (sort: string): boolean =>
-    isInRange(range, sort) && (stored.last === undefined || !comesBefore(range, stored.last, sort));
-  const buffered = new Map<string, Uint8Array | 'removed'>();
-  for (const [key, { row }] of parts.memtable.recordsIn(partition)) {
-    if (!key.startsWith(first) || !isCovered(sortOf(key))) continue;
-    buffered.set(sortOf(key), row === 'removed' ? row : recordBytesIn(row.bytes));
-  }
-  if (buffered.size === 0) return stored;
-  const rows = stored.rows.filter(({ sort }) => !buffered.has(sort));
-  for (const [sort, record] of buffered) if (record !== 'removed') rows.push({ sort, record });
-  rows.sort((a, b) => (comesBefore(range, a.sort, b.sort) ? -1 : 1));
-  return cut(rows, most, stored.last);
-};
-
-/** `start`: what the names of all rows of the group begin with. */
-const storedRows = (
-  { storage, digest }: RowParts,
-  start: string,
-  range: SortRange,
-  most: Most,
-): GroupRows => {
-  const { reverse } = range;
-  let from = bytesOfString(start + range.from);
-  let to = bytesOfString(range.to === undefined ? endOfPrefix(start)! : start + range.to);
-  const rows: GroupRow[] = [];
-  let bytes = 0;
+  /** What the names of all rows of the group begin with. */
+  const start = byteString(recordKey(partition, position, first));
+  const bounds = {
+    from: bytesOfString(start + range.from),
+    to: bytesOfString(range.to === undefined ? endOfPrefix(start)! : start + range.to),
+    reverse: range.reverse,
+  };
+  const cursor = new RowCursor(parts, partition);
+  let found: FoundRow[] = [];
+  let [count, bytes] = [0, 0];
+  let [previous, last]: (Uint8Array | undefined)[] = [];
   // One row more than wanted tells whether the range goes on.
-  const wanted = most.records + 1;
-  for (let limit = Math.min(wanted, READ_ROWS.first); ;) {
-    const entries: readonly StorageEntry[] = storage.range('records', { from, to, limit, reverse });
-    for (const { key: name, value } of entries) {
-      if (rows.length === most.records || bytes >= most.bytes) {
-        return { rows, last: rows.at(-1)!.sort };
-      }
-      const record = isWhole(digest, value, name) ? recordBytesIn(value) : 'corrupt';
-      rows.push({ sort: byteString(name, start.length), record });
-      bytes += value.length;
+  for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
+    if (count++ === most.records || bytes >= most.bytes) {
+      last = previous;
+      break;
     }
-    if (entries.length < limit) return { rows, last: undefined };
-    const { key: name } = entries.at(-1)!;
-    if (reverse) to = name;
-    else from = successorOf(name);
-    const fitting = Math.max(0, Math.ceil(((most.bytes - bytes) * rows.length) / (bytes + 1))) + 1;
-    limit = Math.min(wanted - rows.length, fitting, limit * READ_ROWS.growth);
+    if (row !== undefined) found.push(row);
+    bytes += value.length;
+    previous = name;
   }
+  const buffered = cursor.buffered(upTo(bounds, last));
+  if (buffered.length > 0) {
+    found = [...found, ...buffered].toSorted(range.reverse ? (a, b) => byName(b, a) : byName);
+  }
+  const rows = found.map(({ key, held }) => ({
+    sort: sortOf(key),
+    record: held === 'corrupt' ? held : recordBytesIn(held.bytes),
+  }));
+  return cut(rows, most, last && byteString(last, start.length));
 };
 
 /** The first of `rows`, as many as fit. */

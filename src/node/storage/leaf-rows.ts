@@ -4,31 +4,11 @@
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
-import type { Digest } from '../../ports/digest.ts';
-import type { Storage } from '../../ports/storage.ts';
-import type { Memtable } from './memtable.ts';
-import type { RingView } from '../ring/ring-view.ts';
-import {
-  POSITION_AT,
-  eachEntry,
-  hashOfRow,
-  keyOfRecordKey,
-  leafRange,
-  positionOfRecordKey,
-  within,
-  workOf,
-} from './stored.ts';
+import { RowCursor, upTo } from './row-cursor.ts';
+import type { FoundRow, RowParts } from './row-cursor.ts';
+import { POSITION_AT, leafRange, within, workOf } from './stored.ts';
 import type { Place } from './stored.ts';
 import { isRowPosition } from '../../core/ring/position.ts';
-import { compareBytes } from '../../core/quorum/key-page.ts';
-
-/** Where the records of this node lie, buffered or stored. */
-export type RowParts = {
-  readonly storage: Storage;
-  readonly digest: Digest;
-  readonly ring: RingView;
-  readonly memtable: Memtable;
-};
 
 type RowHashes = {
   readonly hashes: ReadonlyMap<Key, bigint>;
@@ -52,10 +32,6 @@ export type Span = Pick<Place, 'partition' | 'leaf'> & {
 /** `last`: the name of the last row that was read; undefined if the span has ended. */
 export type SpanRows = RowHashes & { readonly last: Uint8Array | undefined };
 
-/** Rows read at a time: values may be large. */
-const PAGE = 128;
-const SPAN_PAGE = 256;
-
 /** A leaf whose groups take more work than this many small rows is never read in one step. */
 const LEAF_WORK_MAX = 1024;
 
@@ -76,90 +52,70 @@ export const rowsOfLeaves = (
   leaves: readonly number[],
   rowsMax = Infinity,
 ): LeafRows => {
-  const found: Found = { entries: [], work: 0, isNextLarge: false };
-  let looked = 0;
-  while (looked < leaves.length && found.work < rowsMax && !found.isNextLarge) {
-    const run = runLength(leaves, looked);
-    looked += readRun(parts, partition, leaves[looked]!, run, rowsMax, found);
+  const { partitions } = parts.ring.inForce;
+  const cursor = new RowCursor(parts, partition);
+  const entries: Hashed[] = [];
+  let [work, looked, isNextLarge] = [0, 0, false];
+  /** Reads `count` leaves from `first` on; returns how many it came through. */
+  const readRun = (first: number, count: number): number => {
+    /** The leaf that is being read, and what had been found before it. */
+    let begun = { leaf: first, work, entries: entries.length };
+    const bounds = leafRange(partition, first, partitions, count);
+    for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
+      const leaf = leafOf(name, partitions, POSITION_AT);
+      if (leaf > begun.leaf) {
+        if (work >= rowsMax) return Math.min(count, leaf - first);
+        begun = { leaf, work, entries: entries.length };
+      }
+      if (isLargeLeaf(work - begun.work, name)) {
+        entries.length = begun.entries;
+        isNextLarge = begun.leaf - first < count;
+        return Math.min(count, begun.leaf - first);
+      }
+      work += workOf(value);
+      if (row !== undefined) entries.push(hashed(row));
+    }
+    return count;
+  };
+  while (looked < leaves.length && work < rowsMax && !isNextLarge) {
+    looked += readRun(leaves[looked]!, runLength(leaves, looked));
   }
   const wanted = new Set(leaves.slice(0, looked));
-  const rows = withBuffered(parts, partition, found.entries, ({ leaf }) => wanted.has(leaf));
-  return { ...rows, looked, isNextLarge: found.isNextLarge };
+  const buffered = cursor.buffered(({ leaf }) => wanted.has(leaf));
+  return { ...hashesOf(entries, buffered), looked, isNextLarge };
 };
 
 /** Reads a span of a leaf until it has done the work of `rowsMax` small rows. */
 export const rowsOfSpan = (parts: RowParts, span: Span, rowsMax: number): SpanRows => {
   const { partition, leaf, after, until } = span;
-  const whole = leafRange(partition, leaf, parts.ring.inForce.partitions);
-  const bounds = within(whole, after, until);
+  const bounds = within(leafRange(partition, leaf, parts.ring.inForce.partitions), after, until);
+  const cursor = new RowCursor(parts, partition);
   const entries: Hashed[] = [];
   let work = 0;
   let last: Uint8Array | undefined;
-  for (const { key: name, value } of eachEntry(parts.storage, 'records', bounds, SPAN_PAGE)) {
-    entries.push([keyOfRecordKey(name), hashOfRow(parts.digest, value, name)]);
+  for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
+    if (row !== undefined) entries.push(hashed(row));
     work += workOf(value);
     if (work < rowsMax) continue;
     last = name;
     break;
   }
-  const read = within(whole, after, last ?? until);
-  const isRead = ({ name }: Place): boolean =>
-    compareBytes(name, read.from!) >= 0 && (!read.to || compareBytes(name, read.to) < 0);
-  return { ...withBuffered(parts, partition, entries, isRead), last };
+  return { ...hashesOf(entries, cursor.buffered(upTo(bounds, last))), last };
 };
 
+/** Only this is kept of a row, since its values may be large. */
 type Hashed = readonly [Key, bigint | 'corrupt'];
-type Found = { readonly entries: Hashed[]; work: number; isNextLarge: boolean };
 
-/** Stored rows, with the buffered changes that `isWanted` accepts in their place. */
-const withBuffered = (
-  { memtable }: RowParts,
-  partition: PartitionId,
-  stored: readonly Hashed[],
-  isWanted: (place: Place) => boolean,
-): RowHashes => {
+const hashed = ({ key, held }: FoundRow): Hashed => [key, held === 'corrupt' ? held : held.hash];
+
+const hashesOf = (stored: readonly Hashed[], buffered: readonly FoundRow[]): RowHashes => {
   const hashes = new Map<Key, bigint>();
   const damaged: Key[] = [];
-  for (const [key, hash] of stored) {
-    if (hash !== 'corrupt') hashes.set(key, hash);
-    else if (memtable.record(key) === undefined) damaged.push(key);
-  }
-  for (const [key, { place, row }] of memtable.recordsIn(partition)) {
-    if (!isWanted(place)) continue;
-    if (row === 'removed') hashes.delete(key);
-    else hashes.set(key, row.hash);
+  for (const [key, hash] of [...stored, ...buffered.map(hashed)]) {
+    if (hash === 'corrupt') damaged.push(key);
+    else hashes.set(key, hash);
   }
   return { hashes, damaged };
-};
-
-/** Reads `count` leaves from `first` on; returns how many it came through. */
-const readRun = (
-  { storage, digest, ring }: RowParts,
-  partition: PartitionId,
-  first: number,
-  count: number,
-  rowsMax: number,
-  found: Found,
-): number => {
-  const { partitions } = ring.inForce;
-  const range = leafRange(partition, first, partitions, count);
-  /** The leaf that is being read, and what had been found before it. */
-  let begun = { leaf: first, work: found.work, entries: found.entries.length };
-  for (const { key: name, value } of eachEntry(storage, 'records', range, PAGE)) {
-    const leaf = leafOf(positionOfRecordKey(name), partitions);
-    if (leaf > begun.leaf) {
-      if (found.work >= rowsMax) return Math.min(count, leaf - first);
-      begun = { leaf, work: found.work, entries: found.entries.length };
-    }
-    if (isLargeLeaf(found.work - begun.work, name)) {
-      found.entries.length = begun.entries;
-      found.isNextLarge = begun.leaf - first < count;
-      return Math.min(count, begun.leaf - first);
-    }
-    found.work += workOf(value);
-    found.entries.push([keyOfRecordKey(name), hashOfRow(digest, value, name)]);
-  }
-  return count;
 };
 
 /** How many leaves from index `at` on are neighbours. */

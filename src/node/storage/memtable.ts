@@ -98,22 +98,12 @@ export class Memtable {
     this.#open.records.set(key, change);
   }
 
-  /** The newest change of each record. */
-  records(): ReadonlyMap<Key, RecordChange> {
-    if (this.#committing.length === 0) return this.#open.records;
-    return new Map(
-      this.#layers()
-        .reverse()
-        .flatMap(({ records }) => [...records]),
-    );
-  }
-
-  /** The changes of records in one partition; of two for one key, the newer comes later. */
-  recordsIn(partition: PartitionId): readonly (readonly [Key, RecordChange])[] {
-    const found: [Key, RecordChange][] = [];
+  /** The newest change of each record in one partition. */
+  recordsIn(partition: PartitionId): ReadonlyMap<Key, RecordChange> {
+    const found = new Map<Key, RecordChange>();
     for (const { records } of [...this.#committing, this.#open]) {
       records.forEach((change, key) => {
-        if (change.place.partition === partition) found.push([key, change]);
+        if (change.place.partition === partition) found.set(key, change);
       });
     }
     return found;

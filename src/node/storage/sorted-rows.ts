@@ -3,16 +3,9 @@ import type { PartitionId } from '../../core/base/ids.ts';
 import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
-import type { RowParts } from './leaf-rows.ts';
-import {
-  decodeStored,
-  isRecordKey,
-  keyOfRecordKey,
-  leafRange,
-  placeOf,
-  successorOf,
-  within,
-} from './stored.ts';
+import { RowCursor } from './row-cursor.ts';
+import type { RowParts } from './row-cursor.ts';
+import { leafRange, successorOf, within } from './stored.ts';
 import type { Bounds, Slot } from './stored.ts';
 
 /** `after` and `until` are names of rows in storage; `until` is included. */
@@ -33,8 +26,6 @@ export type SortedRows = {
 
 /** Handling a row costs about as much as copying this many more bytes. */
 const ROW_OVERHEAD_BYTES = 256;
-/** Rows in one read transaction. It begins with few, since they may be large. */
-const READ_ROWS = { first: 1, growth: 8, most: 512 } as const;
 
 /** The size of a row where pages are cut and paced. */
 export const weightOf = ({ key, value }: StorageEntry): number =>
@@ -46,23 +37,15 @@ export const weightOf = ({ key, value }: StorageEntry): number =>
  */
 export const sortedRows = (parts: RowParts, range: RowRange, weightMax: number): SortedRows => {
   const slots: Slot[] = [];
-  let [weight, count] = [0, 0];
-  let limit: number = READ_ROWS.first;
-  for (let bounds of boundsOf(parts, range)) {
-    for (let isRunRead = false; !isRunRead;) {
-      const entries = parts.storage.range('records', { ...bounds, limit });
-      for (const entry of entries) {
-        const slot = slotOf(parts, entry);
-        if (slot !== undefined) slots.push(slot);
-        weight += weightOf(entry);
-        if (weight >= weightMax) return { slots, weight, last: entry.key };
-      }
-      isRunRead = entries.length < limit;
-      if (isRunRead) continue;
-      count += entries.length;
-      bounds = { ...bounds, from: successorOf(entries.at(-1)!.key) };
-      const expected = Math.ceil(((weightMax - weight) * count) / weight);
-      limit = Math.min(expected, limit * READ_ROWS.growth, READ_ROWS.most);
+  const cursor = new RowCursor(parts, range.partition);
+  let weight = 0;
+  for (const bounds of boundsOf(parts, range)) {
+    // Rows may be large, so the first read takes only as many as are likely to fit.
+    const fitting = Math.ceil(((weightMax - weight) * slots.length) / weight) || 1;
+    for (const [entry, row] of cursor.stored(bounds, fitting)) {
+      if (row !== undefined) slots.push(row);
+      weight += weightOf(entry);
+      if (weight >= weightMax) return { slots, weight, last: entry.key };
     }
   }
   return { slots, weight, last: undefined };
@@ -88,15 +71,6 @@ export const storedAmong = (
     if (!isInGap) gap = { from, next: storage.range('records', { from, to, limit: 1 })[0]?.key };
     return gap!.next !== undefined && compareBytes(from, gap!.next) === 0;
   });
-};
-
-/** Undefined if the row was removed since, or has a name that no key has. */
-const slotOf = ({ digest, memtable, ring }: RowParts, entry: StorageEntry): Slot | undefined => {
-  if (!isRecordKey(entry.key)) return undefined;
-  const key = keyOfRecordKey(entry.key);
-  const held = memtable.record(key)?.row ?? decodeStored(digest, entry.value, entry.key);
-  if (held === 'removed') return undefined;
-  return { key, place: placeOf(entry.key, ring.inForce.partitions), held };
 };
 
 const boundsOf = ({ ring }: RowParts, { partition, runs, after, until }: RowRange): Bounds[] =>

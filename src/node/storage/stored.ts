@@ -33,7 +33,7 @@ import { ACTOR_BYTES, decodeRecord, encodeForm, headerOf } from '../../core/reco
 import type { RecordForm } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
-import type { Storage, StorageEntry, StorageTable } from '../../ports/storage.ts';
+import type { Storage, StorageEntry, StorageRange, StorageTable } from '../../ports/storage.ts';
 import { POSITION_BYTES, isRowPosition } from '../../core/ring/position.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 
@@ -90,7 +90,7 @@ export type Slot = {
 };
 
 /** Storage bounds: from inclusive, to exclusive. */
-export type Bounds = { readonly from?: Uint8Array; readonly to?: Uint8Array };
+export type Bounds = Omit<StorageRange, 'limit'>;
 
 export const recordKey = (partition: PartitionId, position: Uint8Array, key: Key): Uint8Array => {
   const packed = packedKey(key);
@@ -186,16 +186,15 @@ export function* eachEntry(
   table: StorageTable,
   bounds: Bounds,
   pageMax = PAGE,
+  first = ROWS_AT_FIRST,
 ): Generator<StorageEntry> {
-  const { to } = bounds;
-  let next = bounds.from;
-  for (let limit = Math.min(ROWS_AT_FIRST, pageMax); ;) {
-    const from = next === undefined ? {} : { from: next };
-    const page = storage.range(table, { limit, ...from, ...(to ? { to } : {}) });
+  let rest = bounds;
+  for (let limit = Math.min(first, pageMax); ;) {
+    const page = storage.range(table, { ...rest, limit });
     yield* page;
     const last = page.at(-1);
     if (last === undefined || page.length < limit) return;
-    next = new Uint8Array([...last.key, 0]);
+    rest = rest.reverse ? { ...rest, to: last.key } : { ...rest, from: successorOf(last.key) };
     const bytes = page.reduce((sum, { value }) => sum + value.length, 0);
     limit = bytes < PAGE_BYTES ? Math.min(2 * limit, pageMax) : Math.max(limit >> 1, 1);
   }
@@ -313,7 +312,7 @@ export const hintKey = (target: NodeId, key: Key): Uint8Array => {
 };
 
 /** Storage bounds of the hints for one target. */
-export const hintRange = (target: NodeId): Required<Bounds> => {
+export const hintRange = (target: NodeId): Required<Omit<Bounds, 'reverse'>> => {
   const name = utf8.encode(target);
   return { from: new Uint8Array([...name, 0]), to: new Uint8Array([...name, HINT_OF_ROW + 1]) };
 };
