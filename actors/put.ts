@@ -8,7 +8,7 @@
  *      └─refused─▶ done  └──┘ patience: fallbacks for silent replicas, syncs for buffered writes;
  *                             at once if the link to a replica is lost
  *
- * One coordinator may replicate a whole batch of puts (`batched.ts`).
+ * A write that is minted already, such as a batch of puts (`batched.ts`), leaves `minting` at once.
  *
  * A delete is a put of a tombstone. Nothing is sent before the dot is minted, so a put that fails
  * in `minting` is *refused*. One that fails later is *unknown*, and so is one whose time runs out in
@@ -44,6 +44,12 @@ export type Minted = {
   readonly context: Uint8Array;
 };
 
+/** What replicas are told of a write, besides its record. */
+export type WriteId = Pick<PutCommand, 'key' | 'putId' | 'strict' | 'scope'>;
+
+/** A write that this node's replica holds already: a batch, a typed state, or one of another site. */
+export type MintedWrite = WriteId & { readonly minted: Minted };
+
 export type PutEvent =
   | ({ readonly type: 'replica.minted' } & Minted)
   | { readonly type: 'mint.refused'; readonly failure: FailedReply }
@@ -64,28 +70,32 @@ export type PutPorts = {
    * Answers with `replica.minted`, and `replica.acked` once that is durable; or `mint.refused`.
    * `in-time`: the next regular flush is soon enough; `unawaited`: nobody needs to hear of it.
    */
-  mint(request: RequestId, put: PutCommand, durable: 'hurried' | 'in-time' | 'unawaited'): void;
+  mint(
+    request: RequestId,
+    put: PutInput['put'],
+    durable: 'hurried' | 'in-time' | 'unawaited',
+  ): void;
   /** Answers with `replica.acked` or `replica.refused`, or not at all. */
   write(
     request: RequestId,
-    put: PutCommand,
+    put: WriteId,
     minted: Minted,
     to: Recipient,
     durable: boolean,
     /** Strict puts only: a replica that sees other owners, present or next, does not count. */
     under: StrictView | undefined,
   ): void;
-  sync(request: RequestId, put: PutCommand, to: NodeId): void;
+  sync(request: RequestId, put: WriteId, to: NodeId): void;
   /** Keeps a hint for `owner` here, which counts as no ack. */
-  keepHint(put: PutCommand, owner: NodeId): void;
+  keepHint(put: WriteId, owner: NodeId): void;
   reply(request: RequestId, reply: PutReply): void;
 };
 
 export type PutInput = {
   readonly request: RequestId;
   readonly self: NodeId;
-  /** Of a batch, its last put. */
-  readonly put: PutCommand;
+  /** A batch has the id of its last put. */
+  readonly put: PutCommand | MintedWrite;
   /** How many puts the record carries, if it is that of a batch (A16). */
   readonly batchOf?: number | undefined;
   /** Made by `startWrite` from the preference list. */

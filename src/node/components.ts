@@ -165,6 +165,7 @@ export const composeComponents = (
   const clocks = new PeerClocks(clock, () => ring.nodes().length < 2);
   const deadlines = new Deadlines(clock);
   const nursery = new Nursery({
+    self,
     clock,
     trace,
     aliveMax: config.coordinatorsMax,

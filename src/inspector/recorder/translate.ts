@@ -198,8 +198,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     readonly partition?: number;
     readonly put?: {
       readonly key: Key;
-      readonly value: Uint8Array | string;
-      readonly mode: string;
+      readonly value?: Uint8Array | string;
     };
     readonly operation?: { readonly commands: readonly { readonly name: string }[] };
     /** Of an operation: those that may apply it. */
@@ -217,7 +216,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     key: shown,
     facts: {
       key: shown,
-      ...(put === undefined ? {} : { value: valueText(put.value) }),
+      ...(put?.value === undefined ? {} : { value: valueText(put.value) }),
       ...(operation === undefined ? {} : { commands: namesOf(operation.commands), nodes: nodes! }),
       ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),

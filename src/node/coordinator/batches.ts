@@ -10,7 +10,7 @@
 import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
 import type { BatchedInput, BatchedPorts } from '../../../actors/batched.ts';
 import type { GetReply } from '../../../actors/get.ts';
-import type { Minted } from '../../../actors/put.ts';
+import type { MintedWrite } from '../../../actors/put.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -29,6 +29,9 @@ export type GetCommand = Omit<GetRequest, 'type'>;
 /** The requests that a shared coordinator works for. */
 export type Members = readonly RequestId[];
 
+/** A write that this node's replica holds, with the quorums and the time for the others. */
+export type Replication = MintedWrite & Pick<ResolvedPut, 'w' | 'dw' | 'timeoutMs'>;
+
 /** Starts the shared coordinators; the nursery must have room for one. */
 export type SharedCoordinators = {
   readonly read: (get: GetCommand, members: Members, reply: (reply: GetReply) => void) => void;
@@ -38,10 +41,8 @@ export type SharedCoordinators = {
     members: Members,
     then: (known: RecordOfKey) => void,
   ) => void;
-  /** Replicates a record that is already written here, with the quorums and the time of `put`. */
   readonly replicate: (
-    put: ResolvedPut,
-    minted: Minted,
+    write: Replication,
     members: Members,
     reply: (reply: PutReply) => void,
   ) => void;
@@ -101,24 +102,31 @@ export class Batches {
     return this.#counts;
   }
 
-  /** Queues a put that `mayShare`; the nursery must have room for it. */
-  put(put: ResolvedPut, reply: (reply: PutReply) => void): void {
-    const { clock, nursery, ports } = this.#dependencies;
-    const request = ports.putReplies.expect(reply);
-    const input: BatchedInput = { request, key: put.key, put, ports: this.#putPorts };
-    const onCrash = (): void => ports.putReplies.answer(request, crashed('unknown'));
-    nursery.bear(request, { logic: batchedPutMachine, input, onCrash });
-    this.#puts.add(put.key, { request, command: put, dueMs: clock.monotonicMs() + put.timeoutMs });
+  /** Queues a put that `mayShare`. */
+  put(put: ResolvedPut, hear: (reply: PutReply) => void): void {
+    const { clock, ports } = this.#dependencies;
+    const inputOf = (request: RequestId): BatchedInput => {
+      this.#puts.add(put.key, {
+        request,
+        command: put,
+        dueMs: clock.monotonicMs() + put.timeoutMs,
+      });
+      return { request, key: put.key, put, ports: this.#putPorts };
+    };
+    ports.putReplies.start({ logic: batchedPutMachine, inputOf, hear, outcome: 'unknown' });
   }
 
-  /** Queues a get; the nursery must have room for it. */
-  get(get: GetCommand, reply: (reply: GetReply) => void): void {
-    const { clock, nursery, ports } = this.#dependencies;
-    const request = ports.getReplies.expect(reply);
-    const input: BatchedInput = { request, key: get.key, put: undefined, ports: this.#getPorts };
-    const onCrash = (): void => ports.getReplies.answer(request, crashed('refused'));
-    nursery.bear(request, { logic: batchedGetMachine, input, onCrash });
-    this.#gets.add(get.key, { request, command: get, dueMs: clock.monotonicMs() + get.timeoutMs });
+  get(get: GetCommand, hear: (reply: GetReply) => void): void {
+    const { clock, ports } = this.#dependencies;
+    const inputOf = (request: RequestId): BatchedInput => {
+      this.#gets.add(get.key, {
+        request,
+        command: get,
+        dueMs: clock.monotonicMs() + get.timeoutMs,
+      });
+      return { request, key: get.key, put: undefined, ports: this.#getPorts };
+    };
+    ports.getReplies.start({ logic: batchedGetMachine, inputOf, hear, outcome: 'refused' });
   }
 
   /** The group is closed before the read is sent, so no get is answered from an earlier read. */
@@ -159,9 +167,9 @@ export class Batches {
       }
     });
     if (minted !== undefined) {
-      const put = { ...written.at(-1)!.command, timeoutMs: this.#leftMs(written) };
+      const put = { ...written.at(-1)!.command, minted, timeoutMs: this.#leftMs(written) };
       this.#count(written);
-      this.#shared.replicate(put, minted, membersOf(written), (reply) => {
+      this.#shared.replicate(put, membersOf(written), (reply) => {
         if (reply.type === 'failed') return this.#answerAll(written, reply);
         const { type, acks, durable } = reply;
         for (const { request, context } of written) {

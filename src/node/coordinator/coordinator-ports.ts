@@ -6,14 +6,13 @@
  */
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import type { GetPorts, GetReply } from '../../../actors/get.ts';
-import type { Minted, PutPorts } from '../../../actors/put.ts';
+import type { Minted, PutPorts, WriteId } from '../../../actors/put.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { decodeForm, encodeRecord, isHeaderOf } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type {
   Forwarding,
-  PutCommand,
   PutReply,
   ReplicaReply,
   ReplicaRequest,
@@ -38,7 +37,7 @@ export type CoordinatorPortsParts = {
   /** A strict write of `key` is on this node's disk: the other owners must hear how far that disk is. */
   readonly madeDurable: (key: Key) => void;
   /** A put has its dot, and its record is on its way to the owners in this site. */
-  readonly minted: (request: RequestId, put: PutCommand, minted: Minted) => void;
+  readonly minted: (request: RequestId, put: WriteId, minted: Minted) => void;
 };
 
 type Decoded = ReturnType<typeof decodeForm>;
@@ -58,7 +57,7 @@ export class CoordinatorPorts {
   constructor(parts: CoordinatorPortsParts) {
     this.#parts = parts;
     this.putReplies = new Replies(parts.nursery);
-    this.getReplies = new Replies(parts.nursery);
+    this.getReplies = new Replies(parts.nursery, (request) => this.#first.delete(request));
   }
 
   /** The put `request` is to build on this record, which was read ahead of it. */
@@ -68,6 +67,7 @@ export class CoordinatorPorts {
 
   readonly put: PutPorts = {
     mint: (request, put, durable) => {
+      if ('minted' in put) return this.#minted(request, put, put.minted, durable);
       const { replica, nursery } = this.#parts;
       const known = this.#known.get(request);
       this.#known.delete(request);
@@ -105,15 +105,7 @@ export class CoordinatorPorts {
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 
-  /** The ports of a batch's coordinator, whose dots are minted already. */
-  putOfBatch(minted: Minted): PutPorts {
-    const { write, sync, keepHint, reply } = this.put;
-    const mint: PutPorts['mint'] = (request, put, durable) =>
-      this.#minted(request, put, minted, durable);
-    return { mint, write, sync, keepHint, reply };
-  }
-
-  #minted(request: RequestId, put: PutCommand, minted: Minted, durable: Urgency): void {
+  #minted(request: RequestId, put: WriteId, minted: Minted, durable: Urgency): void {
     const { store, nursery } = this.#parts;
     const { record, over, hash, context } = minted;
     nursery.deliver(request, { type: 'replica.minted', record, over, hash, context });
@@ -155,10 +147,7 @@ export class CoordinatorPorts {
         round: this.#parts.rounds.ofRequest(request),
       });
     },
-    reply: (request, reply) => {
-      this.#first.delete(request);
-      this.getReplies.answer(request, reply);
-    },
+    reply: (request, reply) => this.getReplies.answer(request, reply),
   };
 
   /** Of its own, so that a closure that waits for the disk keeps nothing else of the put alive. */

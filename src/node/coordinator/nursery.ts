@@ -16,8 +16,9 @@ import type { OperationEvent } from '../../../actors/operation.ts';
 import type { ConsensusEvent } from '../../../actors/consensus.ts';
 import type { StrongRequestEvent } from '../../../actors/strong-request.ts';
 import type { PutEvent } from '../../../actors/put.ts';
-import type { Key } from '../../core/base/ids.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
+import { causeOf } from '../../ports/watch.ts';
 import type { CoordinatorWatch, Watch, WatchedBatch } from '../../ports/watch.ts';
 import type { ScanEvent } from '../../../actors/scan.ts';
 import type { RangeEvent } from '../../../actors/range.ts';
@@ -52,6 +53,7 @@ export type Birth = {
 export type ActorHost = 'light' | 'stock';
 
 export type NurseryParts = {
+  readonly self: NodeId;
   readonly clock: Clock;
   readonly trace: Trace;
   readonly aliveMax: number;
@@ -71,6 +73,7 @@ type Living = {
 
 export class Nursery {
   readonly #alive = new NumberMap<Living>();
+  readonly #self: NodeId;
   readonly #watch: Watch | undefined;
   readonly #host: ActorHost;
   readonly #timers: Timers;
@@ -81,7 +84,8 @@ export class Nursery {
   #onEmpty: (() => void)[] = [];
   #isStopped = false;
 
-  constructor({ clock, trace, aliveMax, firstRequest, watch, host = 'light' }: NurseryParts) {
+  constructor({ self, clock, trace, aliveMax, firstRequest, watch, host = 'light' }: NurseryParts) {
+    this.#self = self;
     this.#watch = watch;
     this.#host = host;
     this.#timers = new Timers(clock);
@@ -108,8 +112,9 @@ export class Nursery {
     return ++this.#lastRequest;
   }
 
-  /** Starts the coordinator of `request`; ask `isFull` first. */
+  /** Starts the coordinator of `request`, for `Replies.start`. */
   bear(request: RequestId, birth: Birth): void {
+    if (birth.members !== undefined) this.#announce(request, birth.members);
     const batch = this.#watch && birth.members && this.#batchOf(birth.members);
     const watch = this.#watch?.born(request, machineOf(birth.logic), birth.input, batch);
     const input = watch === undefined ? birth.input : watch.input;
@@ -138,6 +143,13 @@ export class Nursery {
     this.#alive.set(request, { request, life: actor as AnyActorRef, watch });
     actor.subscribe({ complete: ends.done, error: ends.crashed });
     actor.start();
+  }
+
+  /** Tells the requests of a batch which coordinator works for them. */
+  #announce(request: RequestId, members: readonly RequestId[]): void {
+    const story = causeOf(this.#self, request);
+    const event = { type: 'batch.started', story, requests: members.length } as const;
+    for (const member of members) this.deliver(member, event);
   }
 
   #batchOf(members: readonly RequestId[]): WatchedBatch {

@@ -27,6 +27,12 @@ export type ClientPut = Omit<PutRequest, 'type'>;
 /** A put with all that it left out. */
 export type ResolvedPut = PutCommand & { readonly w: number; readonly dw: number };
 
+/** What the replication of any write depends on. Absent quorums take the defaults. */
+export type WriteTerms = Pick<
+  PutCommand,
+  'key' | 'putId' | 'w' | 'dw' | 'strict' | 'scope' | 'timeoutMs'
+>;
+
 export type PrefixDefaults = readonly (KeyDefaults & { readonly prefix: Key })[];
 
 const NONE: KeyDefaults = {};
@@ -38,18 +44,26 @@ const MOST = { r: 16, w: 16, dw: 16, ttl: TTL_MS_MAX } as const;
 export const defaultsOf = (defaults: PrefixDefaults, key: Key): KeyDefaults =>
   defaults.find(({ prefix }) => key.startsWith(prefix)) ?? NONE;
 
+type Quorums = Pick<ResolvedPut, 'w' | 'dw'>;
+
 /**
- * `put` with `defaults` filled in. Default quorums are at most `n`, the number of owners; a strict
- * put needs as many disks as acks, so its default `dw` is at least `w`.
+ * Default quorums are at most `n`, the number of owners; a strict put needs as many disks as acks,
+ * so its default `dw` is at least `w`.
  */
+export const writeQuorums = (put: WriteTerms, { w: usualW, dw }: Quorums, n: number): Quorums => {
+  const w = put.w ?? Math.min(usualW, n);
+  return { w, dw: put.dw ?? Math.min(put.strict ? Math.max(dw, w) : dw, n) };
+};
+
+/** `put` with `defaults` filled in. */
 export const resolved = (
   put: ClientPut,
-  defaults: KeyDefaults & Pick<ResolvedPut, 'w' | 'dw'>,
+  defaults: KeyDefaults & Quorums,
   n: number,
   beginByMs?: number,
 ): ResolvedPut => {
-  const { dw, ttlMs } = defaults;
-  const w = put.w ?? Math.min(defaults.w, n);
+  const { ttlMs } = defaults;
+  const { w, dw } = writeQuorums(put, defaults, n);
   // Counted from the first try, so that a retry is the same put.
   const dueMs = ttlMs === undefined ? undefined : put.writtenAt + ttlMs;
   // Field by field: an object made by a spread has its own hidden class, and is slow to read.
@@ -65,7 +79,7 @@ export const resolved = (
     onlyIf: put.onlyIf,
     expiresAt: put.expiresAt === 'never' ? undefined : (put.expiresAt ?? dueMs),
     w,
-    dw: put.dw ?? Math.min(put.strict ? Math.max(dw, w) : dw, n),
+    dw,
     strict: put.strict,
     scope: put.scope,
     timeoutMs: put.timeoutMs,

@@ -12,7 +12,7 @@ import { startRead } from '../../core/quorum/read-tally.ts';
 import type { SortedRecord } from '../../core/quorum/row-page.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
 import type { RangeRequest } from '../../wire/client-messages.ts';
-import type { RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
+import type { RequestId, RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -22,7 +22,7 @@ import { defaultsOf } from './prefix-defaults.ts';
 import type { PrefixDefaults } from './prefix-defaults.ts';
 import { RangeAnswers } from './range-answers.ts';
 import type { RangeAnswersDependencies, RowsOrRefusal } from './range-answers.ts';
-import { crashed, overloaded, quorumRefusal, reachRefusal } from './refusals.ts';
+import { overloaded, quorumRefusal, reachRefusal } from './refusals.ts';
 import { Replies } from './replies.ts';
 
 export type RangesDependencies = RangeAnswersDependencies & {
@@ -53,7 +53,7 @@ export class Ranges {
 
   constructor(dependencies: RangesDependencies) {
     this.#dependencies = dependencies;
-    this.#replies = new Replies(dependencies.nursery);
+    this.#replies = new Replies(dependencies.nursery, (request) => this.#latest.delete(request));
     this.#answers = new RangeAnswers(dependencies);
   }
 
@@ -82,8 +82,7 @@ export class Ranges {
           { downTo: 'one-owner', owners: inReach },
         )
       : startRead(inReach, { r, strict });
-    const request = this.#replies.expect(reply);
-    const input: RangeInput = {
+    const inputOf = (request: RequestId): RangeInput => ({
       request,
       key: group,
       range,
@@ -95,9 +94,8 @@ export class Ranges {
       limits: config.replica.record,
       timeoutMs,
       patienceMs: config.patienceMs,
-    };
-    const onCrash = (): void => this.#ports.reply(request, crashed('refused'));
-    nursery.bear(request, { logic: rangeMachine, input, onCrash });
+    });
+    this.#replies.start({ logic: rangeMachine, inputOf, hear: reply, outcome: 'refused' });
   }
 
   /** A coordinator, here or on another node, asks this replica. */
@@ -150,9 +148,6 @@ export class Ranges {
     },
     repair: (key, record, to, request) =>
       this.#dependencies.coordinators.get.repair(key, record, to, request),
-    reply: (request, reply) => {
-      this.#latest.delete(request);
-      this.#replies.answer(request, reply);
-    },
+    reply: (request, reply) => this.#replies.answer(request, reply),
   };
 }

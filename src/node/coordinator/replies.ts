@@ -1,17 +1,30 @@
 /**
- * Remembers who waits for the reply of each coordinator, and passes on the first one. Replies go by
- * way of the nursery, so that the inspector and the log see them.
+ * Starts the coordinators of one kind of request, remembers who waits for each, and passes on its
+ * first reply. Replies go by way of the nursery, so that the inspector and the log see them.
  */
 import { NumberMap } from '../../core/collections/number-map.ts';
-import type { RequestId } from '../../wire/peer-messages.ts';
-import type { Nursery } from './nursery.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import type { Birth, Nursery } from './nursery.ts';
+import { crashed, overloaded } from './refusals.ts';
+
+export type Start<Reply> = Pick<Birth, 'logic' | 'members'> & {
+  readonly inputOf: (request: RequestId) => object;
+  readonly hear: (reply: Reply | FailedReply) => void;
+  /** What is known of the write if the coordinator crashes. */
+  readonly outcome: 'refused' | 'unknown';
+  /** The reply if the node has no room for a coordinator; by default OVERLOADED, and refused. */
+  readonly whenFull?: (() => FailedReply) | undefined;
+};
 
 export class Replies<Reply extends object> {
   readonly #nursery: Nursery;
-  readonly #waiting = new NumberMap<(reply: Reply) => void>();
+  readonly #release: ((request: RequestId) => void) | undefined;
+  readonly #waiting = new NumberMap<Start<Reply>['hear']>();
 
-  constructor(nursery: Nursery) {
+  /** `release` drops what is kept for a request until its reply, however that comes about. */
+  constructor(nursery: Nursery, release?: (request: RequestId) => void) {
     this.#nursery = nursery;
+    this.#release = release;
   }
 
   /** Requests that are not answered yet. */
@@ -19,11 +32,14 @@ export class Replies<Reply extends object> {
     return this.#waiting.size;
   }
 
-  /** Numbers one more request, whose reply goes to `hear`. */
-  expect(hear: (reply: Reply) => void): RequestId {
-    const request = this.#nursery.nextRequest();
+  /** Admits one more request, numbers it and starts its coordinator. `hear` is called once. */
+  start({ logic, members, inputOf, hear, outcome, whenFull }: Start<Reply>): void {
+    const nursery = this.#nursery;
+    if (nursery.isFull) return hear(whenFull?.() ?? overloaded(nursery.alive));
+    const request = nursery.nextRequest();
     this.#waiting.set(request, hear);
-    return request;
+    const onCrash = (): void => this.answer(request, crashed(outcome));
+    nursery.bear(request, { logic, input: inputOf(request), members, onCrash });
   }
 
   isExpected(request: RequestId): boolean {
@@ -31,7 +47,8 @@ export class Replies<Reply extends object> {
   }
 
   /** Passes on the reply to `request`; a second one is dropped. */
-  answer(request: RequestId, reply: Reply): void {
+  answer(request: RequestId, reply: Reply | FailedReply): void {
+    this.#release?.(request);
     this.#nursery.answer(request, reply, this.#waiting.get(request));
     this.#waiting.delete(request);
   }

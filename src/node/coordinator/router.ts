@@ -10,12 +10,12 @@
  * Requests for a hot key share their coordinators (`batches.ts`). Those for all sites go on to the
  * other sites once this one has answered (`site-requests.ts`).
  */
-import type { GetPorts, GetReply } from '../../../actors/get.ts';
+import type { GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
-import type { ForwardPorts } from '../../../actors/forward.ts';
+import type { ForwardInput, ForwardPorts } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
-import type { Minted, PutPorts } from '../../../actors/put.ts';
+import type { MintedWrite, PutInput } from '../../../actors/put.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
 import { startWrite } from '../../core/quorum/quorum.ts';
@@ -25,7 +25,6 @@ import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
-import { causeOf } from '../../ports/watch.ts';
 import type {
   FailedReply,
   PutCommand,
@@ -41,14 +40,25 @@ import type { RecordStore } from '../storage/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Batches, mayShare } from './batches.ts';
-import type { BatchCounts, GetCommand, Members, SharedCoordinators } from './batches.ts';
+import type {
+  BatchCounts,
+  GetCommand,
+  Members,
+  Replication,
+  SharedCoordinators,
+} from './batches.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { Crowds } from './crowds.ts';
 import type { Nursery } from './nursery.ts';
-import { defaultsOf, resolved } from './prefix-defaults.ts';
-import type { ClientPut, KeyDefaults, PrefixDefaults, ResolvedPut } from './prefix-defaults.ts';
+import { defaultsOf, resolved, writeQuorums } from './prefix-defaults.ts';
+import type {
+  ClientPut,
+  KeyDefaults,
+  PrefixDefaults,
+  ResolvedPut,
+  WriteTerms,
+} from './prefix-defaults.ts';
 import {
-  crashed,
   expiryRefusal,
   failed,
   overloaded,
@@ -75,6 +85,12 @@ export type RouterParts = {
   readonly admission: AdmissionDesk;
   readonly prefixDefaults: PrefixDefaults;
   readonly busyMs: (() => number) | undefined;
+};
+
+/** `numbered` is called once the request has its number, before its coordinator starts. */
+type ReplicateOptions = {
+  readonly members?: Members;
+  readonly numbered?: (request: RequestId) => void;
 };
 
 export class Router {
@@ -108,10 +124,8 @@ export class Router {
         if (!this.#looksFirst(put)) return then(EMPTY_RECORD);
         this.#read(this.#lookOf(put), (answer) => then(knownFrom(answer)), members);
       },
-      replicate: (put, minted, members, reply) => {
-        const request = parts.ports.putReplies.expect(reply);
-        this.#replicate(request, put, put.timeoutMs, parts.ports.putOfBatch(minted), members);
-      },
+      replicate: (write, members, reply) =>
+        this.#replicate(write, write.timeoutMs, reply, { members }),
     };
     this.#batches = new Batches(parts, this.shared);
   }
@@ -135,21 +149,21 @@ export class Router {
   }
 
   /** Replicates in this site a put that another site has minted in `round`, and that is buffered here. */
-  replicate(
-    asked: ClientPut,
-    minted: Minted,
-    round: Round,
-    reply: (reply: PutReply) => void,
-  ): void {
-    const { ring, ports, prefixDefaults, rounds } = this.#parts;
+  replicate(asked: MintedWrite & WriteTerms, round: Round, reply: (reply: PutReply) => void): void {
+    const { config, ring, prefixDefaults, rounds } = this.#parts;
     const overload = this.overload(asked.key);
     if (overload !== undefined) return reply(overload);
-    const put = this.#resolved(asked, defaultsOf(prefixDefaults, asked.key));
-    const refusal = quorumRefusal(put, ring.ownersOf(put.key).length, false);
+    const n = ring.ownersOf(asked.key).length;
+    const usual = {
+      w: config.defaultW,
+      dw: config.defaultDw,
+      ...defaultsOf(prefixDefaults, asked.key),
+    };
+    const write = { ...asked, ...writeQuorums(asked, usual, n) };
+    const refusal = quorumRefusal(write, n, false);
     if (refusal !== undefined) return reply(refusal);
-    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
-    rounds.lower(round);
-    this.#replicate(request, put, put.timeoutMs, ports.putOfBatch(minted));
+    const numbered = (): void => rounds.lower(round);
+    this.#replicate(write, write.timeoutMs, this.#counted('write', write.key, reply), { numbered });
   }
 
   #resolved(asked: ClientPut, defaults: KeyDefaults): ResolvedPut {
@@ -185,14 +199,6 @@ export class Router {
 
   #isHot(key: Key): boolean {
     return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM;
-  }
-
-  /** Tells the requests of a batch which coordinator works for them. */
-  #announce(request: RequestId, members: Members): void {
-    const { self, nursery } = this.#parts;
-    const story = causeOf(self, request);
-    const event = { type: 'batch.started', story, requests: members.length } as const;
-    for (const member of members) nursery.deliver(member, event);
   }
 
   /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
@@ -293,9 +299,7 @@ export class Router {
     coordinators: readonly NodeId[],
     reply: (reply: PutReply) => void,
   ): void {
-    const { config, deadlines, nursery, ports } = this.#parts;
-    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
-    const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
+    const { config, deadlines, ports } = this.#parts;
     const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
     const inTime: ForwardPorts = {
       ...ports.forward,
@@ -306,8 +310,18 @@ export class Router {
         if (timeoutMs > 0) ports.forward.forward(of, { ...handed, timeoutMs, beginByMs }, to);
       },
     };
-    const input = { request, put, coordinators, ports: inTime, patienceMs };
-    nursery.bear(request, { logic: forwardMachine, input, onCrash });
+    ports.putReplies.start({
+      logic: forwardMachine,
+      inputOf: (request): ForwardInput => ({
+        request,
+        put,
+        coordinators,
+        ports: inTime,
+        patienceMs,
+      }),
+      hear: this.#counted('write', put.key, reply),
+      outcome: 'unknown',
+    });
   }
 
   #coordinate(
@@ -317,20 +331,21 @@ export class Router {
     reply: (reply: PutReply) => void,
   ): void {
     const { ports } = this.#parts;
-    const request = ports.putReplies.expect(this.#counted('write', put.key, reply));
-    if (known !== EMPTY_RECORD) ports.know(request, known);
-    this.#replicate(request, put, timeoutMs, ports.put);
+    const more =
+      known === EMPTY_RECORD
+        ? ALONE
+        : { numbered: (request: RequestId) => ports.know(request, known) };
+    this.#replicate(put, timeoutMs, this.#counted('write', put.key, reply), more);
   }
 
-  /** Starts the coordinator of one put, or of the batch of `members`. */
+  /** Starts the coordinator of one write, or of the batch of `members`. */
   #replicate(
-    request: RequestId,
-    put: ResolvedPut,
+    put: ResolvedPut | Replication,
     timeoutMs: number,
-    putPorts: PutPorts,
-    members?: Members,
+    hear: (reply: PutReply) => void,
+    { members, numbered }: ReplicateOptions,
   ): void {
-    const { self, config, ring, nursery, ports } = this.#parts;
+    const { self, config, ring, ports } = this.#parts;
     const { partition } = ring.placeOf(put.key);
     // C2: acks count under this register only, and must include W of the owners after its next step.
     const strictly = put.strict
@@ -340,25 +355,33 @@ export class Router {
           register: ring.versionOf(partition),
         }
       : undefined;
-    const plan = ring.writePlanIn(partition, this.#turnOfPut());
-    const input = {
-      request,
-      self,
-      put,
-      batchOf: members?.length,
-      tally: startWrite(plan, put, strictly),
-      ports: putPorts,
-      timeoutMs,
-      patienceMs: config.patienceMs,
-      lingerMs: config.lingerMs,
+    const inputOf = (request: RequestId): PutInput => {
+      numbered?.(request);
+      return {
+        request,
+        self,
+        put,
+        batchOf: members?.length,
+        tally: startWrite(ring.writePlanIn(partition, this.#turnOfPut()), put, strictly),
+        ports: ports.put,
+        timeoutMs,
+        patienceMs: config.patienceMs,
+        lingerMs: config.lingerMs,
+      };
     };
-    const onCrash = () => ports.putReplies.answer(request, crashed('unknown'));
-    if (members !== undefined) this.#announce(request, members);
-    nursery.bear(request, { logic: putMachine, input, members, onCrash });
+    const whenFull = 'minted' in put ? unreplicated : undefined;
+    ports.putReplies.start({
+      logic: putMachine,
+      members,
+      inputOf,
+      hear,
+      outcome: 'unknown',
+      whenFull,
+    });
   }
 
   /** C2: whether R is 1 because W is N, and W is less here only because owners are still too few. */
-  #isToAll({ key, w }: ResolvedPut): boolean {
+  #isToAll({ key, w }: ResolvedPut | Replication): boolean {
     const { config, prefixDefaults, ring } = this.#parts;
     const usualW = defaultsOf(prefixDefaults, key).w ?? config.defaultW;
     return usualW >= ring.inForce.n && w >= ring.ownersOf(key).length;
@@ -408,7 +431,7 @@ export class Router {
 
   /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
   #read(get: GetCommand, reply: (reply: GetReply) => void, members?: Members): void {
-    const { clock, config, ring, nursery, ports, sites } = this.#parts;
+    const { clock, config, ring, ports, sites } = this.#parts;
     const { partition } = ring.placeOf(get.key);
     const owners = ring.ownersIn(partition);
     const n = owners.length;
@@ -429,11 +452,7 @@ export class Router {
       tooFew === undefined
         ? sites.afterGet(get, reply)
         : (result: GetReply) => reply(explained(result, tooFew));
-    const request = ports.getReplies.expect(
-      members === undefined ? this.#counted('read', get.key, hear) : hear,
-    );
-    if (members !== undefined) this.#announce(request, members);
-    const input = {
+    const inputOf = (request: RequestId): GetInput => ({
       request,
       key: get.key,
       tally: startRead(candidates, { r, strict: get.strict }, degradable),
@@ -442,12 +461,13 @@ export class Router {
       timeoutMs: get.timeoutMs,
       patienceMs: config.patienceMs,
       lingerMs: config.lingerMs,
-    };
-    nursery.bear(request, {
+    });
+    ports.getReplies.start({
       logic: getMachine,
-      input,
       members,
-      onCrash: () => ports.get.reply(request, crashed('refused')),
+      inputOf,
+      hear: members === undefined ? this.#counted('read', get.key, hear) : hear,
+      outcome: 'refused',
     });
   }
 
@@ -490,6 +510,11 @@ export class Router {
 const HOT_FROM = 4;
 /** The longest read ahead of a put, ms. */
 const LOOK_MS = 1000;
+
+const ALONE: ReplicateOptions = {};
+
+const unreplicated = (): FailedReply =>
+  failed('OVERLOADED', 'this node had no room to replicate the write', { outcome: 'unknown' });
 
 const knownFrom = (answer: GetReply): RecordOfKey =>
   answer.type === 'failed' ? EMPTY_RECORD : answer.record;

@@ -10,7 +10,7 @@ import { showsValue } from '../../core/datatypes/record-state.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
-import type { FailedReply, ReplicaReply, Scanning } from '../../wire/peer-messages.ts';
+import type { FailedReply, ReplicaReply, RequestId, Scanning } from '../../wire/peer-messages.ts';
 import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
 import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
 import type { Completeness } from '../replica/completeness.ts';
@@ -20,7 +20,7 @@ import type { Nursery } from './nursery.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { OneATurn } from './one-a-turn.ts';
 import { Replies } from './replies.ts';
-import { crashed, failed, overloaded, reachRefusal } from './refusals.ts';
+import { failed, overloaded, reachRefusal } from './refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { Router } from './router.ts';
 import { groupsIn, plainKeysIn } from './group-listing.ts';
@@ -54,7 +54,7 @@ export class Scans {
   }
 
   scan(scan: ScanRequest, reply: (reply: KeysReply | FailedReply) => void): void {
-    const { self, config, ring, nursery } = this.#parts;
+    const { self, config, ring } = this.#parts;
     const { partitions } = ring.inForce;
     if (scan.partition >= partitions) {
       const message = `a partition is 0-${partitions - 1}, found ${scan.partition}`;
@@ -77,10 +77,8 @@ export class Scans {
       .sort((a, b) => rank(a) - rank(b));
     const refusal = reachRefusal(owners, candidates, r);
     if (refusal !== undefined) return reply(refusal);
-    if (nursery.isFull) return reply(overloaded(nursery.alive));
     if (this.#pages.size >= PAGES_MAX) return reply(overloaded(this.#pages.size));
-    const request = this.#replies.expect((answer) => reply(keysOf(answer, groups)));
-    const input: ScanInput = {
+    const inputOf = (request: RequestId): ScanInput => ({
       request,
       partition,
       after,
@@ -92,9 +90,9 @@ export class Scans {
       timeoutMs,
       ports: this.#ports,
       patienceMs: config.patienceMs,
-    };
-    const onCrash = (): void => this.#replies.answer(request, crashed('refused'));
-    nursery.bear(request, { logic: scanMachine, input, onCrash });
+    });
+    const hear = (answer: ScanReply): void => reply(keysOf(answer, groups));
+    this.#replies.start({ logic: scanMachine, inputOf, hear, outcome: 'refused' });
   }
 
   /** A message of a scan from another node, or from a coordinator here. */

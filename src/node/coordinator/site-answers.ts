@@ -4,7 +4,6 @@ import type { SiteAnswer, SiteQuestion, SiteQuorum } from '../../wire/site-messa
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { ClientPut } from './prefix-defaults.ts';
 import type { Router } from './router.ts';
 
 export type SiteAnswersDependencies = {
@@ -37,13 +36,12 @@ export const answerSiteQuestion = (
   }
   const { putId, record } = question;
   const [w, dw] = [atMostN(question.w), atMostN(question.dw)];
-  // Its dot is assigned, so only its id and its quorums matter here.
-  const written = { value: NO_BYTES, contexts: [], writtenAt: 0, attempt: 1 };
-  const put: ClientPut = { key, putId, w, dw, strict, timeoutMs, scope: 'all', ...written };
+  const minted = { record, context: NO_BYTES };
+  const put = { key, putId, w, dw, strict, timeoutMs, scope: 'all', minted } as const;
   const write = { type: 'write', request: 0, key, record, durable: false } as const;
   replica.receive({ ...write, round: question.round }, ({ type }) => {
     if (type !== 'written') return answer();
-    router.replicate(put, { record, context: NO_BYTES }, question.round, (result) =>
+    router.replicate(put, question.round, (result) =>
       result.type === 'failed' ? answer() : answer({ acks: result.acks, durable: result.durable }),
     );
   });

@@ -3,9 +3,9 @@
  * to one holder, which passes it on. Nothing is acknowledged, repeated or kept for a site that cannot
  * be reached: anti-entropy between sites finds what was lost.
  */
-import type { Minted } from '../../../actors/put.ts';
+import type { Minted, WriteId } from '../../../actors/put.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import type { PutCommand, ReplicaRequest, Round } from '../../wire/peer-messages.ts';
+import type { ReplicaRequest, Round } from '../../wire/peer-messages.ts';
 import type { Relay } from '../../wire/site-messages.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -22,7 +22,7 @@ export type SiteRelaysDependencies = {
 /** `round`: the reap round in which the record was read (A9). */
 export const relayWrite = (
   { ring, send }: SiteRelaysDependencies,
-  { key, scope }: PutCommand,
+  { key, scope }: WriteId,
   { record, over, hash }: Minted,
   round: Round,
 ): void => {

@@ -18,8 +18,7 @@ import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { GetCommand } from './batches.ts';
 import type { Nursery } from './nursery.ts';
-import type { ClientPut } from './prefix-defaults.ts';
-import { crashed } from './refusals.ts';
+import type { WriteTerms } from './prefix-defaults.ts';
 import { Replies } from './replies.ts';
 import { hasOwners, inReach } from './site-relays.ts';
 
@@ -59,7 +58,7 @@ export class SiteRequests {
   }
 
   /** What takes this site's reply to `put`, and gives `reply` that of all sites. */
-  afterPut(put: ClientPut, reply: Hear<PutReply>): Hear<PutReply> {
+  afterPut(put: WriteTerms, reply: Hear<PutReply>): Hear<PutReply> {
     if (put.scope !== 'all') return reply;
     const { clock, replica, rounds } = this.#dependencies;
     const { key, putId, w, dw, strict } = put;
@@ -126,13 +125,13 @@ export class SiteRequests {
   }
 
   #askAll({ key, outcome, dueMs, question }: Remainder, hear: Hear<AllSitesReply>): void {
-    const { clock, config, nursery, send } = this.#dependencies;
+    const { clock, config, send } = this.#dependencies;
     const routes = this.#routesOf(key);
     if (routes.length === 0) return hear({ type: 'reached', quorums: [] });
     const leftMs = (): number => Math.floor(dueMs - clock.monotonicMs());
-    if (leftMs() <= 0 || nursery.isFull) return hear(this.#failureOf(key, outcome));
-    const request = this.#replies.expect(hear);
-    const input: AllSitesInput = {
+    const whenFull = (): FailedReply => this.#failureOf(key, outcome);
+    if (leftMs() <= 0) return hear(whenFull());
+    const inputOf = (request: RequestId): AllSitesInput => ({
       request,
       key,
       routes,
@@ -143,9 +142,8 @@ export class SiteRequests {
       },
       timeoutMs: leftMs(),
       patienceMs: Math.max(config.patienceMs, Math.ceil(leftMs() / 4)),
-    };
-    const onCrash = (): void => this.#replies.answer(request, crashed(outcome));
-    nursery.bear(request, { logic: allSitesMachine, input, onCrash });
+    });
+    this.#replies.start({ logic: allSitesMachine, inputOf, hear, outcome, whenFull });
   }
 
   /** A new site counts for a partition once it has an owner there. */

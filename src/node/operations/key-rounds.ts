@@ -10,9 +10,6 @@ import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
-import type { Outcome } from '../../core/datatypes/operation.ts';
-import type { State } from '../../core/datatypes/state.ts';
-import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -22,7 +19,6 @@ import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
-import type { ResolvedPut } from '../coordinator/prefix-defaults.ts';
 import { TOO_LATE, crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
@@ -41,7 +37,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
-  readonly replica: Pick<Replica, 'mintState'>;
+  readonly replica: Pick<Replica, 'openState'>;
   readonly completeness: Pick<Completeness, 'isComplete'>;
 };
 
@@ -118,35 +114,34 @@ export class KeyRounds {
   #apply(all: Round, read: GetReply | undefined): void {
     const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
-    let round = all.filter(({ request }) => this.#isAwaited(request));
-    if (round.length === 0) return;
-    const { key, r, scope } = round[0]!.operation;
+    const awaited = all.filter(({ request }) => this.#isAwaited(request));
+    if (awaited.length === 0) return;
+    const { key, r, scope } = awaited[0]!.operation;
     const defaults = defaultsOf(prefixDefaults, key);
     const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
-    if (read?.type === 'failed' && mustRead) return this.#failAll(round, refused(read));
-    if (nursery.isFull) return this.#failAll(round, overloaded(nursery.alive));
+    if (read?.type === 'failed' && mustRead) return this.#failAll(awaited, refused(read));
+    if (nursery.isFull) return this.#failAll(awaited, overloaded(nursery.alive));
 
     const putId = hexOf(random.bytes(8)) as PutId;
     const known = read === undefined || read.type === 'failed' ? EMPTY_RECORD : read.record;
-    let late: Round = [];
-    const change = (state: State, { nowMs, id, writer, mark }: StateWrite): Outcome => {
-      // Judged after the write has been dated, so that a freeze in between cannot date it later.
-      const beginMs = this.#dependencies.deadlines.nowMs();
-      late = round.filter(({ beginByMs }) => beginByMs <= beginMs);
-      if (late.length > 0) round = round.filter(({ beginByMs }) => beginByMs > beginMs);
-      const operations = round.map(({ operation }) => operation);
-      // Field by field: two spreads cost more than a SET itself.
-      const write = {
-        nowMs,
-        id,
-        writer,
-        mark,
-        limits: limitsOf(config),
-        defaultTtlMs: defaults.ttlMs,
-      };
-      return applyOperations(state, operations, write, { key, scripts });
+    const open = replica.openState(key, putId, known);
+    // Judged after the write has been dated, so that a freeze in between cannot date it later.
+    const beginMs = this.#dependencies.deadlines.nowMs();
+    const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
+    const round = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
+    const operations = round.map(({ operation }) => operation);
+    // Field by field: two spreads cost more than a SET itself.
+    const { nowMs, id, writer, mark } = open.write;
+    const write = {
+      nowMs,
+      id,
+      writer,
+      mark,
+      limits: limitsOf(config),
+      defaultTtlMs: defaults.ttlMs,
     };
-    const { outcome, minted } = replica.mintState({ key, putId }, known, change);
+    const outcome = applyOperations(open.state, operations, write, { key, scripts });
+    const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
     const degraded = read?.type === 'failed' || read?.degraded === true;
@@ -164,32 +159,19 @@ export class KeyRounds {
   }
 
   #replicate(round: Round, putId: PutId, minted: Minted, answer: () => void): void {
-    const { clock, router, sites } = this.#dependencies;
+    const { router, sites } = this.#dependencies;
     const { operation } = round[0]!;
     const { w, dw } = quorumsOf(operation, this.#dependencies);
-    const put: ResolvedPut = {
-      key: operation.key,
-      value: NO_VALUE,
-      contexts: [],
-      putId,
-      writtenAt: clock.wallMs(),
-      attempt: 1,
-      mode: 'causal',
-      onlyIf: undefined,
-      expiresAt: undefined,
-      w,
-      dw,
-      strict: false,
-      scope: operation.scope,
-      timeoutMs: this.#leftMs(round),
-    };
+    const { key, scope } = operation;
+    const timeoutMs = this.#leftMs(round);
+    const write = { key, putId, minted, w, dw, strict: false, scope, timeoutMs };
     // Other sites fill in quorums of their own.
-    const asked = put.scope === 'all' ? { ...put, w: operation.w, dw: operation.dw } : put;
+    const asked = scope === 'all' ? { ...write, w: operation.w, dw: operation.dw } : write;
     const hear = sites.afterPut(asked, (reply) => {
       if (reply.type === 'applied') answer();
       else this.#failAll(round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
     });
-    router.shared.replicate(put, minted, membersOf(round), hear);
+    router.shared.replicate(write, membersOf(round), hear);
   }
 
   #isCompleteOwner(key: Key): boolean {
@@ -227,9 +209,6 @@ export class KeyRounds {
     nursery.deliver(request, { type: 'operation.answered', node: self, reply });
   }
 }
-
-/** The coordinator replicates the record, and does not look at the put's value. */
-const NO_VALUE = new Uint8Array(0);
 
 const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
   outcome: 'refused',

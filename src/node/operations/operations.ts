@@ -20,13 +20,7 @@ import type { FailedReply, Late, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
-import {
-  TOO_LATE,
-  crashed,
-  siteRefusal,
-  sizeRefusal,
-  stateRefusal,
-} from '../coordinator/refusals.ts';
+import { TOO_LATE, siteRefusal, sizeRefusal, stateRefusal } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -51,7 +45,11 @@ export type OperationsDependencies = KeyRoundsDependencies &
 type Hear = (reply: OperationReply) => void;
 
 /** The last operation of a key that went to another node, which may begin it until `untilMs`. */
-type Sent = { readonly request: RequestId; readonly node: NodeId; readonly untilMs: number };
+type Sent = {
+  readonly operation: OperationCommand;
+  readonly node: NodeId;
+  readonly untilMs: number;
+};
 
 export class Operations {
   readonly #dependencies: OperationsDependencies;
@@ -164,12 +162,6 @@ export class Operations {
       nursery.refused('put', key, refusal);
       return hear(refusal);
     }
-    const request = this.#replies.expect(
-      admission.timed('write', (reply) => {
-        if (this.#unanswered.get(key)?.request === request) this.#unanswered.delete(key);
-        hear(reply);
-      }),
-    );
     const nowMs = clock.monotonicMs();
     const dueMs = nowMs + operation.timeoutMs;
     const beginByMs = operation.beginByMs ?? deadlines.nowMs() + operation.timeoutMs;
@@ -177,18 +169,24 @@ export class Operations {
     const isPassedOver =
       sent !== undefined && this.#dependencies.ring.healthOf(sent.node) === 'down';
     const holdMs = isPassedOver ? Math.ceil(sent.untilMs - nowMs) : 0;
-    const input: OperationInput = {
-      request,
-      key,
-      operation,
-      nodes,
-      dueMs,
-      beginByMs,
-      holdMs,
-      ports,
-    };
-    const onCrash = (): void => this.#replies.answer(request, crashed('unknown'));
-    nursery.bear(request, { logic: operationMachine, input, onCrash });
+    this.#replies.start({
+      logic: operationMachine,
+      inputOf: (request): OperationInput => ({
+        request,
+        key,
+        operation,
+        nodes,
+        dueMs,
+        beginByMs,
+        holdMs,
+        ports,
+      }),
+      hear: admission.timed('write', (reply) => {
+        if (this.#unanswered.get(key)?.operation === operation) this.#unanswered.delete(key);
+        hear(reply);
+      }),
+      outcome: 'unknown',
+    });
   }
 
   readonly #ports: OperationPorts = {
@@ -202,7 +200,7 @@ export class Operations {
       const withinMs = Math.min(windowMs, timeoutMs);
       const beginByMs = deadlines.onClockOf(to, withinMs);
       this.#unanswered.set(input.key, {
-        request,
+        operation,
         node: to,
         untilMs: clock.monotonicMs() + withinMs,
       });

@@ -9,7 +9,7 @@ import type { ContextSeal } from '../../core/record/context.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
-import type { Key, NodeId, StartId } from '../../core/base/ids.ts';
+import type { Key, NodeId, PutId, StartId } from '../../core/base/ids.ts';
 import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
@@ -94,6 +94,13 @@ export type ReplicaParts = {
 
 export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
 
+export type OpenState = {
+  readonly state: State;
+  readonly write: StateWrite;
+  /** Buffers the next state as one write. Call it before anything else writes the key. */
+  readonly mintNext: (state: State) => MintReply;
+};
+
 export type MintedBatch = {
   /** For each put that was taken, in order: the context for its client, or why it is refused. */
   readonly outcomes: readonly (Uint8Array | MintRefusal)[];
@@ -175,15 +182,8 @@ export class Replica {
     return { outcomes: all, minted: undefined };
   }
 
-  /**
-   * T1: lets `change` make the next state of a typed key from all that this node holds and knows,
-   * and buffers that as one write. `minted` is absent if nothing has changed.
-   */
-  mintState<Outcome extends { readonly state: State }>(
-    { key, putId }: Pick<PutCommand, 'key' | 'putId'>,
-    known: RecordOfKey,
-    change: (state: State, write: StateWrite) => Outcome,
-  ): { readonly outcome: Outcome; readonly minted?: MintReply } {
+  /** T1: the state of a typed key, from all that this node holds and knows, for one write. */
+  openState(key: Key, putId: PutId, known: RecordOfKey): OpenState {
     const { clocks, limits, store } = this.#parts;
     const nowMs = clocks.nowMs();
     // Not lent, since results may be views of the row.
@@ -192,19 +192,21 @@ export class Replica {
     const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
     const state = stateOf(before, nowMs);
     const next = this.#nextDot(me, before);
-    const outcome = change(state, stateWrite(state, { nowMs, putId, next, last: this.#ownMe(me) }));
-    if (outcome.state === state) return { outcome };
-    const objection = this.#parts.objectionTo?.(key);
-    if (objection !== undefined) return { outcome, minted: refuse('NOT_READY', objection) };
-    const typed = typedValueOf(outcome.state);
-    const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
-    if (full !== undefined) return { outcome, minted: refuse(full.code, full.message) };
-    const { actor } = next;
-    const writtenAt = beginningOf(before, state, nowMs);
-    const mint = { actor, putId, writtenAt, nowMs, mode: 'causal', ...typed } as const;
-    const { record } = write(before, contextOf(before), mint, limits.record) as StoredRecord;
-    const how = { isNew: true, isMadeOfHeld: sameRecord(held, before), context: NO_CONTEXT };
-    return { outcome, minted: this.#keep(key, slot, { record, me: next }, how) };
+    const mintNext = (nextState: State): MintReply => {
+      const objection = this.#parts.objectionTo?.(key);
+      if (objection !== undefined) return refuse('NOT_READY', objection);
+      const typed = typedValueOf(nextState);
+      const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
+      if (full !== undefined) return refuse(full.code, full.message);
+      const { actor } = next;
+      const writtenAt = beginningOf(before, state, nowMs);
+      const mint = { actor, putId, writtenAt, nowMs, mode: 'causal', ...typed } as const;
+      const { record } = write(before, contextOf(before), mint, limits.record) as StoredRecord;
+      const how = { isNew: true, isMadeOfHeld: sameRecord(held, before), context: NO_CONTEXT };
+      return this.#keep(key, slot, { record, me: next }, how);
+    };
+    const last = this.#ownMe(me);
+    return { state, write: stateWrite(state, { nowMs, putId, next, last }), mintNext };
   }
 
   /** Buffers a record that was minted here, with hints if this node does not own it. */

@@ -1,6 +1,11 @@
 /** This node as a proposer: a queue for each key, and one round at a time for it (RULES S3). */
 import { consensusMachine } from '../../../actors/consensus.ts';
-import type { ConsensusPorts, Missing, RoundEnd } from '../../../actors/consensus.ts';
+import type {
+  ConsensusInput,
+  ConsensusPorts,
+  Missing,
+  RoundEnd,
+} from '../../../actors/consensus.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { joinFloors } from '../../core/strong/acceptor.ts';
@@ -12,7 +17,6 @@ import type { Applied, Queued, Terms } from '../../core/strong/commands.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
 import { highestOf, isAgreed } from '../../core/strong/tally.ts';
 import type { Timer } from '../../ports/clock.ts';
-import { causeOf } from '../../ports/watch.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { decodeRegister, encodeRegister } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
@@ -28,7 +32,8 @@ import { limitsOf } from '../config/datatype-limits.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
-import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
+import { failed, overloaded } from '../coordinator/refusals.ts';
+import { Replies } from '../coordinator/replies.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
@@ -76,7 +81,8 @@ type Queue = InShard & { waiting: Submitted[]; failures: number; backoff?: Timer
 type Term = Ballot & { readonly epoch: number };
 
 type Round = {
-  readonly request: RequestId;
+  /** 0 until its coordinator starts. */
+  request: RequestId;
   readonly queue: Queue;
   readonly epoch: Epoch;
   readonly term: Term;
@@ -107,12 +113,14 @@ export class Proposer {
   /** The highest number of a ballot that this node has used or heard of. */
   #highest = 0;
   #sequence = 0;
+  readonly #replies: Replies<RoundEnd>;
   readonly #rounds = new Set<RequestId>();
   readonly #counts = { rounds: 0, failed: 0, commands: 0 };
 
   constructor(dependencies: ProposerDependencies, isAwaited: (request: RequestId) => boolean) {
     this.#dependencies = dependencies;
     this.#isAwaited = isAwaited;
+    this.#replies = new Replies(dependencies.nursery, (request) => this.#rounds.delete(request));
   }
 
   get counts(): ProposerCounts {
@@ -214,7 +222,7 @@ export class Proposer {
   }
 
   #begin(queue: Queue): void {
-    const { self, acceptor, nursery, shards } = this.#dependencies;
+    const { acceptor, shards } = this.#dependencies;
     const { shard, key } = queue;
     const epoch = shards.epochOf(shard)!;
     const own = acceptor.rowOf(shard, key);
@@ -223,39 +231,43 @@ export class Proposer {
       own?.isDoubtful === false &&
       own.stamp.epoch === term.epoch &&
       compareBallots(own.stamp, term) === 0;
-    const request = nursery.nextRequest();
     const members = queue.waiting.splice(0, MEMBERS_MAX);
     const acceptors = shards.inReach(epoch);
-    const round: Round = { request, queue, epoch, term, acceptors, members };
+    const round: Round = { request: 0, queue, epoch, term, acceptors, members };
     const ports: ConsensusPorts = {
       prepare: () => this.#prepare(round),
       apply: (promises) => this.#apply(round, promises, own?.value),
       accept: () => this.#accept(round),
-      reply: (_, end) => nursery.answer(request, end, () => this.#end(round, end)),
+      reply: (request, end) => this.#replies.answer(request, end),
     };
-    const input = {
-      request,
-      key,
-      epoch: epoch.number,
-      ballot: term,
-      acceptors,
-      majority: majorityOf(epoch.acceptors.length),
-      isPrepared,
-      timeoutMs: ROUND_MS_MAX,
-      ports,
+    const inputOf = (request: RequestId): ConsensusInput => {
+      this.#rounds.add((round.request = request));
+      return {
+        request,
+        key,
+        epoch: epoch.number,
+        ballot: term,
+        acceptors,
+        majority: majorityOf(epoch.acceptors.length),
+        isPrepared,
+        timeoutMs: ROUND_MS_MAX,
+        ports,
+      };
     };
-    const onCrash = (): void => {
-      this.#rounds.delete(request);
+    const hear = (end: RoundEnd | FailedReply): void => {
+      if (end.type !== 'failed') return this.#end(round, end);
       this.#terms.delete(shard);
-      this.#refuseAll(round.members, crashed('unknown'));
+      this.#refuseAll(round.members, end);
       this.#next(queue);
     };
-    this.#rounds.add(request);
-    const story = causeOf(self, request);
-    const started = { type: 'batch.started', story, requests: members.length } as const;
     const requests = members.map((member) => member.request);
-    for (const member of requests) nursery.deliver(member, started);
-    nursery.bear(request, { logic: consensusMachine, input, members: requests, onCrash });
+    this.#replies.start({
+      logic: consensusMachine,
+      members: requests,
+      inputOf,
+      hear,
+      outcome: 'unknown',
+    });
   }
 
   #termOf(shard: ShardId, epoch: number): Term {
@@ -322,7 +334,6 @@ export class Proposer {
 
   #end(round: Round, end: RoundEnd): void {
     const { queue, members, applied } = round;
-    this.#rounds.delete(round.request);
     this.#counts.rounds += 1;
     if (end.type === 'no majority') return this.#fail(round, end.missing);
     this.#counts.commands += members.length;

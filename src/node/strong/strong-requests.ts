@@ -25,7 +25,7 @@ import type {
 } from '../../wire/strong-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
-import { TOO_LATE, crashed, overloaded } from '../coordinator/refusals.ts';
+import { TOO_LATE, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import { DECLINED, Proposer, noMajority } from './proposer.ts';
@@ -58,7 +58,7 @@ export class StrongRequests {
 
   constructor(dependencies: RequestsDependencies) {
     this.#dependencies = dependencies;
-    this.#replies = new Replies(dependencies.nursery);
+    this.#replies = new Replies(dependencies.nursery, (request) => this.#awaiting.delete(request));
     this.proposer = new Proposer(dependencies, (request) => this.#replies.isExpected(request));
   }
 
@@ -110,8 +110,7 @@ export class StrongRequests {
     }
     const epoch = shards.epochOf(shard);
     const readsHere = kind === 'read' && origin.hops === 0 && epoch !== undefined;
-    const request = this.#replies.expect(admission.timed(kind, hear));
-    const input: StrongRequestInput = {
+    const inputOf = (request: RequestId): StrongRequestInput => ({
       request,
       self,
       key,
@@ -128,9 +127,9 @@ export class StrongRequests {
       patienceMs: PATIENCE_MS,
       pauseMs: PAUSE_MS,
       ports: this.#ports,
-    };
-    const onCrash = (): void => this.#ports.reply(request, crashed('unknown'));
-    nursery.bear(request, { logic: strongRequestMachine, input, onCrash });
+    });
+    const timed = admission.timed(kind, hear);
+    this.#replies.start({ logic: strongRequestMachine, inputOf, hear: timed, outcome: 'unknown' });
   }
 
   /** A majority, this node first if it is an acceptor, then healthy ones; nobody if too few. */
@@ -236,10 +235,7 @@ export class StrongRequests {
     conclude: (input, seen) => this.#conclude(input, seen),
     choose: (context) => this.#choose(context),
     submit: (context) => this.#submit(context),
-    reply: (request, reply) => {
-      this.#awaiting.delete(request);
-      this.#replies.answer(request, reply);
-    },
+    reply: (request, reply) => this.#replies.answer(request, reply),
   };
 }
 

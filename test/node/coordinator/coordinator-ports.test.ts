@@ -73,6 +73,7 @@ ports('nothing is kept of what was read for a request that has its answer', () =
   const made = new CoordinatorPorts({
     rounds: { lower: () => undefined },
     nursery: {
+      bear: () => undefined,
       ...{ nextRequest: () => 7, answer: () => undefined },
       deliver: (_: number, event: { record?: RecordOfKey }) => records.push(event.record),
     },
@@ -83,7 +84,8 @@ ports('nothing is kept of what was read for a request that has its answer', () =
       },
     },
   } as unknown as CoordinatorPortsParts);
-  const request = made.getReplies.expect(() => undefined);
+  let request;
+  made.getReplies.start({ inputOf: (number) => (request = number), hear: () => undefined });
   /** Whether the header that follows the values is taken for the record they came with. */
   const isRemembered = (): boolean => {
     for (const want of ['with-values', 'header'] as const) {

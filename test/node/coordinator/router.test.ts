@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { forwardMachine } from '../../../actors/forward.ts';
 import type { ForwardInput } from '../../../actors/forward.ts';
-import type { GetInput, GetReply } from '../../../actors/get.ts';
+import type { GetReply } from '../../../actors/get.ts';
 import { putMachine } from '../../../actors/put.ts';
 import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
@@ -16,6 +16,7 @@ import type { RouterParts } from '../../../src/node/coordinator/router.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import type { PutCommand, PutReply } from '../../../src/wire/peer-messages.ts';
 import { ForwardedRequests } from '../../../src/node/coordinator/forwarded-requests.ts';
+import { Replies } from '../../../src/node/coordinator/replies.ts';
 import { Deadlines } from '../../../src/node/peers/deadlines.ts';
 import { suite } from '../../suite.ts';
 
@@ -71,9 +72,11 @@ routers('nor is it handed on again, though this node is no owner either', () => 
     ...{ prefixDefaults: [], sites: ONE_SITE, replica: { fastestIn: () => undefined } },
     nursery: {
       ...{ isFull: false, alive: 0, upcoming: 1 },
-      bear: (_request: number, { logic }: Birth) => born.push(logic),
     },
-    ports: { putReplies: { size: 0, expect: () => 1 }, getReplies: { size: 0 } },
+    ports: {
+      putReplies: { size: 0, start: ({ logic }) => born.push(logic) },
+      getReplies: { size: 0 },
+    },
     ring: {
       ...{ ownersOf: () => [a, b], ownersIn: () => [a, b], healthOf: () => 'healthy' },
       ...{ placeOf: () => PLACE, readersIn: () => [a, b], writePlanIn: () => planWrite([], []) },
@@ -130,10 +133,12 @@ routers(
       },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },
-        bear: (_request: number, birth: { input: ForwardInput }) => (input = birth.input),
       },
       ports: {
-        ...{ putReplies: { size: 0, expect: () => 1 }, getReplies: { size: 0 } },
+        ...{
+          putReplies: { size: 0, start: ({ inputOf }) => (input = inputOf(1)) },
+          getReplies: { size: 0 },
+        },
         forward: {
           forward: (_request: number, { timeoutMs }: PutCommand, to: string) =>
             handed.push([to, timeoutMs]),
@@ -172,7 +177,8 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
     [self, a],
     [a, b],
   ]) {
-    const replies = { size: 0, expect: () => 1, answer };
+    const bear = (_request: number, birth: Birth) => birth.onCrash(new Error('broken'));
+    const replies = new Replies({ nextRequest: () => 1, bear, answer });
     const router = routerOf({
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
       ...{
@@ -183,9 +189,8 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
       },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },
-        bear: (_request: number, birth: Birth) => birth.onCrash(new Error('broken')),
       },
-      ports: { putReplies: replies, getReplies: replies, get: { reply: answer } },
+      ports: { putReplies: replies, getReplies: replies },
       ring: {
         ...{ ownersOf: () => owners, ownersIn: () => owners, healthOf: () => 'healthy' },
         ...{ placeOf: () => PLACE, readersIn: () => owners },
@@ -206,7 +211,6 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
   const strict: boolean[] = [];
   const nursery = {
     ...{ isFull: false, alive: 7, upcoming: 1, refused: () => undefined },
-    bear: (_request: number, { input }: { input: GetInput }) => strict.push(input.tally.strict),
   };
   let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
   const router = routerOf({
@@ -218,8 +222,14 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
       admission: { timed: <T>(_: string, reply: T) => reply },
     },
     ports: {
-      putReplies: { size: 0, expect: () => assert.fail('it was coordinated') },
-      getReplies: { size: 0, expect: (reply: typeof read) => (read = reply) },
+      putReplies: { size: 0, start: () => assert.fail('it was coordinated') },
+      getReplies: {
+        size: 0,
+        start: ({ inputOf, hear }) => {
+          strict.push(inputOf(1).tally.strict);
+          read = hear;
+        },
+      },
     },
     ring: {
       ...{ ownersOf: () => [self, other], ownersIn: () => [self, other] },
