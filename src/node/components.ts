@@ -14,22 +14,18 @@ import type { Storage } from '../ports/storage.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import { AdmissionDesk } from './background/admission-desk.ts';
 import type { MessageHandler, NodeBasics } from './capability/capability.ts';
-import type { ClientPort } from './client-api/client-port.ts';
-import { Stalls } from './client-api/stalls.ts';
 import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
 import { ForwardedRequests } from './coordinator/forwarded-requests.ts';
 import { Nursery } from './coordinator/nursery.ts';
 import { ReadRepairs } from './coordinator/read-repairs.ts';
 import { Router } from './coordinator/router.ts';
-import { Scans } from './coordinator/scans.ts';
 import { Ranges } from './coordinator/ranges.ts';
-import { relayWrite } from './coordinator/site-relays.ts';
-import { SiteRequests } from './coordinator/site-requests.ts';
+import { relayWrite } from './sites/site-relays.ts';
+import { SiteRequests } from './sites/site-requests.ts';
 import { AnnouncedFeatures } from './membership/announced-features.ts';
 import { ClusterFeatures } from './membership/cluster-features.ts';
 import { ClusterMap } from './membership/cluster-map.ts';
 import type { NodeParts } from './node-parts.ts';
-import { Operations } from './operations/operations.ts';
 import { Deadlines } from './peers/deadlines.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
@@ -50,9 +46,6 @@ import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
 import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
 import { StrongKeys } from './ring/strong-keys.ts';
-import { strongParts } from './strong/strong-parts.ts';
-import type { StrongParts } from './strong/strong-parts.ts';
-import { Watches } from './watch/watches.ts';
 
 /** What only the node itself can do or tell. */
 export type NodeHooks = Pick<
@@ -84,7 +77,6 @@ export type Components = NodeBasics &
     readonly peers: Peers;
     readonly clocks: PeerClocks;
     readonly deadlines: Deadlines;
-    readonly stalls: Stalls;
     readonly witness: Witness;
     readonly store: RecordStore;
     readonly completeness: Completeness;
@@ -99,20 +91,12 @@ export type Components = NodeBasics &
     readonly readRepairs: ReadRepairs;
     readonly router: Router;
     readonly sites: SiteRequests;
-    readonly scans: Scans;
     readonly ranges: Ranges;
-    readonly watches: Watches;
-    readonly operations: Operations;
     readonly start: StartId;
     readonly strongKeys: StrongKeys;
-    readonly strong: StrongParts;
     readonly prefixDefaults: PrefixDefaults;
     readonly scripts: NodeParts['scripts'];
   };
-
-/** Everything that a capability can name among the things it needs. */
-export type Dependencies = Omit<NodeParts, keyof Components> &
-  Components & { readonly clientPort: ClientPort };
 
 /** One run of the node's process. */
 export type Life = { readonly start: StartId; readonly incarnation: number };
@@ -330,20 +314,10 @@ export const composeComponents = (
     prefixDefaults,
     busyMs: parts.busyMs,
   });
-  const scans = new Scans({ ...shared, readingModeOf: (key) => router.readingModeOf(key) });
   const ranges = new Ranges({ ...shared, coordinators, prefixDefaults });
   let lastNumber = firstNumber(random);
   const nextNumber = (): number => ++lastNumber;
-  const watches = new Watches({
-    ...shared,
-    router,
-    ranges,
-    features,
-    nextNumber,
-    state: hooks.state,
-    actorHost: parts.actorHost,
-  });
-  const components = {
+  return {
     ...hooks,
     ...shared,
     start,
@@ -356,7 +330,6 @@ export const composeComponents = (
     meters,
     incidents,
     map,
-    stalls: new Stalls(shared),
     movePause,
     rebuild,
     pulls: new Pulls(() => tell('streams', { type: 'streams.wanted' })),
@@ -367,23 +340,10 @@ export const composeComponents = (
     witness,
     coordinators,
     router,
-    scans,
     ranges,
-    watches,
-    operations: new Operations({
-      ...shared,
-      random,
-      scripts: parts.scripts,
-      router,
-      sites,
-      features,
-      prefixDefaults,
-      state: hooks.state,
-    }),
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };
-  return { ...components, strong: strongParts(components) };
 };
 
 /**

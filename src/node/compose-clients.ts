@@ -1,65 +1,80 @@
 /** Wires what clients talk to: the handler of their requests, metering around it, and the port. */
-import type { Key } from '../core/base/ids.ts';
+import { KEY_BYTES_MAX } from '../core/base/ids.ts';
+import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { causeOf } from '../ports/watch.ts';
-import type { AdminRequest, ClientHandler, HandledReply } from '../wire/client-messages.ts';
-import type { NodeParts } from './node-parts.ts';
-import { metered } from './telemetry/meters.ts';
-import { runAdminCommand } from './capability/admin-commands.ts';
-import type { Components } from './components.ts';
-import { clientHandler } from './client-api/client-handler.ts';
+import { MANY_MAX } from '../wire/client-messages.ts';
+import type { ClientHandler } from '../wire/client-messages.ts';
+import type { CapabilitySet } from './capability/capability-set.ts';
+import type { ServedRequest } from './capability/client-requests.ts';
+import { anyRequest } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
-import { siteWelcome } from './client-api/site-welcome.ts';
-import { siteRefusal } from './coordinator/refusals.ts';
+import { Stalls } from './client-api/stalls.ts';
+import type { Components } from './components.ts';
+import { siteRefusal, stateRefusal } from './coordinator/refusals.ts';
+import type { NodeParts } from './node-parts.ts';
+import { siteWelcome } from './sites/site-welcome.ts';
+import { metered } from './telemetry/meters.ts';
 
 export type Clients = {
   /** Also serves clients in this process. */
   readonly handler: ClientHandler;
-  readonly port: ClientPort;
+  /** Serves a request that is part of another, and so is not metered again. */
+  readonly requestPart: ServedRequest;
+  readonly clientPort: ClientPort;
+  readonly stalls: Stalls;
 };
 
-export const composeClients = (parts: NodeParts, components: Components): Clients => {
-  const { self, config, clock, digest, trace, admit, watch } = parts;
-  const { prefixDefaults = [], logKeys = 'escaped' } = parts;
-  const { map, clocks, router, scans, replica, nursery, meters } = components;
-  const { state, status, commands } = components;
-  const admin = (request: AdminRequest, reply: (reply: HandledReply) => void): void =>
-    runAdminCommand(commands(), request, reply);
-  const inner = clientHandler({
-    ...{ self, config, clocks, router, scans, replica, state, status, admin },
-    features: components.features,
-    ranges: components.ranges,
-    openWatch: (request, reply) => components.watches.open(request, reply),
-    operate: (request, reply) => components.operations.operate(request, reply),
-    strongKeys: components.strongKeys,
-    strong: components.strong.clients,
-    cluster: () => map.cluster,
-    siteRefusal: () => siteRefusal(map.ring),
-    siteWelcome: (isRefusing) =>
-      siteWelcome(map, { site: map.ring.siteNameOf(self) ?? parts.place?.site, isRefusing }),
-    ring: () => ringReply(map, { ...config, prefixDefaults }),
-    traced: watch?.traced.bind(watch),
-  });
-  const handler = metered(inner, {
-    ...{ meters, clock, digest, trace, keys: logKeys },
-    slowRequestMs: () => config.slowRequestMs,
-    named: () => {
-      const { answering } = nursery;
-      if (answering === undefined) return undefined;
-      watch?.named(answering);
-      return causeOf(self, answering);
-    },
-  });
+export const composeClients = (
+  parts: NodeParts,
+  components: Components,
+  capabilities: CapabilitySet,
+): Clients => {
+  const { self, config, clock, digest, trace, admit, watch, logKeys = 'escaped' } = parts;
+  const { nursery, meters, strongKeys } = components;
+  const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
+  const stalls = new Stalls(components);
+  const inner = { welcome: () => welcomeOf(parts, components), handle };
+  const handler: ClientHandler = {
+    ...metered(inner, {
+      ...{ meters, clock, digest, trace, keys: logKeys },
+      slowRequestMs: () => config.slowRequestMs,
+      named: () => {
+        const { answering } = nursery;
+        if (answering === undefined) return undefined;
+        watch?.named(answering);
+        return causeOf(self, answering);
+      },
+    }),
+    isStrong: (key) => strongKeys.shardOf(key) !== undefined,
+    stalls,
+  };
   const turnedAway = meters.turnedAway.bind(meters);
-  const { stalls } = components;
-  const port = new ClientPort({
-    clock,
-    config,
-    handler: { ...handler, stalls },
-    trace,
-    admit,
-    turnedAway,
-  });
-  const isStrong = (key: Key): boolean => components.strongKeys.shardOf(key) !== undefined;
-  return { handler: { ...handler, isStrong, stalls }, port };
+  const clientPort = new ClientPort({ clock, config, handler, trace, admit, needs, turnedAway });
+  return { handler, requestPart: { needs, handle }, clientPort, stalls };
+};
+
+const welcomeOf = (
+  { self, config, place }: NodeParts,
+  { map, ring, clocks, state, prefixDefaults }: Components,
+): ReturnType<ClientHandler['welcome']> => {
+  const { ringVersion, strong } = ringReply(map, { ...config, prefixDefaults });
+  const isRefusing = (stateRefusal(state()) ?? siteRefusal(ring)) !== undefined;
+  return {
+    node: self,
+    cluster: map.cluster,
+    limits: {
+      keyBytesMax: KEY_BYTES_MAX,
+      valueBytesMax: config.valueBytesMax,
+      contextBytesMax: CONTEXT_BYTES_MAX,
+      frameBytesMax: config.links.clientFrameBytesMax,
+      inFlightMax: config.inFlightMax,
+      manyMax: MANY_MAX,
+      watchesMax: config.watches.perConnectionMax,
+    },
+    ringVersion,
+    ...(strong && { strong }),
+    ...siteWelcome(map, { site: ring.siteNameOf(self) ?? place?.site, isRefusing }),
+    nowMs: clocks.agreedMs(),
+  };
 };

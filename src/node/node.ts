@@ -93,11 +93,11 @@ export class Node {
     );
     const format = formatFor(this.#components.map.book.history);
     this.#identity = { id: self, incarnation, format, life: 'running' };
-    const clients = composeClients(parts, this.#components);
+    const clients = composeClients(parts, this.#components, this.#capabilities);
     this.handler = clients.handler;
-    this.clientPort = clients.port;
+    this.clientPort = clients.clientPort;
     this.#departure = this.#departureOf();
-    const dependencies = { ...parts, ...this.#components, clientPort: clients.port };
+    const dependencies = { ...parts, ...this.#components, ...clients };
     for (const capability of CAPABILITIES) this.#capabilities.add(capability(dependencies));
     this.#capabilities.add(this.#lifecycle());
     this.#dispatch = dispatcher(this.#components, this.#capabilities);
@@ -318,7 +318,7 @@ export class Node {
     let before = this.#state;
     return new Departure({
       ...this.#components,
-      isSpare: () => this.#components.strong.changes.isSpare,
+      isSpare: () => this.#capabilities.mayLeave(),
       fellSilent: () => {
         before = this.#state;
         if (before === 'serving') this.clientPort.announceGoingAway();

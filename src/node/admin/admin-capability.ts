@@ -4,6 +4,7 @@ import type { Watch } from '../../ports/watch.ts';
 import { runAdminCommand } from '../capability/admin-commands.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { anyToken, roleOn } from '../capability/client-requests.ts';
 import { LiveSettings } from '../config/live-settings.ts';
 import type { Peers } from '../peers/peers.ts';
 import { incidentMetrics } from '../telemetry/incidents.ts';
@@ -30,6 +31,16 @@ export const admin = (dependencies: Dependencies): Capability => {
   });
   relay.serve({ status, admin: (request, reply) => runAdminCommand(commands(), request, reply) });
   return {
+    requests: {
+      status: {
+        needs: anyToken,
+        handle: (_, answer) => answer({ type: 'status-is', status: status() }),
+      },
+      admin: {
+        needs: () => roleOn('admin'),
+        handle: (request, answer) => runAdminCommand(commands(), request, answer),
+      },
+    },
     commands: {
       ...operatorCommands({
         ...dependencies,

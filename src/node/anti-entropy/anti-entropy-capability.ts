@@ -3,21 +3,15 @@ import type { Metric } from '../../ports/metric.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
-import type { Peers } from '../peers/peers.ts';
-import type { Pulls } from '../streaming/pulls.ts';
 import type { Rebuild } from '../streaming/rebuild.ts';
 import { counter, gauge } from '../telemetry/metric-kinds.ts';
 import type { ExchangeReport } from '../telemetry/status.ts';
 import { ExchangeDesk } from './exchange-desk.ts';
 import { repairCommands } from './repair-commands.ts';
-import { SiteExchange } from './site-exchange.ts';
-import { siteLinkMetrics, siteLinkReports } from './site-reports.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'random' | 'meters' | 'send' | 'tell' | 'events' | 'takesPart' | 'status'> & {
     readonly rebuild: Rebuild;
-    readonly pulls: Pulls;
-    readonly peers: Pick<Peers, 'sentBytes'>;
   };
 
 const QUESTIONS = [
@@ -39,44 +33,25 @@ export const antiEntropy = (dependencies: Dependencies): Capability => {
     tellExchange: (event) => tell('exchange', event),
   });
   const exchange = { ports: exchanges, answerTimeoutMs: config.exchangeAnswerTimeoutMs };
-  const sites = new SiteExchange(dependencies);
   return {
     actors: { antiEntropy: { ports: exchanges, exchange } },
     messages: {
       ...handling(QUESTIONS, (from, message, reply) => {
         if (takesPart() && !exchanges.asked(from, message, reply)) meters.ignored('tree');
       }),
-      ...handling(ANSWERS, (from, message) => {
-        exchanges.answered(from, message);
-        sites.answered(from, message);
-      }),
-      pulled: (from, message) => sites.pulledBy(from, message),
+      ...handling(ANSWERS, (from, message) => exchanges.answered(from, message)),
       delivered: (from, { batch }) => exchanges.delivered(from, batch),
     },
     on: {
       ringChanged: () => tell('antiEntropy', { type: 'exchange.wanted' }),
-      housekeeping: () => {
-        if (takesPart()) sites.step();
-      },
       peerLost: (node) => exchanges.lost(node),
       peerRecovered: (node) => {
         if (ring.otherSiteOf(node) === undefined) exchanges.want([node]);
-        else sites.want(node);
       },
     },
-    commands: {
-      ...repairCommands({ ...dependencies, exchanges }),
-      'sites.links': (_, answer) =>
-        answer({ node: dependencies.self, siteLinks: siteLinkReports(dependencies, sites) }),
-    },
-    status: () => ({
-      repair: exchanges.reports(),
-      siteLinks: siteLinkReports(dependencies, sites),
-    }),
-    metrics: () => [
-      ...metricsOf(exchanges.reports()),
-      ...siteLinkMetrics(ring.inForce.site.name, siteLinkReports(dependencies, sites)),
-    ],
+    commands: repairCommands({ ...dependencies, exchanges }),
+    status: () => ({ repair: exchanges.reports() }),
+    metrics: () => metricsOf(exchanges.reports()),
   };
 };
 

@@ -5,15 +5,14 @@
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import { partitionId, showKey } from '../../core/base/ids.ts';
-import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { typedStateOf } from '../../core/datatypes/record-state.ts';
 import { decodeRecord, encodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { DATATYPES, GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
 import { isDead } from '../../core/record/reap.ts';
-import type { RecordOfKey } from '../../core/record/record.ts';
-import type { ShardId } from '../../core/strong/epochs.ts';
 import { versionIn } from '../../core/strong/register.ts';
+import type { NodeEvents } from '../capability/capability.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { badArgument, itemOfKey, keyOfItem } from '../../wire/fields.ts';
@@ -47,16 +46,7 @@ export type BackupParts = {
   readonly clock: Clock;
   readonly state: () => NodeState;
   readonly strongKeys: StrongKeys;
-  readonly strong: {
-    readonly clients: {
-      restore(
-        shard: ShardId,
-        key: Key,
-        record: RecordOfKey,
-        done: (failure?: FailedReply) => void,
-      ): void;
-    };
-  };
+  readonly events: Pick<NodeEvents, 'strongKeyRestored'>;
 };
 
 /** What a page holds at most; a larger record travels alone. */
@@ -177,7 +167,7 @@ const restoreAll = (
   rows: readonly KeyedRecord[],
   done: (refusal?: CoterieError) => void,
 ): void => {
-  const { store, strong, strongKeys } = parts;
+  const { store, events, strongKeys } = parts;
   const plain = rows.filter(({ key }) => strongKeys.shardOf(key) === undefined);
   const refused = plainRefusal(parts, plain) ?? mergeAll(parts, plain);
   if (refused !== undefined) return done(refused);
@@ -192,7 +182,7 @@ const restoreAll = (
   };
   for (const { key, record } of rows) {
     const shard = strongKeys.shardOf(key);
-    if (shard !== undefined) strong.clients.restore(shard, key, decodeRecord(record), ended);
+    if (shard !== undefined) events.strongKeyRestored(key, decodeRecord(record), ended);
   }
   store.whenAllDurable(() => ended());
 };

@@ -1,15 +1,19 @@
 /** Joins what the capabilities of one node export. */
 import type { ActorInputs } from '../../../actors/long-lived.ts';
 import type { Metric } from '../../ports/metric.ts';
+import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 import type { Status } from '../telemetry/status.ts';
 import type { AdminCommand, AdminCommands } from './admin-commands.ts';
 import type { Capability, MessageHandler, NodeEvents } from './capability.ts';
+import type { Answer, Interceptor, ServedRequest } from './client-requests.ts';
 
 /** It exists before its members, because they and the components need its `events`. */
 export class CapabilitySet {
   readonly #members: Capability[] = [];
   readonly #handlers = new Map<string, readonly MessageHandler[]>();
+  readonly #requests = new Map<string, ServedRequest>();
+  readonly #interceptors: Interceptor[] = [];
   readonly #commands: Record<string, AdminCommand> = {};
   readonly #listeners: { [Name in keyof NodeEvents]?: NodeEvents[Name][] } = {};
 
@@ -26,12 +30,18 @@ export class CapabilitySet {
     diskDistrusted: this.#emitter('diskDistrusted'),
     recordMissed: this.#emitter('recordMissed'),
     leavesSuspected: this.#emitter('leavesSuspected'),
+    strongKeyRestored: this.#emitter('strongKeyRestored'),
     stopping: this.#emitter('stopping'),
   };
 
-  /** Handlers and listeners run in the order of these calls. Throws if a command's name is taken. */
+  /** Handlers and listeners run in the order of these calls. Throws if a name is taken. */
   add(capability: Capability): void {
-    const { messages = {}, commands = {}, on = {} } = capability;
+    const { requests = {}, intercept, messages = {}, commands = {}, on = {} } = capability;
+    for (const [type, served] of Object.entries(requests)) {
+      if (this.#requests.has(type)) throw new Error(`two capabilities serve the request ${type}`);
+      this.#requests.set(type, served as ServedRequest);
+    }
+    if (intercept !== undefined) this.#interceptors.push(intercept);
     for (const [name, command] of Object.entries(commands)) {
       if (Object.hasOwn(this.#commands, name)) throw new Error(`two commands are named ${name}`);
       this.#commands[name] = command;
@@ -51,6 +61,22 @@ export class CapabilitySet {
 
   get actorInputs(): ActorInputs {
     return Object.assign({}, ...this.#members.map(({ actors }) => actors)) as ActorInputs;
+  }
+
+  /** Throws if no capability declares requests of this type. */
+  served(type: HandledRequest['type']): ServedRequest {
+    const served = this.#requests.get(type);
+    if (served === undefined) throw new Error(`no capability serves the request ${type}`);
+    return served;
+  }
+
+  intercept(request: HandledRequest, answer: Answer): boolean {
+    for (const intercept of this.#interceptors) if (intercept(request, answer)) return true;
+    return false;
+  }
+
+  mayLeave(): boolean {
+    return this.#members.every(({ mayLeave }) => mayLeave?.() !== false);
   }
 
   handlersOf(type: PeerMessage['type']): readonly MessageHandler[] {

@@ -4,19 +4,24 @@
  */
 import type { ActorInputs, Tell } from '../../../actors/long-lived.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
-import type { PeerMessage } from '../../wire/peer-messages.ts';
+import type { FailedReply, PeerMessage } from '../../wire/peer-messages.ts';
 import type { Config } from '../config/config.ts';
 import type { Incidents } from '../telemetry/incidents.ts';
 import type { Meters } from '../telemetry/meters.ts';
 import type { NodeState, Status } from '../telemetry/status.ts';
 import type { AdminCommands } from './admin-commands.ts';
+import type { Interceptor, ServedRequests } from './client-requests.ts';
 
 export type Capability = {
+  readonly requests?: ServedRequests;
+  /** Sees each client request first, to take those for keys of its own. */
+  readonly intercept?: Interceptor;
   /** Several capabilities may handle one type of message. */
   readonly messages?: MessageHandlers;
   readonly commands?: AdminCommands;
@@ -28,6 +33,8 @@ export type Capability = {
   readonly notes?: () => readonly (string | false)[];
   readonly metrics?: () => readonly Metric[];
   readonly on?: Partial<NodeEvents>;
+  /** A node that was told to leave stays until this is true (RULES C8). */
+  readonly mayLeave?: () => boolean;
   /** Work that a stopping node finishes after its last request; it calls `done` once. */
   readonly drain?: (done: () => void) => void;
 };
@@ -75,6 +82,8 @@ export type NodeEvents = {
   recordMissed(key: Key): void;
   /** These Merkle leaves differ from a peer's although their records do not. */
   leavesSuspected(partition: PartitionId, leaves: readonly number[]): void;
+  /** A backup brings the record of a strong key. Its one listener calls `done`. */
+  strongKeyRestored(key: Key, record: RecordOfKey, done: (failure?: FailedReply) => void): void;
   /** The node has begun to stop, or has failed. */
   stopping(): void;
 };

@@ -5,25 +5,20 @@
  */
 import { allows } from '../../core/access/access.ts';
 import type { Need, TokenEntry } from '../../core/access/access.ts';
-import { CoterieError, unreachable } from '../../core/base/errors.ts';
+import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf } from '../../core/base/ids.ts';
-import type { Key } from '../../core/base/ids.ts';
-import { isReadOnly } from '../../core/datatypes/operation.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
-import type { HandledRequest } from '../../wire/client-messages.ts';
 
 /** What one connection may do. */
 export type ClientAccess = {
   /** Whose token it is, for logs. */
   readonly name: string;
   readonly isValid: () => boolean;
-  /** Why this request is refused, if it is; `unauthorized`: the token is no longer valid. */
-  readonly refusalOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
-  /** The same for a request that is under way, which does not count towards the rate again. */
-  readonly denialOf: (request: HandledRequest) => CoterieError | 'unauthorized' | undefined;
-  /** Why the token does not grant all of `needs`, if so. */
+  /** Why a request with these needs is refused, if so; `unauthorized`: the token is no longer valid. */
+  readonly refusalOf: (needs: readonly Need[]) => CoterieError | 'unauthorized' | undefined;
+  /** The same without counting towards the rate, as for a request that is under way. */
   readonly denialOfNeeds: (needs: readonly Need[]) => CoterieError | 'unauthorized' | undefined;
   /** Counts requests against the token's rate and returns 0, or returns the ms to wait for them. */
   readonly takeRate: (count: number) => number;
@@ -79,11 +74,9 @@ export const accessBy = (
       isValid: () => entryOf(hash) !== undefined,
       denialOfNeeds,
       takeRate,
-      denialOf: (request) => denialOfNeeds(needsOf(request)),
-      refusalOf: (request) => {
+      refusalOf: (needs) => {
         const entry = entryOf(hash);
         if (entry === undefined) return 'unauthorized';
-        const needs = needsOf(request);
         const denial = denialBy(entry, needs);
         if (denial !== undefined) return denial;
         const { requestsPerSecondMax: perSecond } = entry;
@@ -112,37 +105,3 @@ const denialBy = (
   const wanted = need.type === 'anyone' ? 'access' : need.role;
   return new CoterieError('FORBIDDEN', `the token ${name} does not grant ${wanted} here`);
 };
-
-/** Every key needs its own grant. */
-const needsOf = (request: HandledRequest): readonly Need[] => {
-  switch (request.type) {
-    case 'get':
-    case 'replica-get':
-    case 'repair':
-    case 'watch':
-      return [{ type: 'role', role: 'read', key: request.key }];
-    case 'put':
-      return [{ type: 'role', role: 'write', key: request.key }];
-    case 'operate':
-      return [{ type: 'role', role: isReadOnly(request) ? 'read' : 'write', key: request.key }];
-    case 'get-many':
-    case 'put-many':
-      return request.requests.flatMap(needsOf);
-    case 'range':
-    case 'watch-group':
-      return [{ type: 'role', role: 'read', key: request.group }];
-    case 'scan':
-      // It may show any key.
-      return [{ type: 'role', role: 'read', key: ALL_KEYS }];
-    case 'ring':
-    case 'status':
-      return [{ type: 'anyone' }];
-    case 'admin':
-      return [{ type: 'role', role: 'admin' }];
-    default:
-      return unreachable(request);
-  }
-};
-
-/** Only the empty prefix matches it. */
-const ALL_KEYS = '' as Key;

@@ -1,10 +1,14 @@
 /** Keeps connected clients informed of the ring and the time, and reports on their requests. */
+import type { ManyRequest, PartReply } from '../../wire/client-messages.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { anyToken } from '../capability/client-requests.ts';
+import type { ServedRequest } from '../capability/client-requests.ts';
+import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { histogram, one } from '../telemetry/metric-kinds.ts';
 import type { ClientPort } from './client-port.ts';
-import { ringVersionOf } from './ring-answer.ts';
+import { ringReply, ringVersionOf } from './ring-answer.ts';
 import type { Stalls } from './stalls.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'meters'> & {
@@ -12,18 +16,36 @@ type Dependencies = Pick<NodeBasics, 'config' | 'meters'> & {
   readonly clocks: PeerClocks;
   readonly clientPort: ClientPort;
   readonly stalls: Stalls;
+  readonly requestPart: ServedRequest;
+  readonly prefixDefaults: PrefixDefaults;
 };
 
-export const clientApi = ({
-  config,
-  meters,
-  map,
-  clocks,
-  clientPort,
-  stalls,
-}: Dependencies): Capability => {
+/** Starts all parts of a request at once, and passes on each answer when it comes. */
+const many = (part: ServedRequest): ServedRequest<ManyRequest> => ({
+  needs: ({ requests }) => requests.flatMap(part.needs),
+  handle: ({ requests }, answer) => {
+    let left = requests.length;
+    requests.forEach((request, index) =>
+      part.handle(request, (reply) => {
+        answer({ type: 'part', index, answer: reply as PartReply['answer'] });
+        if (--left === 0) answer({ type: 'done' });
+      }),
+    );
+  },
+});
+
+export const clientApi = (dependencies: Dependencies): Capability => {
+  const { config, meters, map, clocks, clientPort, stalls, prefixDefaults } = dependencies;
   let announcedVersion = 0;
   return {
+    requests: {
+      'get-many': many(dependencies.requestPart),
+      'put-many': many(dependencies.requestPart),
+      ring: {
+        needs: anyToken,
+        handle: (_, answer) => answer(ringReply(map, { ...config, prefixDefaults })),
+      },
+    },
     on: {
       ringChanged: () => {
         const version = ringVersionOf(map);

@@ -29,6 +29,7 @@ import type {
 } from '../../wire/client-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
+import type { ServedRequest } from '../capability/client-requests.ts';
 import type { Config } from '../config/config.ts';
 import { ALWAYS_ANSWERED } from '../coordinator/refusals.ts';
 import { tooFast } from './client-access.ts';
@@ -45,6 +46,7 @@ export type ClientPortParts = {
   readonly handler: ClientHandler;
   /** What the bearer of a token may do; if absent, all clients may do everything. */
   readonly admit?: Admit | undefined;
+  readonly needs: ServedRequest['needs'];
   readonly trace?: Trace;
   /** Told of each request that is refused before the handler sees it. */
   readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
@@ -241,7 +243,7 @@ class Session implements ConnectionEvents {
     if (request.type === 'hello') {
       return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO may be sent only once'));
     }
-    const denial = this.#access?.refusalOf(request);
+    const denial = this.#access?.refusalOf(this.#parts.needs(request));
     if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
     else if (denial !== undefined) this.#turnAway(id, request, denial);
     else this.#handle(id, request);
@@ -345,7 +347,7 @@ class Session implements ConnectionEvents {
 
   /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
   #denialOf(request: HandledRequest): CoterieError | undefined {
-    const denial = this.#access?.denialOf(request);
+    const denial = this.#access?.denialOfNeeds(this.#parts.needs(request));
     if (denial !== 'unauthorized') return denial;
     this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
     return new CoterieError('FORBIDDEN', 'the token is no longer valid');

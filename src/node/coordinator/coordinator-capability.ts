@@ -1,39 +1,37 @@
 /** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
-import type { AdmissionDesk } from '../background/admission-desk.ts';
+import { GROUPS } from '../../core/ring/features.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { roleOn } from '../capability/client-requests.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
-import type { Nursery } from './nursery.ts';
 import type { ReadRepairs } from './read-repairs.ts';
+import { recordRequests } from './record-requests.ts';
+import type { RecordRequestsDependencies } from './record-requests.ts';
 import { siteRefusal, stateRefusal } from './refusals.ts';
-import type { Router } from './router.ts';
-import type { Scans } from './scans.ts';
-import type { Ranges } from './ranges.ts';
-import { answerSiteQuestion } from './site-answers.ts';
-import type { SiteAnswersDependencies } from './site-answers.ts';
-import { passOn } from './site-relays.ts';
-import type { SiteRelaysDependencies } from './site-relays.ts';
-import type { SiteRequests } from './site-requests.ts';
+import { Scans } from './scans.ts';
+import type { ScansParts } from './scans.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
-  SiteAnswersDependencies &
-  SiteRelaysDependencies & {
-    readonly admission: Pick<AdmissionDesk, 'served'>;
-    readonly sites: SiteRequests;
-    readonly router: Router;
-    readonly nursery: Nursery;
+  RecordRequestsDependencies &
+  Omit<ScansParts, 'readingModeOf'> & {
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
-    readonly scans: Scans;
-    readonly ranges: Ranges;
   };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
-  const { state, takesPart, router, nursery, coordinators, readRepairs, scans, ranges } =
+  const { state, takesPart, ring, router, nursery, coordinators, readRepairs, ranges } =
     dependencies;
-  const { admission, ring, rounds, sites } = dependencies;
+  const scans = new Scans({ ...dependencies, readingModeOf: (key) => router.readingModeOf(key) });
   return {
+    requests: {
+      ...recordRequests(dependencies),
+      scan: {
+        needs: () => roleOn('read'),
+        feature: ({ groups }) => (groups === true ? GROUPS : undefined),
+        handle: (scan, answer) => scans.scan(scan, answer),
+      },
+    },
     messages: {
       forward: (_, { request, put, scope, beginByMs }, reply) => {
         const refusal = stateRefusal(state()) ?? siteRefusal(ring);
@@ -43,16 +41,6 @@ export const coordinator = (dependencies: Dependencies): Capability => {
         );
       },
       late: (node, { request }) => nursery.deliver(request, { type: 'write.late', node }),
-      relay: (_, message) => {
-        admission.served();
-        if (takesPart()) passOn(dependencies, message);
-      },
-      ...handling(['site.read', 'site.write'], (_, question, reply) => {
-        const isServing = state() === 'serving' && !ring.isSiteGone;
-        if (isServing) answerSiteQuestion(dependencies, question, reply);
-        else reply({ type: 'site.answer', request: question.request, round: rounds.current });
-      }),
-      'site.answer': (from, answer) => sites.answered(from, answer),
       forwarded: (from, { request, reply }) => coordinators.forwardReplied(from, request, reply),
       ...handling(['list', 'listed'], (from, message, reply) => {
         if (takesPart()) scans.receive(from, message, reply);

@@ -8,7 +8,7 @@
  *   get ─▶ room? ─▶ valid? ─▶ enough reachable? ─▶ get coordinator, owner or not
  *
  * Requests for a hot key share their coordinators (`batches.ts`). Those for all sites go on to the
- * other sites once this one has answered (`site-requests.ts`).
+ * other sites once this one has answered (`../sites`).
  */
 import type { GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
@@ -66,8 +66,14 @@ import {
   reachRefusal,
   valueRefusal,
 } from './refusals.ts';
-import type { SiteRequests } from './site-requests.ts';
 import { Throttle } from './throttle.ts';
+
+/** Takes a request with `scope: 'all'` on to the other sites (RULES E3). */
+export type OtherSites = {
+  refusalOf(request: Pick<GetCommand, 'key' | 'scope'>): FailedReply | undefined;
+  afterPut(put: WriteTerms, reply: (reply: PutReply) => void): (reply: PutReply) => void;
+  afterGet(get: GetCommand, reply: (reply: GetReply) => void): (reply: GetReply) => void;
+};
 
 export type RouterParts = {
   readonly self: NodeId;
@@ -79,7 +85,7 @@ export type RouterParts = {
   readonly replica: Replica;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly rounds: Pick<ReapRounds, 'lower'>;
-  readonly sites: Pick<SiteRequests, 'refusalOf' | 'afterPut' | 'afterGet'>;
+  readonly sites: OtherSites;
   readonly nursery: Nursery;
   readonly ports: CoordinatorPorts;
   readonly admission: AdmissionDesk;

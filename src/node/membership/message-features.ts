@@ -8,10 +8,10 @@ import type { PeerMessage } from '../../wire/peer-messages.ts';
 
 const isOfRow = ({ key }: { readonly key: Key }): boolean => isRowKey(key);
 
+/** Whether a request of any type names a row or a group. */
 export const requestNeedsGroups = (request: HandledRequest): boolean => {
   if ('key' in request) return isOfRow(request);
-  if (request.type === 'scan') return request.groups === true;
-  if (request.type === 'range' || request.type === 'watch-group') return true;
+  if ('group' in request) return true;
   return 'requests' in request && request.requests.some(isOfRow);
 };
 

@@ -5,13 +5,13 @@ import type { Config } from '../config/config.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import { quorumRefusal, reachRefusal } from '../coordinator/refusals.ts';
-import type { SiteRequests } from '../coordinator/site-requests.ts';
+import type { OtherSites } from '../coordinator/router.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
 export type TermsDependencies = {
   readonly config: Config;
   readonly ring: RingView;
-  readonly sites: Pick<SiteRequests, 'refusalOf' | 'afterPut'>;
+  readonly sites: OtherSites;
   readonly prefixDefaults: PrefixDefaults;
 };
 

@@ -1,23 +1,41 @@
 /** Applies operations on typed keys, for this node's clients and for other nodes (RULES T). */
+import { isReadOnly } from '../../core/datatypes/operation.ts';
+import { DATATYPES } from '../../core/ring/features.ts';
 import type { Capability } from '../capability/capability.ts';
+import { roleOn } from '../capability/client-requests.ts';
+import { failed } from '../coordinator/refusals.ts';
 import { total } from '../telemetry/metric-kinds.ts';
-import type { Operations } from './operations.ts';
+import { Operations } from './operations.ts';
+import type { OperationsDependencies } from './operations.ts';
 
-export const operating = ({ operations }: { readonly operations: Operations }): Capability => ({
-  messages: {
-    operate: (from, message, reply) => operations.forwarded(from, message, reply),
-    operated: (from, { request, reply }) => operations.answered(from, request, reply),
-  },
-  metrics: () => [
-    total(
-      'coterie_operations_applied_total',
-      'Operations on typed keys that this node has applied as their first owner in reach.',
-      operations.counts.operations,
-    ),
-    total(
-      'coterie_operation_rounds_total',
-      'Rounds in which those operations shared one read and at most one write.',
-      operations.counts.rounds,
-    ),
-  ],
-});
+const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
+
+export const operating = (dependencies: OperationsDependencies): Capability => {
+  const operations = new Operations(dependencies);
+  return {
+    requests: {
+      operate: {
+        needs: (request) => roleOn(isReadOnly(request) ? 'read' : 'write', request.key),
+        feature: (request) => (operations.isReadHere(request) ? undefined : DATATYPES),
+        handle: (request, answer) =>
+          (request.attempt ?? 1) === 1 ? operations.operate(request, answer) : answer(REPEATED),
+      },
+    },
+    messages: {
+      operate: (from, message, reply) => operations.forwarded(from, message, reply),
+      operated: (from, { request, reply }) => operations.answered(from, request, reply),
+    },
+    metrics: () => [
+      total(
+        'coterie_operations_applied_total',
+        'Operations on typed keys that this node has applied as their first owner in reach.',
+        operations.counts.operations,
+      ),
+      total(
+        'coterie_operation_rounds_total',
+        'Rounds in which those operations shared one read and at most one write.',
+        operations.counts.rounds,
+      ),
+    ],
+  };
+};

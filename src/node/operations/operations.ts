@@ -9,20 +9,17 @@ import type { OperationInput, OperationPorts } from '../../../actors/operation.t
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
-import { DATATYPES } from '../../core/ring/features.ts';
 import type {
   ForwardedOperation,
   OperationCommand,
   OperationMessage,
   OperationReply,
 } from '../../wire/operation-messages.ts';
-import type { FailedReply, Late, RequestId } from '../../wire/peer-messages.ts';
-import { failedReply } from '../../wire/reply-codec.ts';
+import type { Late, RequestId } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
 import { TOO_LATE, siteRefusal, sizeRefusal, stateRefusal } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
-import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { NodeState } from '../telemetry/status.ts';
 import { KeyRounds } from './key-rounds.ts';
@@ -36,7 +33,6 @@ export type OperationsDependencies = KeyRoundsDependencies &
   SenderCopyDependencies & {
     readonly clocks: Pick<PeerClocks, 'nowMs'>;
     readonly admission: Pick<AdmissionDesk, 'timed'>;
-    readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
     readonly forwarded: ForwardedRequests;
     readonly state: () => NodeState;
     readonly send: (to: NodeId, message: OperationMessage) => void;
@@ -69,16 +65,10 @@ export class Operations {
 
   /** An operation of a client of this node. */
   operate(operation: OperationCommand, hear: Hear): void {
-    const { features, config } = this.#dependencies;
-    const tooLarge = sizeRefusal(operation, config);
+    const tooLarge = sizeRefusal(operation, this.#dependencies.config);
     if (tooLarge !== undefined) return hear(tooLarge);
-    if (isReadOnly(operation) && this.#mayReadHere(operation)) return this.#read(operation, hear);
-    if (features.enabled.includes(DATATYPES)) return this.#route(operation, hear);
-    features.whenEnabled(DATATYPES, operation.timeoutMs, (error) => {
-      const refusal = error === undefined ? this.#stateRefusal() : failedReply(error);
-      if (refusal === undefined) this.#route(operation, hear);
-      else hear(refusal);
-    });
+    if (this.isReadHere(operation)) this.#read(operation, hear);
+    else this.#start(operation, this.#appliersOf(operation.key), this.#ports, hear);
   }
 
   /** An operation that another node wants applied here. */
@@ -96,7 +86,8 @@ export class Operations {
           : { type: 'operated', request, reply },
       );
     };
-    const refusal = this.#stateRefusal();
+    const refusal =
+      stateRefusal(this.#dependencies.state()) ?? siteRefusal(this.#dependencies.ring);
     if (refusal !== undefined) return hear(refusal);
     // One that may be held needs a read of its own afterwards.
     const ports =
@@ -110,12 +101,9 @@ export class Operations {
     this.#dependencies.nursery.deliver(request, { type: 'operation.answered', node, reply });
   }
 
-  #stateRefusal(): FailedReply | undefined {
-    return stateRefusal(this.#dependencies.state()) ?? siteRefusal(this.#dependencies.ring);
-  }
-
   /** Unless the quorums overlap, only the node that applies the writes is sure to know them. */
-  #mayReadHere(operation: OperationCommand): boolean {
+  isReadHere(operation: OperationCommand): boolean {
+    if (!isReadOnly(operation)) return false;
     const { r, w, n } = quorumsOf(operation, this.#dependencies);
     return operation.r !== undefined || r + w > n;
   }
@@ -131,10 +119,6 @@ export class Operations {
       const results = applyOperations(state, [operation], write, { key }).results[0]!;
       hear({ type: 'operated', results, node: self, degraded: reply.degraded === true });
     });
-  }
-
-  #route(operation: OperationCommand, hear: Hear): void {
-    this.#start(operation, this.#appliersOf(operation.key), this.#ports, hear);
   }
 
   /** Owners by rank, slow ones too, so that all nodes choose the same. Then the fallbacks. */

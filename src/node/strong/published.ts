@@ -9,7 +9,7 @@ import { STRONG_ACTOR, recordOfState, versionIn } from '../../core/strong/regist
 import type { StrongState } from '../../core/strong/register.ts';
 import type { Round } from '../../wire/peer-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { inReach } from '../coordinator/site-relays.ts';
+import { inReach } from '../sites/site-relays.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';

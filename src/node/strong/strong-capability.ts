@@ -6,12 +6,12 @@ import { majorityOf } from '../../core/strong/ballots.ts';
 import type { Acceptor } from '../../core/strong/epochs.ts';
 import { LOST_DISKS_ADVICE } from './proposer.ts';
 import { prefixReports, strongCommands } from './strong-commands.ts';
-import type { StrongDependencies, StrongParts } from './strong-parts.ts';
+import { strongParts } from './strong-parts.ts';
+import type { StrongDependencies } from './strong-parts.ts';
 
-export const strongKeysCapability = (
-  dependencies: StrongDependencies & { readonly strong: StrongParts },
-): Capability => {
-  const { admission, nursery, state, strong, strongKeys } = dependencies;
+export const strongKeysCapability = (dependencies: StrongDependencies): Capability => {
+  const { admission, nursery, state, strongKeys } = dependencies;
+  const strong = strongParts(dependencies);
   const { acceptor, calls, changes, firstEpochs, requests, rows, searches, shards } = strong;
   const isRunning = (): boolean =>
     strongKeys.prefixes.declared.length > 0 && state() !== 'draining' && state() !== 'stopped';
@@ -43,6 +43,8 @@ export const strongKeysCapability = (
     trace.log('error', 'strong.unavailable', { shards: length, why: LOST_DISKS_ADVICE });
   };
   return {
+    intercept: (request, answer) => strong.clients.intercept(request, answer),
+    mayLeave: () => changes.isSpare,
     messages: {
       ...handling(['strong.read', 'strong.prepare', 'strong.accept'], (from, question, reply) => {
         admission.served();
@@ -105,6 +107,8 @@ export const strongKeysCapability = (
         searches.changed(key);
         strong.published.changed(key);
       },
+      strongKeyRestored: (key, record, done) =>
+        strong.clients.restore(strongKeys.shardOf(key)!, key, record, done),
       diskDistrusted: () => shards.giveUpVotes(),
       stopping: () => {
         calls.close();

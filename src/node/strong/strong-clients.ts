@@ -19,6 +19,7 @@ import type { StrongValue } from '../../core/strong/register.ts';
 import type {
   AppliedReply,
   GetRequest,
+  HandledRequest,
   OperateRequest,
   PutRequest,
   ValueReply,
@@ -27,18 +28,21 @@ import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { NodeBasics } from '../capability/capability.ts';
+import type { Answer } from '../capability/client-requests.ts';
 import { defaultsOf, resolved } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import { expiryRefusal, failed, sizeRefusal, valueRefusal } from '../coordinator/refusals.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { timeRefusal, typeRefusal } from '../replica/mint-refusals.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
 export type ClientsDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock'> & {
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
   readonly replica: Pick<Replica, 'contextOfPut' | 'sealed'>;
   readonly prefixDefaults: PrefixDefaults;
+  readonly strongKeys: StrongKeys;
   readonly requests: StrongRequests;
 };
 
@@ -49,6 +53,23 @@ export class StrongClients {
 
   constructor(dependencies: ClientsDependencies) {
     this.#dependencies = dependencies;
+  }
+
+  /** Takes the requests for keys that are strong, or may be becoming so (S1). */
+  intercept(request: HandledRequest, answer: Answer): boolean {
+    const { type } = request;
+    if (type !== 'get' && type !== 'put' && type !== 'operate' && type !== 'replica-get')
+      return false;
+    const { strongKeys } = this.#dependencies;
+    const objection = strongKeys.objectionTo(request.key);
+    if (objection === undefined) return false;
+    const shard = strongKeys.shardOf(request.key);
+    if (type === 'replica-get') answer(failed('BAD_ARGUMENT', 'only a node can read a strong key'));
+    else if (shard === undefined) answer(failed('NOT_READY', objection));
+    else if (type === 'get') this.get(shard, request, answer);
+    else if (type === 'put') this.put(shard, request, answer);
+    else this.operate(shard, request, answer);
+    return true;
   }
 
   get(shard: ShardId, get: GetRequest, answer: (reply: ValueReply | FailedReply) => void): void {

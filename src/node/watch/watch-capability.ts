@@ -1,14 +1,21 @@
-/** Lets clients watch keys and groups (RULES W). Their requests come from the client handler. */
+/** Lets clients watch keys and groups (RULES W). */
+import { WATCH } from '../../core/ring/features.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability } from '../capability/capability.ts';
+import { roleOn } from '../capability/client-requests.ts';
 import { counter, one, total } from '../telemetry/metric-kinds.ts';
-import type { Watches } from './watches.ts';
+import { Watches } from './watches.ts';
+import type { WatchesDependencies } from './watches.ts';
 
-type Dependencies = { readonly watches: Watches };
-
-export const watching = ({ watches }: Dependencies): Capability => {
+export const watching = (dependencies: WatchesDependencies): Capability => {
+  const watches = new Watches(dependencies);
+  const opening = { feature: () => WATCH, handle: watches.open.bind(watches) };
   const { publisher, subscriptions } = watches;
   return {
+    requests: {
+      watch: { ...opening, needs: ({ key }) => roleOn('read', key) },
+      'watch-group': { ...opening, needs: ({ group }) => roleOn('read', group) },
+    },
     messages: handling(['watch.ask', 'watch.tell', 'watch.closed'], (from, message, reply) =>
       watches.receive(from, message, reply),
     ),

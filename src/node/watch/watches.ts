@@ -9,19 +9,16 @@ import { createActor } from 'xstate';
 import { watcherMachine } from '../../../actors/watcher.ts';
 import type { WatcherInput } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import { WATCH } from '../../core/ring/features.ts';
 import { chartOf } from '../../host/chart.ts';
 import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
 import { xstateClock } from '../../host/xstate-clock.ts';
 import type { ChangesReply, WatchGroupRequest, WatchRequest } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
-import { failedReply } from '../../wire/reply-codec.ts';
 import type { Watching } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { ActorHost } from '../coordinator/nursery.ts';
-import { failed, quorumRefusal, stateRefusal } from '../coordinator/refusals.ts';
-import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import { failed, quorumRefusal } from '../coordinator/refusals.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { WatchReport } from '../telemetry/status.ts';
 import { FanOut } from './fan-out.ts';
@@ -35,8 +32,7 @@ import type { Ending, WatcherActor, WatcherDependencies } from './watcher.ts';
 export type WatchesDependencies = PublisherDependencies &
   Pick<NodeBasics, 'trace' | 'send' | 'nextNumber'> & {
     readonly clocks: PeerClocks;
-    readonly features: ClusterFeatures;
-    readonly actorHost: ActorHost | undefined;
+    readonly actorHost?: ActorHost | undefined;
   };
 
 /** The endings after which a client has to start over. */
@@ -99,17 +95,14 @@ export class Watches {
     request: WatchRequest | WatchGroupRequest,
     reply: (reply: ChangesReply | FailedReply) => void,
   ): void {
-    const { features, router } = this.#dependencies;
-    features.whenEnabled(WATCH, request.timeoutMs, (error) => {
-      const watched = watchedBy(request);
-      const refusal =
-        error === undefined ? this.#refusal(watched.topic, request.r) : failedReply(error);
-      if (refusal !== undefined) return reply(refusal);
-      const mode = request.mode ?? router.readingModeOf(watched.topic);
-      const watcher = new Watcher(this.#ofWatchers, watched, mode);
-      this.#watchers.add(watcher);
-      watcher.start(request.timeoutMs, reply);
-    });
+    const { router } = this.#dependencies;
+    const watched = watchedBy(request);
+    const refusal = this.#refusal(watched.topic, request.r);
+    if (refusal !== undefined) return reply(refusal);
+    const mode = request.mode ?? router.readingModeOf(watched.topic);
+    const watcher = new Watcher(this.#ofWatchers, watched, mode);
+    this.#watchers.add(watcher);
+    watcher.start(request.timeoutMs, reply);
   }
 
   receive(from: NodeId, message: Watching, reply: (message: Watching) => void): void {
@@ -140,14 +133,14 @@ export class Watches {
   }
 
   #refusal(topic: Key, r: number | undefined): FailedReply | undefined {
-    const { config, ring, state } = this.#dependencies;
+    const { config, ring } = this.#dependencies;
     const { perNodeMax } = config.watches;
     if (this.#watchers.size >= perNodeMax) {
       const message = `at most ${perNodeMax} watches may be open at one node`;
       return failed('TOO_MANY_WATCHES', message, { perNodeMax });
     }
     const quorum = r === undefined ? {} : { r };
-    return stateRefusal(state()) ?? quorumRefusal(quorum, ring.ownersOf(topic).length, false);
+    return quorumRefusal(quorum, ring.ownersOf(topic).length, false);
   }
 
   #actorOf(input: WatcherInput, crashed: () => void): WatcherActor {

@@ -8,15 +8,13 @@ import type { CoterieError } from '../../../src/core/base/errors.ts';
 import { keyOfBytes } from '../../../src/core/base/ids.ts';
 import { Rate } from '../../../src/core/load/rate.ts';
 import { accessBy, tokenHash } from '../../../src/node/client-api/client-access.ts';
-import type { HandledRequest } from '../../../src/wire/client-messages.ts';
+import { roleOn } from '../../../src/node/capability/client-requests.ts';
 import { suite } from '../../suite.ts';
 
 const access = suite('client access');
 
 const key = (text: string) => keyOfBytes(new TextEncoder().encode(text));
-const get = (name: string): HandledRequest => ({
-  ...{ type: 'get', key: key(name), strict: false, timeoutMs: 1000 },
-});
+const get = (name: string) => roleOn('read', key(name));
 const file = (roles: readonly string[], more = {}) => ({
   tokens: [{ name: 'shop', hash: tokenHash(nodeDigest, 'right'), roles, ...more }],
 });
@@ -113,7 +111,7 @@ access('a batch is let in as a whole or takes nothing; a large one is paid for a
   assert.ok(shop !== 'unauthorized');
   const waitMs = (count: number): unknown => {
     const requests = Array.from({ length: count }, () => get('k'));
-    const refusal = shop.refusalOf({ type: 'get-many', requests } as HandledRequest);
+    const refusal = shop.refusalOf(requests.flat());
     return refusal === undefined ? 0 : (refusal as CoterieError).details['retryAfterMs'];
   };
   assert.deepEqual([waitMs(6), waitMs(6), waitMs(4)], [0, 200, 0]);

@@ -5,15 +5,16 @@ import { decodeRecord, encodeRecord } from '../../../src/core/record/record-byte
 import { EMPTY_RECORD, liveSiblings } from '../../../src/core/record/record.ts';
 import type { RecordOfKey } from '../../../src/core/record/record.ts';
 import { NO_PUTS } from '../../../src/core/record/seen-puts.ts';
-import { clientHandler } from '../../../src/node/client-api/client-handler.ts';
-import type { ClientHandlerParts } from '../../../src/node/client-api/client-handler.ts';
+import { CapabilitySet } from '../../../src/node/capability/capability-set.ts';
+import { clientApi } from '../../../src/node/client-api/client-api-capability.ts';
+import { anyRequest } from '../../../src/node/client-api/client-handler.ts';
+import { recordRequests } from '../../../src/node/coordinator/record-requests.ts';
 import type { HandledReply, HandledRequest } from '../../../src/wire/client-messages.ts';
 import { suite } from '../../suite.ts';
 
 const handlers = suite('what clients are told');
 
 const GET = { type: 'get', key: keyOfText('k'), strict: false, timeoutMs: 1000 } as const;
-const PLAIN_KEYS = { shardOf: () => undefined, objectionTo: () => undefined };
 const actor = actorId(startId('0123456789abcdef'), 1);
 const mortal: RecordOfKey = {
   vector: [{ actor, n: 1, time: 1 }],
@@ -26,6 +27,15 @@ const mortal: RecordOfKey = {
   seen: NO_PUTS,
 };
 
+const clientHandler = (parts) => {
+  const capabilities = new CapabilitySet();
+  const requestPart = anyRequest({ ...parts, ring: {} }, capabilities);
+  const status = { handle: (_, answer) => answer({ type: 'status-is' }) };
+  capabilities.add({ requests: { ...recordRequests(parts), status } });
+  capabilities.add(clientApi({ requestPart }));
+  return requestPart;
+};
+
 /** The answer of a node that holds `record`, at that time. */
 const told = (
   request: HandledRequest,
@@ -33,9 +43,8 @@ const told = (
 ): HandledReply => {
   const replies: HandledReply[] = [];
   const handler = clientHandler({
-    ...{ self: nodeId('n1'), state: () => state, siteRefusal: () => undefined, status: () => ({}) },
+    ...{ self: nodeId('n1'), state: () => state },
     clocks: { nowMs: () => nowMs },
-    strongKeys: PLAIN_KEYS,
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) =>
@@ -46,7 +55,7 @@ const told = (
       receive: (_: unknown, reply: (answer: object) => void) =>
         reply({ type: 'answer', role: 'owner', record: encodeRecord(record, 'with-values') }),
     },
-  } as unknown as ClientHandlerParts);
+  });
   handler.handle(request, (reply) => replies.push(reply));
   assert.equal(replies.length, 1);
   return replies[0]!;
@@ -75,14 +84,13 @@ handlers('a client that reads from the replicas itself gets nothing that has exp
 handlers('many requests are done when the last is answered, whichever it is', () => {
   const waiting: ((answer: object) => void)[] = [];
   const handler = clientHandler({
-    strongKeys: PLAIN_KEYS,
-    ...{ state: () => 'serving', siteRefusal: () => undefined, clocks: { nowMs: () => 0 } },
+    ...{ state: () => 'serving', clocks: { nowMs: () => 0 } },
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) => waiting.push(reply),
     },
     replica: { readerContext: () => new Uint8Array([1]) },
-  } as unknown as ClientHandlerParts);
+  });
   const heard: (string | number)[] = [];
   handler.handle({ type: 'get-many', requests: [GET, GET, GET] }, (reply) =>
     heard.push(reply.type === 'part' ? reply.index : reply.type),
@@ -95,6 +103,15 @@ handlers('a node that does not serve yet still tells how it is', () => {
   const codeOf = (reply: HandledReply) => ('code' in reply ? reply.code : reply.type);
   assert.equal(codeOf(told(GET, { state: 'joining' })), 'NOT_READY');
   assert.equal(codeOf(told({ type: 'status' }, { state: 'joining' })), 'status-is');
+});
+
+handlers('a batch needs a grant for each of its keys', () => {
+  const requests = ['a', 'b'].map((key) => ({ type: 'put', key }));
+  const needs = clientHandler({}).needs({ type: 'put-many', requests });
+  assert.deepEqual(
+    needs.map(({ role, key }) => `${role} ${key}`),
+    ['write a', 'write b'],
+  );
 });
 
 handlers.run();

@@ -71,6 +71,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
   const clientPort = new ClientPort({
     clock,
     config: CONFIG,
+    needs: () => [],
     handler: {
       welcome: () => ({
         node: nodeId('n1'),

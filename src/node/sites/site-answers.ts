@@ -4,7 +4,7 @@ import type { SiteAnswer, SiteQuestion, SiteQuorum } from '../../wire/site-messa
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { Router } from './router.ts';
+import type { Router } from '../coordinator/router.ts';
 
 export type SiteAnswersDependencies = {
   readonly ring: RingView;

@@ -16,10 +16,10 @@ import type { Config } from '../config/config.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { GetCommand } from './batches.ts';
-import type { Nursery } from './nursery.ts';
-import type { WriteTerms } from './prefix-defaults.ts';
-import { Replies } from './replies.ts';
+import type { GetCommand } from '../coordinator/batches.ts';
+import type { Nursery } from '../coordinator/nursery.ts';
+import type { WriteTerms } from '../coordinator/prefix-defaults.ts';
+import { Replies } from '../coordinator/replies.ts';
 import { hasOwners, inReach } from './site-relays.ts';
 
 export type SiteRequestsDependencies = {

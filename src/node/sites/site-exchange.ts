@@ -16,7 +16,7 @@ import type { SiteRing } from '../ring/rings.ts';
 import type { Pull, Pulls } from '../streaming/pulls.ts';
 import type { Rebuild } from '../streaming/rebuild.ts';
 import type { Snapshot } from '../streaming/snapshot.ts';
-import { commonRoots, decodeRoots, digestOfRoots } from './tree-answers.ts';
+import { commonRoots, decodeRoots, digestOfRoots } from '../anti-entropy/tree-answers.ts';
 
 export type SiteExchangeDependencies = DeskParts & {
   readonly rebuild: Rebuild;

@@ -1,0 +1,129 @@
+/** The client requests that read or write plain records, and what their replies show of them. */
+import type { GetReply } from '../../../actors/get.ts';
+import type { RangeReply } from '../../../actors/range.ts';
+import { showKey } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { rowKey } from '../../core/base/row-keys.ts';
+import { shownOf } from '../../core/datatypes/record-state.ts';
+import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
+import { EMPTY_RECORD, keyStateOf } from '../../core/record/record.ts';
+import type {
+  GetRequest,
+  RangeRequest,
+  ReplicaGetRequest,
+  RowsReply,
+  ValueReply,
+} from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { roleOn } from '../capability/client-requests.ts';
+import type { Answer, ServedRequests } from '../capability/client-requests.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Ranges } from './ranges.ts';
+import { failed } from './refusals.ts';
+import type { Router } from './router.ts';
+
+export type RecordRequestsDependencies = {
+  readonly self: NodeId;
+  readonly router: Router;
+  readonly ranges: Ranges;
+  readonly replica: Replica;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+};
+
+export const recordRequests = (dependencies: RecordRequestsDependencies): ServedRequests => {
+  const { router, ranges } = dependencies;
+  return {
+    get: {
+      needs: ({ key }) => roleOn('read', key),
+      handle: (get, answer) =>
+        router.get(get, (read) => answer(valueReply(dependencies, get, read))),
+    },
+    put: {
+      needs: ({ key }) => roleOn('write', key),
+      handle: (put, answer) => router.put(put, answer),
+    },
+    range: {
+      needs: ({ group }) => roleOn('read', group),
+      handle: (range, answer) =>
+        ranges.read(range, (page) => answer(rowsReply(dependencies, range, page))),
+    },
+    'replica-get': {
+      needs: ({ key }) => roleOn('read', key),
+      handle: (get, answer) => replicaGet(dependencies, get, answer),
+    },
+    repair: {
+      needs: ({ key }) => roleOn('read', key),
+      handle: ({ key, timeoutMs }, answer) =>
+        router.repair(key, timeoutMs, (read) =>
+          answer(read.type === 'failed' ? read : { type: 'done' }),
+        ),
+    },
+  };
+};
+
+const valueReply = (
+  { self, replica, router, clocks }: RecordRequestsDependencies,
+  { key, mode = router.readingModeOf(key), typed }: GetRequest,
+  reply: GetReply,
+): ValueReply | FailedReply => {
+  if (reply.type === 'failed') return reply;
+  const { fastest } = reply;
+  const { record } = reply;
+  const { values, content } = shownOf(record, mode, clocks.nowMs());
+  if (content !== undefined && content.type !== 'counter' && typed !== true) {
+    const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
+    return failed('WRONG_TYPE', message, { found: content.type });
+  }
+  const plain: ValueReply = {
+    type: 'value',
+    state: keyStateOf(record, values),
+    values,
+    context: replica.readerContext(key, record, fastest),
+    node: self,
+  };
+  const value: ValueReply = content === undefined ? plain : { ...plain, state: 'found', content };
+  return reply.degraded === true ? { ...value, degraded: true } : value;
+};
+
+const rowsReply = (
+  { self, replica, router, clocks }: RecordRequestsDependencies,
+  { group, mode = router.readingModeOf(group) }: RangeRequest,
+  page: RangeReply,
+): RowsReply | FailedReply => {
+  if (page.type === 'failed') return page;
+  const nowMs = clocks.nowMs();
+  const rows: RowsReply['rows'][number][] = [];
+  for (const { sort, record } of page.rows) {
+    const { values, content } = shownOf(record, mode, nowMs);
+    if (values.length === 0 && content === undefined) continue;
+    const context = replica.readerContext(rowKey(group, sort), record, page.fastest);
+    rows.push(
+      content === undefined ? { sort, values, context } : { sort, values, content, context },
+    );
+  }
+  const reply = { type: 'rows', rows, next: page.next, node: self } as const;
+  return page.degraded ? { ...reply, degraded: true } : reply;
+};
+
+/** Answers as this replica alone, with a context. */
+const replicaGet = (
+  { self, replica, clocks }: RecordRequestsDependencies,
+  { key, want }: ReplicaGetRequest,
+  answer: Answer,
+): void =>
+  replica.receive({ type: 'read', request: 0, key, want }, (reply) => {
+    if (reply.type !== 'answer') return answer(failed('NOT_READY', 'this replica cannot answer'));
+    const { role, record: held } = reply;
+    if (held !== undefined && isTypedForm(held)) {
+      // Only its format, which no client can misread. After NOT_READY they would leave this node.
+      const context = replica.readerContext(key, EMPTY_RECORD, self);
+      return answer({ type: 'replica-is', role, record: held.slice(0, 1), context });
+    }
+    // The client may show it at once, so expired values are left out.
+    const bytes = held && asAnswer(held, want, clocks.nowMs());
+    const record = bytes === undefined ? EMPTY_RECORD : decodeRecord(bytes);
+    const context = replica.readerContext(key, record, self);
+    const is = { type: 'replica-is', role, context } as const;
+    answer(bytes === undefined ? is : { record: bytes, ...is });
+  });
