@@ -40,7 +40,7 @@ const EXCEPTIONS = {
  */
 const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
-  node: 'config telemetry capability peers ring storage membership replica background coordinator streaming * .',
+  node: 'config telemetry capability peers ring storage membership replica background coordinator streaming anti-entropy sites * .',
   adapters: '* .',
   client: 'datatypes transport api .',
   redis: 'resp requests commands .',
@@ -63,7 +63,8 @@ const imports = sources.flatMap((from) =>
   [...readFileSync(join(ROOT, from), 'utf8').matchAll(IMPORT)].map((match) => {
     const name = match[1] ?? match[2];
     const isFile = name.startsWith('.');
-    return { from, isFile, to: isFile ? join(dirname(from), name) : name };
+    const isValue = match[1] !== undefined && !/^\s*\w+ type /.test(match[0]);
+    return { from, isValue, isFile, to: isFile ? join(dirname(from), name) : name };
   }),
 );
 
@@ -104,6 +105,18 @@ layout('inside a top folder, a folder imports only those before it', () => {
     return isInside && rankOf(to) >= rankOf(from);
   });
   assert.deepEqual(shown(broken), []);
+});
+
+layout('no files import values from each other in a circle', () => {
+  let left = imports.filter(({ isFile, isValue }) => isFile && isValue);
+  assert.ok(left.length > 1000);
+  // An import is in no circle if nobody imports its file, or if its target imports nothing.
+  for (let before = Infinity; left.length < before;) {
+    before = left.length;
+    const [importers, targets] = ['from', 'to'].map((end) => new Set(left.map((it) => it[end])));
+    left = left.filter(({ from, to }) => targets.has(from) && importers.has(to));
+  }
+  assert.deepEqual(shown(left), []);
 });
 
 layout('the test of a source file lies in the folder of the same name', () => {
