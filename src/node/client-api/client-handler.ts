@@ -6,20 +6,31 @@ import type { Watch } from '../../ports/watch.ts';
 import type { CapabilitySet } from '../capability/capability-set.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Answer, ServedRequest } from '../capability/client-requests.ts';
-import { ALWAYS_ANSWERED, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
+import { ALWAYS_ANSWERED, TOO_LATE, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { requestNeedsGroups } from '../membership/message-features.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
+  readonly deadlines: Pick<Deadlines, 'nowMs'>;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
 };
 
+/** `request` with what is left of its time, so that no write begins after its timeout (RULES A17). */
+const shortened = (request: HandledRequest, waitedMs: number): HandledRequest => {
+  if ('timeoutMs' in request)
+    return { ...request, timeoutMs: Math.max(1, request.timeoutMs - waitedMs) };
+  if (!('requests' in request)) return request;
+  const requests = request.requests.map((each) => shortened(each, waitedMs));
+  return { ...request, requests } as HandledRequest;
+};
+
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { config, state, ring, features, watch }: Dependencies,
+  { config, state, deadlines, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
   /** If `feature` is not enabled, the request starts over once it is, or is refused (RULES B6). */
@@ -31,9 +42,13 @@ export const anyRequest = (
     if (feature === undefined || features.enabled.includes(feature)) return false;
     const first = 'requests' in request ? request.requests[0]! : request;
     const timeoutMs = 'timeoutMs' in first ? first.timeoutMs : config.requestTimeoutMs;
-    features.whenEnabled(feature, timeoutMs, (error) =>
-      error === undefined ? handle(request, answer) : answer(failedReply(error)),
-    );
+    const sinceMs = deadlines.nowMs();
+    features.whenEnabled(feature, timeoutMs, (error) => {
+      const waitedMs = Math.ceil(deadlines.nowMs() - sinceMs);
+      if (error !== undefined) answer(failedReply(error));
+      else if (waitedMs >= timeoutMs) answer(TOO_LATE);
+      else handle(shortened(request, waitedMs), answer);
+    });
     return true;
   };
   const serve = (request: HandledRequest, answer: Answer): void => {

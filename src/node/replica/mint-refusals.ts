@@ -19,7 +19,7 @@ export const refuse = (code: ErrorCode, message: string, details?: ErrorDetails)
 });
 
 /** A17: the begin-by time of a write has passed. */
-export const LATE: MintRefusal = refuse('TIMEOUT', 'the write could not begin in time', {
+export const LATE: MintRefusal = refuse('TIMEOUT', 'the request could not begin in time', {
   outcome: 'refused',
 });
 

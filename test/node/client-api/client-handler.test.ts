@@ -114,4 +114,24 @@ handlers('a batch needs a grant for each of its keys', () => {
   );
 });
 
+handlers('the wait for a cluster feature counts towards the timeout of a write', () => {
+  let nowMs = 0;
+  const [handled, enabled] = [[], []];
+  const whenEnabled = (feature, _, done) => {
+    nowMs += 2000;
+    enabled.push(feature);
+    done();
+  };
+  const served = { feature: () => 'datatypes', handle: ({ timeoutMs }) => handled.push(timeoutMs) };
+  const deadlines = { nowMs: () => nowMs };
+  const { handle } = anyRequest(
+    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled }, deadlines },
+    { intercept: () => false, served: () => served },
+  );
+  handle({ type: 'operate', timeoutMs: 3000 });
+  enabled.length = 0;
+  handle({ type: 'operate', timeoutMs: 1000 }, ({ code }) => handled.push(code));
+  assert.deepEqual(handled, [1000, 'TIMEOUT']);
+});
+
 handlers.run();
