@@ -23,6 +23,7 @@ import type { Stepper } from './stepper.ts';
 import { getCall, incrementCall, putCall, valueIn } from './strong-calls.ts';
 import type { Condition, StrongCall, WriteId } from './strong-calls.ts';
 import { StrongOperator } from './strong-operator.ts';
+import { StrongVotes } from './strong-votes.ts';
 import { Tries } from './tries.ts';
 
 type StrongKey = {
@@ -53,6 +54,7 @@ export class StrongWorkload implements SideWorkload {
   readonly #random: Random;
   readonly #tries: Tries;
   readonly #operator: StrongOperator;
+  readonly #votes: StrongVotes;
   readonly #lostDeclarations: LostDeclarations;
   readonly #keys: StrongKey[] = [];
   #open = 0;
@@ -65,6 +67,7 @@ export class StrongWorkload implements SideWorkload {
     this.#random = world.random('strong keys');
     this.#tries = new Tries({ ...dependencies, random: this.#random });
     this.#operator = new StrongOperator(dependencies);
+    this.#votes = new StrongVotes(world);
     this.#lostDeclarations = new LostDeclarations(world, dependencies.history);
     world.observe((event) => {
       if (event.type === 'committing') for (const op of event.ops) this.#notePublished(op);
@@ -83,10 +86,12 @@ export class StrongWorkload implements SideWorkload {
     stepper.advanceUntil('the clients of strong keys end', () => this.#open === 0);
     for (const key of this.#keys) this.#judge(key);
     this.#operator.keepRecovering();
+    this.#votes.keepReading();
   }
 
   settle(stepper: Stepper): void {
     for (const key of this.#keys) this.#askInCalm(stepper, key, getCall(keyOfText(key.name)));
+    this.#votes.check(stepper);
     this.#operator.finish(stepper);
   }
 
