@@ -8,8 +8,6 @@
  * - A server listens on a port of 80xx or 84xx, answers `GET /` with 200, and ends on SIGTERM.
  * - If it reads `process.env.NAME`, it is started three times, as n1, n2 and n3.
  * - A comment at the end of a `console.log(…);` line is a line of its output.
- *
- * A block that imports from `../` is a file of coterie's own source, not a program.
  */
 import * as assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -47,7 +45,7 @@ const packagesOf = (code) =>
 
 export const PROGRAMS = documents.flatMap((document) => {
   const text = readFileSync(join(ROOT, document), 'utf8');
-  const blocks = [...text.matchAll(BLOCK)].filter(([, code]) => !code.includes(" from '../"));
+  const blocks = [...text.matchAll(BLOCK)];
   return blocks.map(({ 1: code, index }) => {
     const line = text.slice(0, index).split('\n').length;
     const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;
