@@ -294,6 +294,22 @@ stories('a node whose commit fails says no more, and the others go on [bad input
   assert.ok(get(2).texts.includes('on two'));
 });
 
+stories('a node whose first commit fails ends without waiting for the second', () => {
+  const { world } = cluster(1);
+  const [host] = world.hosts;
+  const { disk } = host;
+  world.crash(host);
+  const first = disk.commits + 1;
+  // A start begins both commits in one turn, so only a getter can make the second one slower.
+  Object.defineProperty(disk.faults, 'commitMs', {
+    get: () => (disk.commits === first ? [1, 1] : [5000, 5000]),
+  });
+  disk.faults.failing = true;
+  world.start(host);
+  world.clock.advance(100);
+  assert.ok(host.node === undefined, 'the node has ended');
+});
+
 stories('a restored backup never mints an old dot again', () => {
   const { world, put, get } = cluster(1);
   put(0, 'a');

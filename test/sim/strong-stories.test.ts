@@ -359,6 +359,24 @@ stories('with a majority lost the keys wait for an operator, and tokens go on gr
   assert.ok(put(1, 'next').version > version + 2 ** 31);
 });
 
+stories('a recovery counts an acceptor as lost whose vote on the next epoch is damaged', () => {
+  const { world, owners, put, get, admin, restart, rowsAt } = strong({ partitions: 1 });
+  const [proposer, damaged, wiped] = owners;
+  put(0, 'kept');
+  // The vote is the row without a key. The proposer restarts before its own vote is durable.
+  const isVote = (name) => name.length > 1 && name.at(-1) === 0;
+  proposer.disk.faults.commitMs = [200, 200];
+  restart(wiped, (disk) => disk.wipe());
+  until(world, 'the vote', () => rowsAt(damaged).some(({ key }) => isVote(key)));
+  restart(proposer, (disk) => (disk.faults.commitMs = [1, 1]));
+  restart(damaged, (disk) => disk.damage('strong', isVote));
+  world.clock.advance(5000);
+  const { recovered, shards } = admin(0, 'strong.recover', { confirmed: true });
+  assert.deepEqual([recovered, shards[0]?.left], [true, [proposer.id]]);
+  until(world, 'the new epoch', () => wiped.node.status().votes.missing === 0, 20_000, 500);
+  assert.deepEqual(get(0).texts, ['kept']);
+});
+
 stories('after a recovery, an acceptor that misses a source copies from one that votes', () => {
   const { world, owners, at, put, get, admin, restart } = strong();
   const [late, gone, survivor] = owners;

@@ -10,6 +10,7 @@ import { SELF, StoreBench, numbers, recordOf } from '../storage/store-bench.ts';
 
 const hints = suite('hints');
 const OWNERS = ['n2', 'n3'].map(nodeId);
+const OTHER_MEMBERS = [nodeId('former'), ...OWNERS];
 const BATCH_BYTES_MAX = 1000;
 
 const PACE_MS = 40;
@@ -34,8 +35,8 @@ const fallback = (many, ...targets) => {
         replica: { read: () => held.record },
         admission: { begin: () => undefined, grant: () => PACE_MS },
         ring: {
-          nodesOfSite: () => [SELF, ...OWNERS],
-          healthOf: (node) => (OWNERS.includes(node) ? 'healthy' : 'down'),
+          nodesOfSite: () => [SELF, ...OTHER_MEMBERS],
+          healthOf: (node) => (OTHER_MEMBERS.includes(node) ? 'healthy' : 'down'),
           placeOf: () => ({ partition: partitionId(0) }),
           holdersOf: () => OWNERS,
           ownersOf: () => OWNERS,
@@ -121,6 +122,16 @@ hints('for a node that is gone go to the owners, and stay while there is no room
   const full = fallback(100, 'gone');
   full.scan();
   assert.equal(full.store.hints.countOf(nodeId('gone')), 100);
+});
+
+hints('for a former owner hold up no others while they stay in a full store', () => {
+  const { scan, store, sent } = fallback(50, 'former', 'n2');
+  scan();
+  assert.equal(store.hints.countOf(nodeId('former')), 50);
+  assert.deepEqual(
+    sent.map(({ to }) => to),
+    ['n2'],
+  );
 });
 
 hints(

@@ -74,6 +74,28 @@ links('whoever dials and says no hello is sent away after a while', () => {
   assert.deepEqual([mute.code(), peer.code()], [4408, 0]);
 });
 
+links('a frame after a lost hello is not called malformed, however long it is', () => {
+  const { connected } = setup();
+  for (const bytes of [10, 10_000]) {
+    const side = connected();
+    const record = new Uint8Array(bytes);
+    side.say({ type: 'write', request: 1, key: 'k', record, durable: false, round: 0 });
+    assert.equal(side.state(), 'hello expected first', `${bytes} bytes`);
+  }
+});
+
+links('first words are repeated with a pong, for a peer that this node never pings', () => {
+  const word = { type: 'round.at', round: 1, floor: 0, entered: 1, forgotten: 0 };
+  const { clock, asked, dialled } = setup({ firstWords: () => [word] });
+  const leaver = dialled('b', 'b'.repeat(16));
+  clock.advance(1);
+  const before = leaver.heard.length;
+  leaver.say({ type: 'ping' });
+  asked.at(-1)({ type: 'pong' });
+  clock.advance(1);
+  assert.deepEqual(leaver.heard.slice(before), ['round.at', 'pong']);
+});
+
 links('who belongs elsewhere is told so, and gets no link', () => {
   const { peers, connected } = setup({ isRetired: (node) => node === 'z' });
   const hellos = [
