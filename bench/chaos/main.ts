@@ -14,31 +14,33 @@ import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
+import { Command } from 'commander';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
-import { whenInterrupted } from '../support/processes.ts';
+import { Nodes } from '../cluster/nodes.ts';
+import { handles, residentMb, whenInterrupted } from '../support/processes.ts';
 import { Network } from './network.ts';
-import { Nodes } from './nodes.ts';
 import { judge } from './oracle.ts';
 import { SiteCut } from './site-cut.ts';
 import { StrongWorkload } from './strong-workload.ts';
 import { Tallies } from './tallies.ts';
 import { Workload } from './workload.ts';
 
-const { values: flags, positionals: settings } = parseArgs({
-  allowPositionals: true,
-  options: {
-    minutes: { type: 'string', default: '10' },
-    seed: { type: 'string', default: '1' },
-    sites: { type: 'string', default: '2' },
-    nodes: { type: 'string', default: '7' },
-    n: { type: 'string', default: '3' },
-    only: { type: 'string', multiple: true },
-  },
-});
+const program = new Command('npm run bench -- chaos')
+  .argument('[settings...]', 'flags for all nodes, after another --')
+  .option('--minutes <count>', 'how long faults go on', '10')
+  .option('--seed <number>', 'of the faults and the load', '1')
+  .option('--sites <count>', '1 or 2', '2')
+  .option('--nodes <count>', 'founders', '7')
+  .option('--n <count>', 'copies of a key in each site', '3')
+  .option('--only <faults...>', 'only these')
+  .parse();
+const flags = program.opts<
+  Record<'minutes' | 'seed' | 'sites' | 'nodes' | 'n', string> & { only?: string[] }
+>();
 const seed = Number(flags.seed);
 const n = Number(flags.n);
 const stream = randomStream(seed, 'chaos');
@@ -66,12 +68,37 @@ if (hasSites ? ids.length < 2 * n : flags.sites !== '1') {
 /** The founders of eu, which newcomers join, and of us; or those of the one site. */
 const half = Math.ceil(ids.length / 2);
 const groups = hasSites ? [ids.slice(0, half), ids.slice(half)] : [ids];
-const founders = hasSites ? ids.map((id, i) => `${i < half ? 'eu' : 'us'}/${id}`) : ids;
 const dir = mkdtempSync(join(tmpdir(), 'coterie-chaos-'));
 const network = new Network(hosts);
 if (network.missing !== undefined) say(`no network faults: ${network.missing}`);
-const nodes = new Nodes(network, dir, founders, [`--n=${n}`, ...settings]);
-const urlsOfSites = groups.map((group) => group.map((id) => nodes.urlOf(id)));
+const ports = await freePorts(hosts.length);
+const nodes = new Nodes(
+  {
+    nodes: ids.length,
+    dir,
+    sites: hasSites ? ids.map((_, i) => (i < half ? 'eu' : 'us')) : undefined,
+    within: (id, command) => network.within(id, command),
+    keepsLogs: true,
+    flags: [
+      `--n=${n}`,
+      '--insecure',
+      '--allow-faults',
+      '--replica-free-bytes-min=16MiB',
+      // Vectors so long that none is truncated, so that the oracle may demand everything.
+      '--replica-record-vector-entries-max=1024',
+      '--replica-record-seen-puts-max=1024',
+      ...program.args,
+    ],
+  },
+  network.hosts.map(({ ip }, i) => `ws://${ip}:${ports[i]}`),
+);
+const indexOf = (id: string): number => hosts.indexOf(id);
+const urlOf = (id: string): string => nodes.addresses[indexOf(id)]!;
+const footprintOf = (id: string): { readonly residentMiB: number; readonly handles: number } => {
+  const pid = nodes.pids[indexOf(id)]!;
+  return { residentMiB: residentMb(pid), handles: handles(pid) };
+};
+const urlsOfSites = groups.map((group) => group.map((id) => urlOf(id)));
 const siteCut = hasSites
   ? new SiteCut(network, [
       { hosts: [...groups[0]!, ...newcomers], urls: urlsOfSites[0]! },
@@ -81,11 +108,12 @@ const siteCut = hasSites
 
 /** The last node gets a small disk of its own, if we may mount one. */
 const small = ids.at(-1)!;
+const smallDir = join(dir, small);
 const hasSmallDisk = ((): boolean => {
-  mkdirSync(nodes.dataDir(small), { recursive: true });
+  mkdirSync(smallDir, { recursive: true });
   try {
     const size = `size=${DISK_MIB}m`;
-    execFileSync('mount', ['-t', 'tmpfs', '-o', size, 'tmpfs', nodes.dataDir(small)]);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', size, 'tmpfs', smallDir]);
     return true;
   } catch (error) {
     say(`no full disk: ${(error as Error).message.split('\n')[0]}`);
@@ -123,9 +151,9 @@ type Fault = { readonly name: string; run(): Promise<void> };
 const pause = (): Promise<void> => sleep(2000 + random() * 5000);
 
 const killSome = async (victims: readonly string[]): Promise<void> => {
-  await Promise.all(victims.map((id) => nodes.end(id, 'SIGKILL')));
+  await Promise.all(victims.map((id) => nodes.end(indexOf(id), 'SIGKILL')));
   await sleep(500 + random() * 4000);
-  for (const id of victims) nodes.start(id);
+  for (const id of victims) nodes.launch(indexOf(id));
   await pause();
 };
 
@@ -145,24 +173,24 @@ const changeMembers = (type: string, node: string): Promise<void> => {
 const visit = async (way: 'leave' | 'remove'): Promise<void> => {
   const id = newcomers.shift();
   if (id === undefined) return;
-  nodes.start(id);
+  nodes.launch(indexOf(id));
   await changeMembers('join', id);
   await killSome([...ids, id]);
-  if (way === 'remove') await nodes.end(id, 'SIGKILL');
+  if (way === 'remove') await nodes.end(indexOf(id), 'SIGKILL');
   await changeMembers(way, id);
   await killSome([pick(ids)]);
   // One that was removed and returns hands over what it holds, too.
-  if (way === 'remove') nodes.start(id);
+  if (way === 'remove') nodes.launch(indexOf(id));
   await killSome([pick(ids), id]);
-  await eventually([nodes.urlOf(id)], async (client) => {
+  await eventually([urlOf(id)], async (client) => {
     const { notes } = await statusOf(client);
     if (!notes.some((note) => note.startsWith(`${id} has left`))) throw new Error(notes.join());
   });
-  await nodes.end(id, 'SIGKILL');
+  await nodes.end(indexOf(id), 'SIGKILL');
 };
 
 const skewClock = (id: string, skewMs: number): Promise<void> =>
-  eventually([nodes.urlOf(id)], (client) =>
+  eventually([urlOf(id)], (client) =>
     client.admin('fault.apply', { fault: { type: 'skew', skewMs } }),
   );
 
@@ -182,9 +210,9 @@ const FAULTS: readonly Fault[] = [
     name: 'pause',
     run: async () => {
       const id = pick(ids);
-      nodes.signal(id, 'SIGSTOP');
+      nodes.signal(indexOf(id), 'SIGSTOP');
       await pause();
-      nodes.signal(id, 'SIGCONT');
+      nodes.signal(indexOf(id), 'SIGCONT');
     },
   },
   {
@@ -192,10 +220,10 @@ const FAULTS: readonly Fault[] = [
     run: async () => {
       const id = pick(ids);
       // An earlier fault may have killed it just now, and only a serving node can drain.
-      await eventually([nodes.urlOf(id)], statusOf);
-      const code = await nodes.end(id, 'SIGTERM');
+      await eventually([urlOf(id)], statusOf);
+      const code = await nodes.end(indexOf(id), 'SIGTERM');
       if (code !== 0) nodes.surprises.push(`${id} drained and ended with ${code}`);
-      nodes.start(id);
+      nodes.launch(indexOf(id));
       await pause();
     },
   },
@@ -248,8 +276,8 @@ const FAULTS: readonly Fault[] = [
         {
           name: 'full disk',
           run: async () => {
-            const filler = join(nodes.dataDir(small), 'filler');
-            const { bavail, bsize } = statfsSync(nodes.dataDir(small));
+            const filler = join(smallDir, 'filler');
+            const { bavail, bsize } = statfsSync(smallDir);
             // Below the floor of 16 MiB, but not to the last byte.
             writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - 8 * 1024 * 1024)));
             await pause();
@@ -266,7 +294,7 @@ if (wanted.length === 0) {
 }
 
 const calm = async (): Promise<void> => {
-  for (const url of nodes.urls) {
+  for (const url of ids.map(urlOf)) {
     await eventually([url], async (client) => {
       const { nodes: seen, incomplete, transfers } = await statusOf(client);
       const isCalm = seen.every(({ health, hints }) => health === 'healthy' && hints === 0);
@@ -283,7 +311,7 @@ const homes = hasSites
 
 const declareStrong = async (): Promise<void> => {
   for (const home of homes) {
-    await eventually([nodes.urls[0]!], async (client) => {
+    await eventually([urlOf(ids[0]!)], async (client) => {
       const args = { ...home, prefix: Buffer.from(home.prefix) };
       const { state } = (await client.admin('strong.add', args)) as { readonly state: string };
       if (state !== 'strong') throw new Error(`${home.prefix} is still ${state}`);
@@ -319,17 +347,18 @@ const end = new AbortController();
 let exitCode = 0;
 const cleanUp = async (): Promise<void> => {
   end.abort();
-  await nodes.endAll();
+  for (const index of hosts.keys()) nodes.kill(index);
+  await nodes.stop();
   network.remove(hosts);
-  if (hasSmallDisk) execFileSync('umount', [nodes.dataDir(small)]);
+  if (hasSmallDisk) execFileSync('umount', [smallDir]);
   if (exitCode === 0) rmSync(dir, { recursive: true, force: true });
 };
 const uninterrupted = whenInterrupted(cleanUp);
 try {
-  for (const id of ids) nodes.start(id);
+  for (const id of ids) nodes.launch(indexOf(id));
   await calm();
   await declareStrong();
-  const before = ids.map((id) => nodes.footprint(id));
+  const before = ids.map(footprintOf);
   say(`seed ${seed}: ${ids.length} nodes in ${dir}`);
   const workload = new Workload(random, n);
   const clients = Array.from({ length: 4 }, (_, i) => connect(urlsOfSites[i % groups.length]!));
@@ -377,7 +406,7 @@ try {
   const violations = strong.violations().length;
   if (violations > 0) broken.push(`${violations} strong keys are not linearizable`);
   if (broken.length > 0) throw new Error(broken.join('\n'));
-  const after = ids.map((id) => nodes.footprint(id));
+  const after = ids.map(footprintOf);
   const report = {
     ...{ seed, minutes: Number(flags.minutes), nodes: ids.length, n, faults },
     ...(siteCut && { sites: 2, cutSeconds: siteCut.seconds ?? 0, convergedSeconds }),

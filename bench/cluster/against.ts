@@ -9,6 +9,8 @@
  */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { chosen } from '../support/chosen.ts';
 import { geometricMean, median, rounded } from '../support/numbers.ts';
 import { cpuSoFar } from '../support/processes.ts';
@@ -18,12 +20,13 @@ import { LoadGenerator, measured } from './load.ts';
 import { Nodes } from './nodes.ts';
 
 const PROGRAM = 'dist/src/cli/main.js';
-const GENERATOR = 'dist/bench/cluster/generator.js';
+const LIBRARY = 'dist/src/client/index.js';
 
 const CASES = [
   { name: 'put dw=0', workload: 'put', dw: 0 },
   { name: 'put dw=1', workload: 'put', dw: 1 },
   { name: 'get', workload: 'get', dw: undefined },
+  { name: 'SET', workload: 'put', dw: undefined },
 ];
 
 export type AgainstOptions = {
@@ -115,19 +118,24 @@ const inOneStart = async (
   options: AgainstOptions,
   order: readonly Whose[],
 ): Promise<readonly AgainstRow[]> => {
-  const cases = chosen(CASES, ({ name }) => name, options.only);
+  // The first release has no Redis port.
+  const hasRedis = existsSync(resolve(options.dir, 'dist/src/redis'));
+  const possible = CASES.filter(({ name }) => hasRedis || name !== 'SET');
+  const cases = chosen(possible, ({ name }) => name, options.only);
   const program = resolve(options.dir, PROGRAM);
   if (!existsSync(program))
     throw new RangeError(`${program} is not there: build that checkout first`);
+  const library = pathToFileURL(resolve(options.dir, LIBRARY)).href;
   const sides: Side[] = [];
   try {
     for (const whose of order) {
       const isOwn = whose === 'other' && options.clients === 'of each';
-      const generator = new LoadGenerator(isOwn ? { path: resolve(options.dir, GENERATOR) } : {});
+      const generator = new LoadGenerator(isOwn ? { library } : {});
       const settings = options.settings?.[whose] ?? {};
       const nodes = await Nodes.start({
         nodes: 3,
         settings,
+        redisPorts: hasRedis ? await freePorts(3) : [],
         ...(whose === 'other' ? { program } : {}),
       });
       sides.push({ whose, nodes, generator });
@@ -150,18 +158,20 @@ const compared = async (
   { inFlight, keys, valueBytes, seconds, warmSeconds, rounds, asked }: AgainstOptions,
   [first, second]: readonly [Side, Side],
 ): Promise<AgainstRow> => {
-  const job: Job = {
+  const jobFor = (nodes: Nodes): Job => ({
     ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
     ...YCSB[workload]!,
     ...{ keys, valueBytes, timeoutMs: 5000, dw },
-  };
-  for (const { generator } of [first, second])
-    await generator.run({ ...job, seconds: warmSeconds });
+    redisUrls: name === 'SET' ? nodes.redisUrls : undefined,
+  });
+  for (const { nodes, generator } of [first, second])
+    await generator.run({ ...jobFor(nodes), seconds: warmSeconds });
   const turn = async ({ nodes, generator }: Side): Promise<Turn> => {
     const spent = (): number => cpuSoFar([generator.pid]).seconds;
     let before = 0;
     const begun = (): void => void (before = spent());
-    const run = await measured(generator, () => nodes.cpu, job, begun);
+    const run = await measured(generator, () => nodes.cpu, jobFor(nodes), begun);
+    if (run.operations === 0) throw new Error(`every ${name} failed: ${Object.keys(run.errors)}`);
     const clientSeconds = (spent() - before) / run.operations;
     const [p50Ms, p99Ms] = [percentileMs(run.fromStart, 50), percentileMs(run.fromStart, 99)];
     return { micro: run.serverMicroseconds, clientSeconds, perSecond: run.perSecond, p50Ms, p99Ms };

@@ -1,8 +1,7 @@
 /** One bare `ws` echo: the unit of measure, taken in the same minute as the servers' cost. */
-import { fork } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { WebSocket } from 'ws';
-import { cpuSoFar, ended } from '../support/processes.ts';
+import { cpuSoFar } from '../support/processes.ts';
+import { Worker } from '../support/worker.ts';
 
 const CONNECTIONS = 8;
 const IN_FLIGHT = 64;
@@ -15,8 +14,8 @@ export type Echo = {
 };
 
 export const openEcho = async (): Promise<Echo> => {
-  const server = fork(fileURLToPath(new URL('./echo-server.js', import.meta.url)));
-  const port = await new Promise<number>((resolve) => server.once('message', resolve));
+  const server = new Worker<object, number>(new URL('./echo-server.js', import.meta.url));
+  const port = await server.ask({});
   const sockets = await Promise.all(
     Array.from({ length: CONNECTIONS }, async () => {
       const ws = new WebSocket(`ws://127.0.0.1:${port}`, { perMessageDeflate: false });
@@ -47,13 +46,13 @@ export const openEcho = async (): Promise<Echo> => {
   await load(2);
   return {
     microseconds: async (seconds) => {
-      const before = cpuSoFar([server.pid!]).seconds;
+      const before = cpuSoFar([server.pid]).seconds;
       const count = await load(seconds);
-      return ((cpuSoFar([server.pid!]).seconds - before) * 1e6) / count;
+      return ((cpuSoFar([server.pid]).seconds - before) * 1e6) / count;
     },
     close: () => {
       for (const { ws } of sockets) ws.terminate();
-      return ended(server);
+      return server.stop();
     },
   };
 };

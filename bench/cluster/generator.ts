@@ -4,11 +4,13 @@
  */
 import { createHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { RecordableHistogram } from 'node:perf_hooks';
-import { CoterieError, connect } from '../../src/client/index.ts';
+import { Redis } from 'ioredis';
+import type * as Library from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { stolenSeconds } from '../support/processes.ts';
 import { chooserOf, exponential, seeded } from '../support/random.ts';
 import type { Chance } from '../support/random.ts';
+import { answerQuestions } from '../support/worker.ts';
 import { OPERATIONS, PERCENTILES, keyOf, rowOf } from './jobs.ts';
 import type {
   ClientLimits,
@@ -21,6 +23,8 @@ import type {
   Second,
   SeededJob,
 } from './jobs.ts';
+
+const { CoterieError, connect } = (await import(process.argv[2]!)) as typeof Library;
 
 /** Latencies in whole microseconds. */
 class Meter {
@@ -68,6 +72,7 @@ class Generator {
    * makes a full collection, however much room the heap has.
    */
   readonly #contexts = new Map<number, string>();
+  readonly #redis = new Map<string, Redis>();
   #clients: readonly Client[] = [];
   /** How many keys, from 0 on, were begun, and how many of them have all been answered. */
   #keys = 0;
@@ -193,7 +198,9 @@ class Generator {
         return this.#get(index, job);
       case 'update':
       case 'insert':
-        return this.#put(index, job);
+        return job.redisUrls
+          ? this.#set(index, job.valueBytes, job.redisUrls)
+          : this.#put(index, job);
       case 'readModifyWrite':
         await this.#get(index, job);
         return this.#put(index, job);
@@ -222,19 +229,22 @@ class Generator {
   /** Puts with the newest context that this generator saw of the key, as an application would. */
   async #put(
     index: number,
-    job: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw' | 'lastWriteWins'>,
+    job: Pick<Job, 'valueBytes' | 'timeoutMs' | 'w' | 'dw'>,
   ): Promise<void> {
-    const { valueBytes, timeoutMs, w, dw, lastWriteWins } = job;
+    const { valueBytes, timeoutMs, w, dw } = job;
     const key = this.#keyOf(index);
-    if (lastWriteWins === true) {
-      await this.#client().put(key, valueOf(valueBytes), { timeoutMs, w, dw, lastWriteWins });
-      return;
-    }
     const known = this.#contexts.get(index);
     const context = known === undefined ? undefined : Buffer.from(known, 'latin1');
     const value = valueOf(valueBytes);
     const done = await this.#client().put(key, value, { timeoutMs, w, dw, context });
     this.#remember(index, done.context);
+  }
+
+  /** SET has keys of its own, so that it does not outdate the contexts of the puts. */
+  async #set(index: number, valueBytes: number, urls: readonly string[]): Promise<void> {
+    const url = urls[this.#turn++ % urls.length]!;
+    if (!this.#redis.has(url)) this.#redis.set(url, new Redis(url, { retryStrategy: () => null }));
+    await this.#redis.get(url)!.set(`set:${index}`, Buffer.from(valueOf(valueBytes).buffer));
   }
 
   #remember(index: number, context: Uint8Array): void {
@@ -403,17 +413,10 @@ const openLoop = (
 // Refusals are only counted: nobody reads their stacks, which cost more than the request.
 Error.stackTraceLimit = 0;
 const generator = new Generator();
-process.on('message', (order: Order) => {
-  const answer = (value: unknown): void => void process.send!(value);
-  const refuse = (error: unknown): void => answer({ failed: String(error) });
-  if (order.type === 'open') {
-    const { type: _, addresses, connections, coordination, ...limits } = order;
-    generator.open(addresses, connections, coordination, limits).then(() => answer({}), refuse);
-  } else if (order.type === 'fill') {
-    const { keys, valueBytes, inFlight } = order;
-    generator.fill(keys, valueBytes, inFlight).then(() => answer({}), refuse);
-  } else if (order.type === 'ready') {
-    generator.ready(order.job).then(() => answer({}), refuse);
-  } else generator.run(order).then(answer, refuse);
+answerQuestions<Order, JobResult | void>((order) => {
+  if (order.type === 'run') return generator.run(order);
+  if (order.type === 'ready') return generator.ready(order.job);
+  if (order.type === 'fill') return generator.fill(order.keys, order.valueBytes, order.inFlight);
+  const { type: _, addresses, connections, coordination, ...limits } = order;
+  return generator.open(addresses, connections, coordination, limits);
 });
-process.on('disconnect', () => process.exit(0));

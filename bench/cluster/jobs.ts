@@ -38,10 +38,10 @@ export type Job = {
   readonly r?: number | undefined;
   readonly w?: number | undefined;
   readonly dw?: number | undefined;
-  /** Puts carry no context, and the newest value wins. */
-  readonly lastWriteWins?: boolean;
   /** Whether the result has `eachMs`: percentiles of several runs cannot be added up. */
   readonly tellsEach?: boolean;
+  /** Writes go to these Redis ports as SET, on one connection each. */
+  readonly redisUrls?: readonly string[] | undefined;
 };
 
 /** A job as the generator gets it. */

@@ -1,10 +1,7 @@
 /** Controls the generator's process, and measures what servers spend while a job runs. */
-import { fork } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
 import { setPriority } from 'node:os';
-import { fileURLToPath } from 'node:url';
-import { ended } from '../support/processes.ts';
 import type { Cpu } from '../support/processes.ts';
+import { Worker } from '../support/worker.ts';
 import type { ClientLimits, Coordination, Job, JobResult, Order, SeededJob } from './jobs.ts';
 
 /**
@@ -22,11 +19,11 @@ const GENERATOR_FLAGS = [
 /** Before all other processes: otherwise requests leave late, and wait for the CPU with the servers. */
 const HURRIED_NICE = -10;
 
-const GENERATOR = fileURLToPath(new URL('./generator.js', import.meta.url));
+const GENERATOR = new URL('./generator.js', import.meta.url);
 
 export type GeneratorOptions = {
-  /** Of another build's generator, which uses that build's client library. */
-  readonly path?: string;
+  /** The URL of another build's client library. */
+  readonly library?: string;
   /**
    * Half of its young generation. With the default a collection takes 2 ms. But where thousands of
    * requests wait, all of them grow old, which takes nearly half of the generator's time.
@@ -35,16 +32,16 @@ export type GeneratorOptions = {
 };
 
 export class LoadGenerator {
-  readonly #child: ChildProcess;
+  readonly #worker: Worker<Order, JobResult | void>;
   #jobs = 0;
 
-  constructor({ path = GENERATOR, youngMiB = 4 }: GeneratorOptions = {}) {
+  constructor({ library = 'coterie/client', youngMiB = 4 }: GeneratorOptions = {}) {
     const execArgv = [`--max-semi-space-size=${youngMiB}`, ...GENERATOR_FLAGS];
-    this.#child = fork(path, [], { execArgv });
+    this.#worker = new Worker(GENERATOR, execArgv, [library]);
   }
 
   get pid(): number {
-    return this.#child.pid!;
+    return this.#worker.pid;
   }
 
   /** Puts the generator before all other processes; returns whether we may, as only root does. */
@@ -63,46 +60,32 @@ export class LoadGenerator {
     coordination: Coordination = 'server',
     limits: ClientLimits = {},
   ): Promise<void> {
-    await this.#ask({ type: 'open', addresses, connections, coordination, ...limits });
+    await this.#worker.ask({ type: 'open', addresses, connections, coordination, ...limits });
   }
 
   async fill(keys: number, valueBytes: number): Promise<void> {
-    await this.#ask({ type: 'fill', keys, valueBytes, inFlight: 256 });
+    await this.#worker.ask({ type: 'fill', keys, valueBytes, inFlight: 256 });
   }
 
   /** Plays `job` once the generator is ready for it; `begun` is called then. */
   async run(job: Job, begun: () => unknown = () => undefined): Promise<JobResult> {
-    await this.#ask({ type: 'ready', job: this.#seeded(job) });
+    await this.#worker.ask({ type: 'ready', job: this.#seeded(job) });
     await begun();
     return this.runAtOnce(job);
   }
 
   /** Plays without preparation, to measure the very beginning, the generator's own included. */
   runAtOnce(job: Job): Promise<JobResult> {
-    return this.#ask(this.#seeded(job)) as Promise<JobResult>;
+    return this.#worker.ask(this.#seeded(job)) as Promise<JobResult>;
   }
 
   close(): Promise<void> {
-    return ended(this.#child);
+    return this.#worker.stop();
   }
 
   /** Each job has a seed of its own: one that replayed the keys of another would find them cached. */
   #seeded(job: Job): SeededJob {
     return { ...job, seed: ++this.#jobs };
-  }
-
-  #ask(order: Order): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      const gone = (code: number | null): void =>
-        reject(new Error(`the load generator ended with ${code}`));
-      this.#child.once('exit', gone);
-      this.#child.once('message', (answer: { readonly failed?: string }) => {
-        this.#child.off('exit', gone);
-        if (answer.failed === undefined) resolve(answer);
-        else reject(new Error(answer.failed));
-      });
-      this.#child.send(order);
-    });
   }
 }
 

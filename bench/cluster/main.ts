@@ -1,6 +1,5 @@
 /** `npm run bench:cluster`: real clusters under load; `-- --help` lists the options. */
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { InvalidArgumentError, Option } from 'commander';
 import { wakefulCommand } from '../support/awake.ts';
@@ -8,7 +7,6 @@ import { pageHtml } from '../support/page.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 import type { Coordination } from './jobs.ts';
 import { against } from './against.ts';
-import { hotKey } from './hot-key.ts';
 import { YCSB } from './jobs.ts';
 import { quick } from './quick.ts';
 import { kneeOf, runSections, runWorkload, stepRow } from './run.ts';
@@ -18,7 +16,6 @@ import { ycsb } from './ycsb.ts';
 type Flags = {
   readonly quick?: boolean;
   readonly ycsb?: boolean;
-  readonly hotKey?: boolean;
   readonly workload?: string;
   readonly rate?: number;
   readonly ladder?: boolean;
@@ -66,11 +63,10 @@ const faultsOf = (text: string): readonly Fault[] =>
     return { what: what as Fault['what'], atSeconds: Number(at) };
   });
 
-const program = wakefulCommand('bench:cluster')
+const program = wakefulCommand('npm run bench -- cluster')
   .description('Without --workload or --ycsb: --quick, the headline ratios in under two minutes.')
   .option('--quick', 'CPU of all servers per operation, in echoes')
   .option('--ycsb', 'YCSB A, B, C, F, D and E, coordinated by servers and client, in one table')
-  .option('--hot-key', 'one key against many, 256 in flight; with --against, of that build')
   .addOption(
     new Option('--workload <name>', 'a YCSB workload, or get, put').choices(Object.keys(YCSB)),
   )
@@ -93,13 +89,13 @@ const program = wakefulCommand('bench:cluster')
   .option('--dw <count>', 'of them on disk', count)
   .option('--json <file>', 'also write the results there')
   .option('--html <file>', 'a page with plots')
-  .option('--only <name>', 'quick, against, hot-key: only cases whose name has this in it')
-  .option('--profile <dir>', 'quick, hot-key: leave one CPU profile of each node there')
+  .option('--only <name>', 'quick, against: only cases whose name has this in it')
+  .option('--profile <dir>', 'quick: leave one CPU profile of each node there')
   .option('--against <dir>', 'CPU beside that of another checkout that was built')
   .option('--coordinators', 'as --against, for this build with coordinators: xstate and compiled')
   .option('--together', 'against: ask both clusters at once, not in turns; for small differences')
   .option('--own-clients', 'against: each cluster is asked by the client library of its build')
-  .option('--rounds <count>', 'against, hot-key: pairs of turns of each operation', positive, 12)
+  .option('--rounds <count>', 'against: pairs of turns of each operation', positive, 12)
   .option(
     '--starts <count>',
     'against: starts of both clusters, even, for a standard error',
@@ -158,24 +154,6 @@ const runYcsb = async (): Promise<void> => {
   if (flags.json !== undefined) writeJson(flags.json, { options, rows });
 };
 
-const runHotKey = async (): Promise<void> => {
-  const unlessGiven = (name: 'inFlight' | 'keys' | 'rounds', usual: number): number =>
-    program.getOptionValueSource(name) === 'default' ? usual : flags[name];
-  const { against: dir, only, profile: profileDir, connections, valueBytes } = flags;
-  const options = {
-    ...{ only, profileDir, connections, valueBytes },
-    program: dir === undefined ? undefined : join(dir, 'dist/src/cli/main.js'),
-    inFlight: unlessGiven('inFlight', 256),
-    keys: unlessGiven('keys', 20_000),
-    rounds: unlessGiven('rounds', 5),
-    warmSeconds: flags.warm ?? 4,
-    seconds: flags.seconds ?? 1.5,
-  };
-  const rows = await hotKey(options);
-  console.table(rows);
-  if (flags.json !== undefined) writeJson(flags.json, { options, rows });
-};
-
 const runOne = async (workload: string): Promise<void> => {
   const { rate, ladder, arrivals, inFlight, r, w, dw } = flags;
   const open = rate !== undefined || ladder === true;
@@ -206,8 +184,7 @@ const runOne = async (workload: string): Promise<void> => {
 };
 
 try {
-  if (flags.hotKey === true) await runHotKey();
-  else if (flags.against !== undefined) await runAgainst(flags.against);
+  if (flags.against !== undefined) await runAgainst(flags.against);
   else if (flags.coordinators) await runAgainst(THIS_CHECKOUT);
   else if (flags.ycsb === true) await runYcsb();
   else if (flags.workload === undefined || flags.quick === true) await runQuick();

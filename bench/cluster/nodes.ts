@@ -1,7 +1,8 @@
 /** Starts, breaks and removes a cluster of real node processes on this machine, for benchmarks. */
-import { fork } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -26,59 +27,60 @@ export type NodeOptions = {
   readonly settings?: Readonly<Record<string, string>>;
   /** The folder with each node's data, which stays; default: one that is removed with the nodes. */
   readonly dir?: string;
-  /** The zone of each founder, in their order; default: one for all. */
-  readonly zones?: readonly string[];
   /** The site of each founder, in their order; default: they name none. */
-  readonly sites?: readonly string[];
-  /** Added to every connection, of clients and between nodes, each way. */
-  readonly delayMs?: number;
-  /** `off`: no node has an inspector. */
-  readonly inspector?: 'off';
+  readonly sites?: readonly string[] | undefined;
+  /** Further flags of every node. */
+  readonly flags?: readonly string[];
+  /** Wraps a node's command, as to run it in a network namespace. */
+  readonly within?: (id: string, command: readonly string[]) => readonly string[];
+  /** Each node logs to a file beside its data; by default only errors are logged, to stderr. */
+  readonly keepsLogs?: boolean;
   /** The port on which each founder speaks the Redis protocol; default: none does. */
   readonly redisPorts?: readonly number[];
-  /** Each node is given the first so many as seeds; default: all. */
+  /** Each node is given the first so many as seeds; default: the founders. */
   readonly seeds?: number;
   /** So many nodes are starting at any time; default: all. */
   readonly atOnce?: number;
 };
 
-/** It listens on `port`, and others reach it through `door`. */
-type Running = {
-  readonly id: string;
-  readonly port: number;
-  readonly door: number;
-  child: ChildProcess;
-};
+const idAt = (index: number): string => `n${index + 1}`;
+
+const freeUrls = async (count: number): Promise<readonly string[]> =>
+  (await freePorts(count)).map((port) => `ws://${HOST}:${port}`);
+
+const isRunning = ({ exitCode, signalCode }: ChildProcess): boolean =>
+  exitCode === null && signalCode === null;
 
 export class Nodes {
+  /** Unexpected ends of processes, in words. */
+  readonly surprises: string[] = [];
   readonly #dir: string;
   readonly #options: NodeOptions;
-  readonly #founders: readonly string[];
-  readonly #running: Running[] = [];
+  readonly #urls: string[];
+  /** The latest process of each node. */
+  readonly #children: ChildProcess[] = [];
   /** They start as the manual says for a lost disk: with seeds, and without the founders. */
-  readonly #wiped = new Set<string>();
-  #inspector: string | undefined;
+  readonly #wiped = new Set<number>();
   /** Of those that were killed. */
   #spent: Cpu = { seconds: 0, loopSeconds: 0 };
-  #delay: ChildProcess | undefined;
+  #isStopped = false;
   readonly #uninterrupted = whenInterrupted(() => this.stop());
 
-  private constructor(options: NodeOptions) {
+  /** Starts nothing. `urls` are those of the founders, and then of nodes that may come later. */
+  constructor(options: NodeOptions, urls: readonly string[]) {
     this.#options = options;
     this.#dir = options.dir ?? mkdtempSync(join(tmpdir(), 'coterie-bench-'));
-    this.#founders = Array.from({ length: options.nodes }, (_, i) => `n${i + 1}`);
+    this.#urls = [...urls];
   }
 
+  /** Starts the founders on free ports, and waits until they serve. */
   static async start(options: NodeOptions): Promise<Nodes> {
-    const nodes = new Nodes(options);
-    const ports = await freePorts(options.nodes);
-    const doors = options.delayMs === undefined ? ports : await freePorts(options.nodes);
-    if (options.delayMs !== undefined) nodes.#delay = await slowed(options.delayMs, doors, ports);
+    const nodes = new Nodes(options, await freeUrls(options.nodes));
     try {
       const listening: Promise<void>[] = [];
-      for (const [i, id] of nodes.#founders.entries()) {
+      for (let i = 0; i < options.nodes; i++) {
         if (options.atOnce !== undefined) await listening[i - options.atOnce];
-        nodes.#spawn(id, ports[i]!, doors[i]!, doors);
+        nodes.launch(i);
         if (options.atOnce !== undefined) listening.push(nodes.listening(i));
       }
       await nodes.healthy();
@@ -90,72 +92,86 @@ export class Nodes {
   }
 
   get addresses(): readonly string[] {
-    return this.#running.map(({ door }) => `ws://${HOST}:${door}`);
+    return [...this.#urls];
+  }
+
+  get redisUrls(): readonly string[] {
+    return (this.#options.redisPorts ?? []).map((port) => `redis://${HOST}:${port}`);
   }
 
   get pids(): readonly number[] {
-    return this.#running.map(({ child }) => child.pid!);
+    return this.#children.map(({ pid }) => pid!);
   }
 
   /** Those of them that were not killed. */
   get living(): readonly number[] {
-    return this.#running.filter(({ child }) => !child.killed).map(({ child }) => child.pid!);
-  }
-
-  /** Address of the inspector's page, served by the first node that was ready. */
-  get inspector(): string {
-    if (this.#inspector === undefined) throw new Error('no node has told where its inspector is');
-    return this.#inspector;
+    return this.#children.filter(({ killed }) => !killed).map(({ pid }) => pid!);
   }
 
   /** Of all nodes since their start, killed and joined ones included. */
   get cpu(): Cpu {
-    const alive = this.#running.filter(({ child }) => !child.killed);
-    return cpuSum(this.#spent, cpuSoFar(alive.map(({ child }) => child.pid!)));
+    return cpuSum(this.#spent, cpuSoFar(this.living));
   }
 
   /** kill -9. */
   kill(index: number): void {
-    const child = this.#running[index]?.child;
+    const child = this.#children[index];
     if (child === undefined || child.killed) return;
     this.#spent = cpuSum(this.#spent, cpuSoFar([child.pid!]));
     child.kill('SIGKILL');
   }
 
-  /** Lets a node drain and end. */
-  end(index: number): Promise<void> {
-    return ended(this.#running[index]!.child);
+  /** Freezes a node, or lets it go on. Through `child.kill` it would count as killed. */
+  signal(index: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
+    const child = this.#children[index]!;
+    if (isRunning(child)) process.kill(child.pid!, signal);
+  }
+
+  /** Ends a node, by default after it has drained. Resolves to its exit code. */
+  async end(index: number, signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<number | null> {
+    const child = this.#children[index]!;
+    child.kill(signal);
+    if (isRunning(child)) await once(child, 'exit');
+    return child.exitCode;
   }
 
   /** Waits until a node just started says that it listens. */
   listening(index: number): Promise<void> {
-    const { child } = this.#running[index]!;
+    const child = this.#children[index]!;
     return new Promise((resolve, reject) => {
       child.once('message', () => resolve());
       child.once('exit', (code) => reject(new Error(`the node ended with ${code}`)));
     });
   }
 
-  /** Starts a killed node again on its data. */
-  restart(index: number): void {
-    const node = this.#running[index];
-    if (node === undefined) return;
-    node.child = this.#forked(node, this.#doors);
+  /** Starts a node, for the first time or again on its data. */
+  launch(index: number): void {
+    if (this.#isStopped) return;
+    const { within, settings, keepsLogs } = this.#options;
+    const [id, command] = [idAt(index), this.#commandOf(index)];
+    const [program, ...args] = within?.(id, command) ?? command;
+    const child = spawn(program!, args, {
+      stdio: ['ignore', 'ignore', keepsLogs ? 'pipe' : 'inherit', 'ipc'],
+      env: { ...process.env, ...settings },
+    });
+    child.stderr?.pipe(createWriteStream(join(this.#dir, `${id}.log`), { flags: 'a' }));
+    child.once('exit', (code, signal) => {
+      if (!child.killed) this.surprises.push(`${id} ended by itself: ${code ?? signal}`);
+    });
+    this.#children[index] = child;
   }
 
   /** Deletes the data of a node that has ended. */
   wipe(index: number): void {
-    const { id } = this.#running[index]!;
-    rmSync(join(this.#dir, id), { recursive: true });
-    this.#wiped.add(id);
+    rmSync(join(this.#dir, idAt(index)), { recursive: true });
+    this.#wiped.add(index);
   }
 
-  /** Starts one more process, not yet a member, on a wire without delay. Returns its id. */
+  /** Starts one more process, not yet a member. Returns its id. */
   async spare(): Promise<string> {
-    const [port] = await freePorts(1);
-    const id = `n${this.#running.length + 1}`;
-    this.#spawn(id, port!, port!, this.#doors);
-    return id;
+    const index = this.#urls.push(...(await freeUrls(1))) - 1;
+    this.launch(index);
+    return idAt(index);
   }
 
   /** Starts one more node and has an operator join it. */
@@ -176,61 +192,35 @@ export class Nodes {
 
   async stop(): Promise<void> {
     this.#uninterrupted();
-    await Promise.all(this.#running.map(({ child }) => ended(child)));
-    if (this.#delay !== undefined) await ended(this.#delay);
+    this.#isStopped = true;
+    await Promise.all(this.#children.map(ended));
     if (this.#options.dir === undefined) rmSync(this.#dir, { recursive: true, force: true });
   }
 
-  get #founding(): string {
-    const { sites, zones } = this.#options;
-    return this.#founders
-      .map((id, i) => (sites === undefined ? id : `${sites[i]}/${id}`))
-      .map((entry, i) => (zones === undefined ? entry : `${entry}@${zones[i]}`))
-      .join(',');
-  }
-
-  get #doors(): readonly number[] {
-    return this.#running.map(({ door }) => door);
-  }
-
-  #spawn(id: string, port: number, door: number, doors: readonly number[]): void {
-    const child = this.#forked({ id, port, door }, doors);
-    this.#running.push({ id, port, door, child });
-  }
-
-  #forked({ id, port, door }: Omit<Running, 'child'>, doors: readonly number[]): ChildProcess {
-    const args = ['start', '--id', id, '--data', join(this.#dir, id)];
-    args.push('--listen', `${HOST}:${port}`, '--log-level', 'error');
-    args.push('--admin', this.#options.inspector ?? `${HOST}:0`);
-    if (this.#founders.includes(id) && !this.#wiped.has(id))
-      args.push('--bootstrap', this.#founding);
-    const redisPort = this.#options.redisPorts?.[this.#founders.indexOf(id)];
-    if (redisPort !== undefined) args.push('--redis', `${HOST}:${redisPort}`);
-    if (door !== port) args.push('--advertise', `ws://${HOST}:${door}`);
-    for (const seed of doors.slice(0, this.#options.seeds))
-      if (seed !== door) args.push('--seed', `ws://${HOST}:${seed}`);
-    const { profileDir, settings } = this.#options;
-    const child = fork(this.#options.program ?? CLI, args, {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      env: { ...process.env, ...settings },
-      execArgv: [
-        ...NODE_FLAGS,
-        ...(profileDir === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profileDir}`]),
-      ],
-    });
-    child.once('message', ({ inspector }: { readonly inspector?: string }) => {
-      this.#inspector ??= inspector;
-    });
-    return child;
+  #commandOf(index: number): readonly string[] {
+    const { nodes, sites, seeds = nodes, redisPorts, profileDir, keepsLogs } = this.#options;
+    const [id, url] = [idAt(index), this.#urls[index]!];
+    const words = [process.execPath, ...NODE_FLAGS];
+    if (profileDir !== undefined) words.push('--cpu-prof', `--cpu-prof-dir=${profileDir}`);
+    words.push(this.#options.program ?? CLI, 'start', '--id', id, '--data', join(this.#dir, id));
+    words.push('--listen', new URL(url).host, '--admin', `${HOST}:0`);
+    words.push('--log-level', keepsLogs ? 'info' : 'error');
+    if (index < nodes && !this.#wiped.has(index)) {
+      const entryAt = (i: number): string => (sites ? `${sites[i]}/${idAt(i)}` : idAt(i));
+      words.push('--bootstrap', Array.from({ length: nodes }, (_, i) => entryAt(i)).join());
+    }
+    if (redisPorts?.[index] !== undefined) words.push('--redis', `${HOST}:${redisPorts[index]}`);
+    for (const seed of this.#urls.slice(0, seeds)) if (seed !== url) words.push('--seed', seed);
+    return [...words, ...(this.#options.flags ?? [])];
   }
 
   /** Waits until every node, or those at `addresses`, sees all serving, healthy and complete. */
   async healthy(addresses = this.addresses): Promise<void> {
-    const deadlineMs = performance.now() + READY_MS * Math.max(1, this.#running.length / 20);
+    const deadlineMs = performance.now() + READY_MS * Math.max(1, this.#children.length / 20);
     for (const address of addresses) {
       const client = connect(address);
       try {
-        while (!serves(await statusOf(client), this.#running.length)) {
+        while (!serves(await statusOf(client), this.#children.length)) {
           if (performance.now() > deadlineMs) throw new Error('not all nodes serve in time');
           await new Promise((resolve) => setTimeout(resolve, 50));
         }
@@ -253,17 +243,4 @@ const serves = (status: unknown, count: number): boolean => {
   };
   const serving = nodes.filter(({ state, health }) => state === 'serving' && health === 'healthy');
   return serving.length >= count && incomplete === 0;
-};
-
-/** A wire between each door and the port behind it. */
-const slowed = async (
-  delayMs: number,
-  doors: readonly number[],
-  ports: readonly number[],
-): Promise<ChildProcess> => {
-  const pairs = doors.map((door, i) => `${door}:${ports[i]}`);
-  const script = fileURLToPath(new URL('./delay.js', import.meta.url));
-  const child = fork(script, [String(delayMs), ...pairs]);
-  await new Promise((resolve) => child.once('message', resolve));
-  return child;
 };

@@ -72,7 +72,7 @@ type Row = {
   readonly serverCores: number;
 };
 
-const program = wakefulCommand('bench:overload')
+const program = wakefulCommand('npm run bench -- overload')
   .option('--seconds <count>', 'each step', Number, 10)
   .option('--warm <count>', 'closed loops before, twice', Number, 15)
   .option('--keys <count>', 'written before', Number, 20_000)

@@ -112,7 +112,7 @@ const nameOf = (pace: Pace): string =>
 
 const happen = (nodes: Nodes, what: Fault['what']): void => {
   if (what === 'kill') nodes.kill(0);
-  else if (what === 'heal') nodes.restart(0);
+  else if (what === 'heal') nodes.launch(0);
   else
     void nodes.join().catch((error: unknown) => process.stderr.write(`join: ${String(error)}\n`));
 };

@@ -40,6 +40,7 @@ export type Cradle = { readonly cases: readonly Case[]; readonly close: () => vo
 /** Lives in a nursery where `alive` puts wait all the time. */
 export const cradle = (host: ActorHost, alive: number): Cradle => {
   const nursery = new Nursery({
+    self: a,
     clock: systemClock,
     trace: { log: nothing },
     aliveMax: 100_000,

@@ -127,7 +127,7 @@ export class FilledCluster {
   async refill(index: number): Promise<Move> {
     await this.nodes.end(index);
     this.nodes.wipe(index);
-    this.nodes.restart(index);
+    this.nodes.launch(index);
     await this.nodes.listening(index);
     const beganMs = performance.now();
     await this.#until(`${idOf(index)} to refill`, () => this.#ownsAll(index));

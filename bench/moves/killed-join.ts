@@ -59,7 +59,7 @@ class Killer {
     this.megabytesAtKill = this.megabytesReceived;
     nodes.kill(this.victim);
     await sleep(DOWN_MS);
-    nodes.restart(this.victim);
+    nodes.launch(this.victim);
     await nodes.listening(this.victim);
     if (side === 'receiver') this.#offset = this.#count - this.megabytesAtKill * 1e6;
   }

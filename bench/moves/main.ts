@@ -29,7 +29,7 @@ import { Moves } from './moves.ts';
 import type { Killed, Moved } from './moves.ts';
 import type { Load } from './tally.ts';
 
-const flags = wakefulCommand('bench:moves')
+const flags = wakefulCommand('npm run bench -- moves')
   .option(
     '--keys <count>',
     'keys before the first change (default: 100000, for figures 150000)',

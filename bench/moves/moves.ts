@@ -123,7 +123,7 @@ export class Moves {
       kills.push({ node: idOf(killed), victim, filling, carried });
       this.#tell(`killed: ${JSON.stringify(kills.at(-1))}`);
       await pause(DOWN_MS);
-      this.#nodes.restart(killed);
+      this.#nodes.launch(killed);
       await this.#until(killed, () => true);
     }
     await this.#settled();

@@ -5,7 +5,6 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { settingNow } from '../support/table.ts';
-import { HOST } from './system.ts';
 import type { System } from './system.ts';
 import { connectionTo } from './valkey.ts';
 import type { Watch } from './watchers.ts';
@@ -99,7 +98,7 @@ export const coterie: System<CoterieClient> = {
     const redisPorts = await freePorts(3);
     const nodes = await Nodes.start({ nodes: 3, redisPorts });
     const { pids } = nodes;
-    const addresses = [...nodes.addresses, ...redisPorts.map((port) => `redis://${HOST}:${port}`)];
+    const addresses = [...nodes.addresses, ...nodes.redisUrls];
     return { version: `coterie ${settingNow().commit}`, addresses, pids, stop: () => nodes.stop() };
   },
   connect: (addresses) => new CoterieClient(addresses),

@@ -5,9 +5,7 @@ import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 import { CASES, casesNamed } from './cases.ts';
 import { compare } from './compare.ts';
-import { counterSize } from './counter-size.ts';
-import { proposerPause } from './proposer-pause.ts';
-import { counterSizeText, ratiosOf, reportOf } from './report.ts';
+import { ratiosOf, reportOf } from './report.ts';
 
 type Options = {
   readonly only?: readonly string[];
@@ -17,14 +15,12 @@ type Options = {
   readonly warm: number;
   readonly keys: number;
   readonly valueBytes: number;
-  readonly counterSize?: boolean;
-  readonly proposerPause?: boolean;
   readonly json?: string;
 };
 
 const IN_FLIGHT: readonly number[] = [1, 64];
 
-const options = wakefulCommand('npm run bench:peers --')
+const options = wakefulCommand('npm run bench -- peers')
   .description('Compares coterie with the etcd and the Valkey or Redis on PATH. Prints Markdown.')
   .option('--only <cases...>', 'whole names of cases, or parts of names')
   .option(
@@ -38,29 +34,12 @@ const options = wakefulCommand('npm run bench:peers --')
   .option('--warm <seconds>', 'warm-up of each case', positiveNumber, 3)
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
-  .option('--counter-size', 'instead, measure a counter after 100,000 clients and 100 restarts')
-  .option('--proposer-pause', 'instead, measure the pause of a strong key whose proposer is killed')
   .option('--json <file>', 'also write the results there')
   .addHelpText('after', `\nCases:\n${CASES.map((c) => `  ${c.name}: ${c.guarantee}`).join('\n')}`)
   .parse()
   .opts<Options>();
 
-const measureCounter = async (): Promise<void> => {
-  const size = await counterSize(100_000, 100);
-  console.log(counterSizeText(size));
-  if (options.json !== undefined) writeJson(options.json, size);
-};
-
-const measurePause = async (): Promise<void> => {
-  const pause = await proposerPause();
-  const { kills, longestMs, failed } = pause;
-  console.log(`${kills} kills: the longest put took ${longestMs.toFixed(0)} ms, ${failed} failed`);
-  if (options.json !== undefined) writeJson(options.json, pause);
-};
-
 const main = async (): Promise<void> => {
-  if (options.counterSize === true) return measureCounter();
-  if (options.proposerPause === true) return measurePause();
   const { only, rounds, seconds, warm, keys, valueBytes, json } = options;
   const wanted = only === undefined ? CASES : casesNamed(only);
   for (const advice of new Set(wanted.map(({ system }) => system.missing()))) {

@@ -3,7 +3,6 @@ import { figure, markdownTable } from '../support/markdown.ts';
 import { settingNow } from '../support/table.ts';
 import { LOADED_RATIOS, RATIOS } from './cases.ts';
 import type { Comparison, Row } from './compare.ts';
-import type { CounterSize } from './counter-size.ts';
 
 export type Ratio = {
   readonly of: string;
@@ -37,10 +36,6 @@ const loadedRatioTexts = (rows: readonly Row[]): readonly string[] => {
     ];
   });
 };
-
-export const counterSizeText = ({ clients, restarts, total, bytes }: CounterSize): string =>
-  `After ${figure(clients)} clients and ${restarts} restarts, a counter holds ${figure(total)} ` +
-  `in a record of **${figure(bytes)} bytes**.`;
 
 const tableOf = (rows: readonly Row[], inFlight: number): string =>
   markdownTable(

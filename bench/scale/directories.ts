@@ -1,5 +1,5 @@
 /**
- * Three data directories for each number of keys, shared by all measurements with many keys:
+ * Three data directories for each number of keys:
  * created by nodes that found a cluster, filled (fill.ts), read whole (`coterie verify`), and
  * compared by the nodes, which must find equal trees.
  */
@@ -31,9 +31,6 @@ const LOOKING_MS_MAX = 120_000;
 
 export const cluster = (dir: string): Promise<Nodes> => Nodes.start({ nodes: IDS.length, dir });
 
-export const dataFiles = (dir: string): readonly string[] =>
-  IDS.map((id) => join(dir, id, DATA_FILE));
-
 /** Throws Error if the directories are not as nodes would leave them. */
 export const filled = async (root: string, keys: number, valueBytes: number): Promise<Filled> => {
   const dir = join(root, String(keys));
@@ -50,7 +47,7 @@ export const filled = async (root: string, keys: number, valueBytes: number): Pr
   } finally {
     await nodes.stop();
   }
-  const fileMb = Math.round(statSync(dataFiles(dir)[0]!).size / 2 ** 20);
+  const fileMb = Math.round(statSync(join(dirs[0]!, DATA_FILE)).size / 2 ** 20);
   return { keys, dir, fillSeconds, verifySeconds, fileMb };
 };
 

@@ -111,7 +111,7 @@ const servedThroughKills = async (
       const victim = Math.floor((kill * nodes.addresses.length) / kills);
       nodes.kill(victim);
       await pause(DEAD_MS);
-      nodes.restart(victim);
+      nodes.launch(victim);
       await nodes.listening(victim);
       await nodes.healthy([nodes.addresses[victim]!]);
       tell(`kill ${kill + 1}: ${JSON.stringify(tally)}`);

@@ -4,13 +4,11 @@
  */
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
-import { keyOf } from '../cluster/jobs.ts';
+import { YCSB, keyOf } from '../cluster/jobs.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import type { Nodes } from '../cluster/nodes.ts';
 import { median, rounded } from '../support/numbers.ts';
 import { cpuSoFar, diskReads, loadAverage, mappedMb } from '../support/processes.ts';
-import { CONNECTIONS, jobOf } from './cost.ts';
-import type { Bench } from './cost.ts';
 import { DATA_FILE, cluster } from './directories.ts';
 import type { Filled } from './directories.ts';
 
@@ -29,34 +27,37 @@ export type Start = {
   readonly loadAverage: number;
 };
 
+const CONNECTIONS = 18;
+const IN_FLIGHT = 36;
 const WRITING_SECONDS = 4;
 const ANSWER_TIMEOUT_MS = 250;
 const ANSWERING_MS_MAX = 60_000;
 
 export const starts = async (
-  common: Omit<Bench, 'generator' | 'keys'>,
   directories: readonly Filled[],
+  valueBytes: number,
   rounds: number,
+  tell: (line: string) => void,
 ): Promise<readonly Start[]> => {
   const found: Start[] = [];
   for (const { keys, dir } of directories) {
     const nodes = await cluster(dir);
-    const bench = { ...common, keys, generator: new LoadGenerator() };
+    const generator = new LoadGenerator();
     const file = join(dir, 'n1', DATA_FILE);
     try {
-      await bench.generator.open(nodes.addresses.slice(1), CONNECTIONS);
+      await generator.open(nodes.addresses.slice(1), CONNECTIONS);
       for (let round = 0; round < rounds; round++) {
-        await written(bench);
+        await written(generator, keys, valueBytes);
         await nodes.end(0);
         found.push({ keys, after: 'a clean stop', ...(await started(nodes, file)) });
-        const writing = written(bench);
+        const writing = written(generator, keys, valueBytes);
         setTimeout(() => nodes.kill(0), (WRITING_SECONDS * 1000) / 2);
         await writing;
         found.push({ keys, after: 'kill -9', ...(await started(nodes, file)) });
-        for (const each of found.slice(-2)) common.tell(JSON.stringify(each));
+        for (const each of found.slice(-2)) tell(JSON.stringify(each));
       }
     } finally {
-      await bench.generator.close();
+      await generator.close();
       await nodes.stop();
     }
   }
@@ -64,15 +65,21 @@ export const starts = async (
 };
 
 /** Writes keys everywhere through the other two nodes, which pass on to the first its share. */
-const written = async (bench: Bench): Promise<void> => {
-  const put = { name: 'put', workload: 'put', pace: 'closed' } as const;
-  await bench.generator.run({ ...jobOf(bench, put), seconds: WRITING_SECONDS });
-};
+const written = (generator: LoadGenerator, keys: number, valueBytes: number): Promise<unknown> =>
+  generator.run({
+    type: 'run',
+    seconds: WRITING_SECONDS,
+    pace: { type: 'closed', inFlight: IN_FLIGHT },
+    timeoutMs: 10_000,
+    keys,
+    valueBytes,
+    ...YCSB['put']!,
+  });
 
 const started = async (nodes: Nodes, file: string): Promise<Omit<Start, 'keys' | 'after'>> => {
   const beganMs = performance.now();
   const elapsedMs = (): number => rounded(performance.now() - beganMs, 0);
-  nodes.restart(0);
+  nodes.launch(0);
   await nodes.listening(0);
   const listensMs = elapsedMs();
   await answering(nodes.addresses[0]!);

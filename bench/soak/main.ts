@@ -44,7 +44,7 @@ type Minute = Disturbance & {
   readonly handles: readonly number[];
 };
 
-const options = wakefulCommand('bench:soak')
+const options = wakefulCommand('npm run bench -- soak')
   .option('--minutes <count>', 'how long', integer, 20)
   .option('--rate <per second>', 'default: half of what a closed loop reaches', integer)
   .option('--keys <count>', 'written before', integer, 100_000)

@@ -3,8 +3,6 @@
 export type Line = {
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];
-  /** What the paper drew; ours is solid. */
-  readonly style?: 'solid' | 'dashed';
 };
 
 export type Plot = {
@@ -58,8 +56,7 @@ export const plotSvg = (plot: Plot): string => {
     ...plot.lines.flatMap((line, i) => drawn(line, COLOURS[i % COLOURS.length]!, x, y)),
   ];
   const legend = plot.lines.map(
-    ({ name, style }, i) =>
-      `<li style="color:${COLOURS[i % COLOURS.length]}">${style === 'dashed' ? '┄' : '━'} ${escaped(name)}</li>`,
+    ({ name }, i) => `<li style="color:${COLOURS[i % COLOURS.length]}">━ ${escaped(name)}</li>`,
   );
   return [
     `<figure><figcaption>${escaped(plot.title)}</figcaption>`,
@@ -109,12 +106,12 @@ const axisOf = (
   return { place: (value) => from + ((value - low) / (high - low)) * (to - from), ticks };
 };
 
-const drawn = ({ points, style }: Line, colour: string, x: Axis, y: Axis): string[] => {
+const drawn = ({ points }: Line, colour: string, x: Axis, y: Axis): string[] => {
   const placed = points.map(([at, value]) => [x.place(at), y.place(value)] as const);
   const path = placed.map(([at, value]) => `${at.toFixed(1)},${value.toFixed(1)}`).join(' ');
-  const dash = style === 'dashed' ? ' stroke-dasharray="5 4"' : '';
+
   return [
-    `<polyline points="${path}" fill="none" stroke="${colour}" stroke-width="1.8"${dash}/>`,
+    `<polyline points="${path}" fill="none" stroke="${colour}" stroke-width="1.8"/>`,
     ...(points.length > 60
       ? []
       : placed.map(

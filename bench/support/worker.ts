@@ -10,8 +10,8 @@ export class Worker<Question extends object, Answer> {
   readonly #uninterrupted = whenInterrupted(() => this.stop());
 
   /** The module at `script` must call `answerQuestions`. */
-  constructor(script: URL, nodeFlags: readonly string[] = []) {
-    this.#child = fork(script, [], { execArgv: [...nodeFlags], serialization: 'advanced' });
+  constructor(script: URL, nodeFlags: readonly string[] = [], args: readonly string[] = []) {
+    this.#child = fork(script, args, { execArgv: [...nodeFlags], serialization: 'advanced' });
   }
 
   get pid(): number {

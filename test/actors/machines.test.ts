@@ -5,7 +5,7 @@ import { writeBufferMachine } from '../../actors/write-buffer.ts';
 import type { Waiting } from '../../actors/write-buffer.ts';
 import { membershipMachine } from '../../actors/membership.ts';
 import { failureDetectorMachine } from '../../actors/failure-detector.ts';
-import { GossipTown, joinOf } from '../../bench/gossip/town.ts';
+import { GossipTown, joinOf } from '../core/ring/gossip-town.ts';
 import { withBook } from '../../src/core/ring/gossip.ts';
 import type { Book } from '../../src/core/ring/gossip.ts';
 import { nodeId } from '../../src/core/base/ids.ts';

@@ -1,7 +1,6 @@
 /** The arithmetic by which a change is told from noise. */
 import * as assert from 'node:assert/strict';
 import { inPairs } from '../../bench/cluster/against.ts';
-import { growthOf } from '../../bench/scale/cost.ts';
 import { geometricMean, percentile, rounded } from '../../bench/support/numbers.ts';
 import { suite } from '../suite.ts';
 
@@ -21,10 +20,6 @@ numbers('what the cluster started first takes more is no error of a comparison',
   const starts = [1.04, 1 / 1.04, 1.04, 1 / 1.04].map((bias) => 0.9 * bias);
   const { mean, error = assert.fail() } = geometricMean(inPairs(starts));
   assert.deepEqual([rounded(mean, 9), rounded(error, 9)], [0.9, 0]);
-});
-
-numbers('a machine that changes its speed between rounds does not change a growth', () => {
-  assert.equal(growthOf([10, 30, 20], [15, 45, 30]), '1.50 ± 0.00');
 });
 
 numbers('of a thousand, only the highest lies beyond p99.9', () => {

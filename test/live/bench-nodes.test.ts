@@ -13,7 +13,7 @@ test('what a node spent counts on after it was killed and while it runs again', 
     nodes.kill(0);
     assert.ok(nodes.cpu.seconds >= before.seconds, 'dead');
     assert.ok(nodes.cpu.loopSeconds >= before.loopSeconds, 'dead');
-    nodes.restart(0);
+    nodes.launch(0);
     await nodes.listening(0);
     assert.ok(nodes.cpu.loopSeconds > before.loopSeconds + 0.1, 'the second start too');
   } finally {

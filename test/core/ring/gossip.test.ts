@@ -3,7 +3,7 @@ import * as assert from 'node:assert/strict';
 import { digestOf, withBook } from '../../../src/core/ring/gossip.ts';
 import { nodeId } from '../../../src/core/base/ids.ts';
 import { foldHistory } from '../../../src/core/ring/history-fold.ts';
-import { GossipTown, joinOf } from '../../../bench/gossip/town.ts';
+import { GossipTown, joinOf } from './gossip-town.ts';
 import { suite } from '../../suite.ts';
 
 const gossip = suite('gossip of 300 nodes');

@@ -1,15 +1,15 @@
 /** Many nodes that only gossip: rounds until they agree, and the bytes they send meanwhile. */
-import { digestOf, hear } from '../../src/core/ring/gossip.ts';
-import type { Book, GossipMessage } from '../../src/core/ring/gossip.ts';
-import { nodeId } from '../../src/core/base/ids.ts';
-import type { NodeId } from '../../src/core/base/ids.ts';
-import { creationEvent } from '../../src/core/ring/members.ts';
-import type { MembershipEvent } from '../../src/core/ring/members.ts';
-import { neighboursOf } from '../../src/core/ring/neighbours.ts';
-import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
-import type { Random } from '../../src/ports/random.ts';
-import { randomStream } from '../../src/sim/runtime/random.ts';
-import { encodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { digestOf, hear } from '../../../src/core/ring/gossip.ts';
+import type { Book, GossipMessage } from '../../../src/core/ring/gossip.ts';
+import { nodeId } from '../../../src/core/base/ids.ts';
+import type { NodeId } from '../../../src/core/base/ids.ts';
+import { creationEvent } from '../../../src/core/ring/members.ts';
+import type { MembershipEvent } from '../../../src/core/ring/members.ts';
+import { neighboursOf } from '../../../src/core/ring/neighbours.ts';
+import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+import type { Random } from '../../../src/ports/random.ts';
+import { randomStream } from '../../../src/sim/runtime/random.ts';
+import { encodePeerFrame } from '../../../src/wire/peer-codec.ts';
 
 export type RoundCost = { readonly messages: number; readonly bytes: number };
 
@@ -74,6 +74,12 @@ export class GossipTown {
 
 /** The event by which `id` joins the members that `book` knows. */
 export const joinOf = ({ history }: Book, id: NodeId): MembershipEvent => ({
-  ...{ type: 'join', node: id, zone: 'default', weight: 1, issuedAtMs: 0 },
-  ...{ issuer: id, lamport: history.at(-1)!.lamport + 1, sequence: 1 },
+  type: 'join',
+  node: id,
+  zone: 'default',
+  weight: 1,
+  issuedAtMs: 0,
+  issuer: id,
+  lamport: history.at(-1)!.lamport + 1,
+  sequence: 1,
 });

@@ -1,0 +1,53 @@
+/** `npm run bench -- [name] [options]`: the entry point of all benchmarks. */
+type Benchmark = { readonly measures: string; readonly run: () => Promise<unknown> };
+
+/** Each module reads its options from the command line, and runs as it is imported. */
+const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
+  micro: {
+    measures: 'small parts in one process (the default)',
+    run: () => import('./micro/main.ts'),
+  },
+  cluster: {
+    measures: 'CPU and latency of requests, YCSB, and this build against another',
+    run: () => import('./cluster/main.ts'),
+  },
+  peers: { measures: 'coterie beside etcd and Valkey', run: () => import('./peers/main.ts') },
+  overload: {
+    measures: 'more load than a cluster can serve',
+    run: () => import('./cluster/overload.ts'),
+  },
+  moves: { measures: 'joins, departures and refills', run: () => import('./moves/main.ts') },
+  ranges: {
+    measures: 'background work on a group of a million rows',
+    run: () => import('./ranges/main.ts'),
+  },
+  scale: {
+    measures: 'restarts with many keys, and hundreds of nodes',
+    run: () => import('./scale/main.ts'),
+  },
+  memory: { measures: 'memory of a node at rest', run: () => import('./memory/main.ts') },
+  soak: { measures: 'memory and latency under a long load', run: () => import('./soak/main.ts') },
+  chaos: {
+    measures: 'whether kills, cuts and full disks lose a write',
+    run: () => import('./chaos/main.ts'),
+  },
+};
+
+const LIST = [
+  'npm run bench -- [name] [options], where --help after a name lists its options:',
+  ...Object.entries(BENCHMARKS).map(([name, { measures }]) => `  ${name.padEnd(10)}${measures}`),
+].join('\n');
+
+const first = process.argv[2];
+if (first === '--list') {
+  console.log(LIST);
+} else if (first === undefined || first.startsWith('-')) {
+  if (first === '--help' || first === '-h') console.log(`${LIST}\n`);
+  await BENCHMARKS['micro']!.run();
+} else if (Object.hasOwn(BENCHMARKS, first)) {
+  process.argv.splice(2, 1);
+  await BENCHMARKS[first]!.run();
+} else {
+  console.error(`error: there is no benchmark ${JSON.stringify(first)}\n${LIST}`);
+  process.exitCode = 2;
+}
