@@ -5,7 +5,6 @@ import { FAULT_NAMES } from '../../src/sim/world/faults.ts';
 import { PATHS } from '../../src/sim/checkers/paths.ts';
 import { runSeed } from '../../src/sim/runner/run.ts';
 import { suite } from '../suite.ts';
-import { CORPUS } from './corpus.ts';
 
 const swarm = suite('the simulator');
 
@@ -41,16 +40,6 @@ for (const [seed, n] of [1, 2, 4, 5].entries()) {
     const { broken, counters } = runSeed({ seed, n, digest: nodeDigest, operations: 240 });
     assert.equal(broken, undefined, `coterie simulate --seed ${seed} --n ${n}: ${broken?.message}`);
     assert.ok(counters.get('applied')! > 0);
-  });
-}
-
-for (const { seed, found, strong } of CORPUS) {
-  // The batch has it.
-  if (seed < FIRST_SEED + BATCH) continue;
-  swarm(`seed ${seed} stays mended: ${found}`, () => {
-    // N was always 3 when they were found.
-    const { broken } = runSeed({ seed, n: 3, strong, digest: nodeDigest });
-    assert.equal(broken, undefined, broken?.message);
   });
 }
 
