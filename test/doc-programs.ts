@@ -21,9 +21,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../src/cli/run/free-ports.ts';
+import { eventually } from './eventually.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const DEADLINE_MS = 120_000;
@@ -84,15 +84,16 @@ const start = (file, cwd, name) => {
   return run;
 };
 
-const untilServed = async (port, runs) => {
-  for (;;) {
+const untilServed = (port, runs) => {
+  const isServed = async () => {
     const answer = await fetch(`http://127.0.0.1:${port}/`).catch(() => undefined);
     await answer?.text();
-    if (answer?.status === 200) return;
+    if (answer?.status === 200) return true;
     const ended = runs.find(({ child }) => (child.exitCode ?? child.signalCode) !== null);
     assert.ok(ended === undefined, `it ended before it served: ${ended?.stderr}`);
-    await setTimeout(50);
-  }
+    return false;
+  };
+  return eventually(`port ${port} is served`, isServed, { withinMs: DEADLINE_MS, everyMs: 50 });
 };
 
 /** Runs `program` in a new folder of `project`, and fails unless it does what it says. */

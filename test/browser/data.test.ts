@@ -8,7 +8,7 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
-import { until } from '../live/lone-node.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const data = suite('the Data view');
@@ -175,7 +175,10 @@ data('a group is paged in both directions, and its page is live', async () => {
   };
   const count = (from, length) => Array.from({ length }, (_, index) => from + index);
   const shows = (numbers) =>
-    until(`rows from ${numbers[0]}`, async () => `${await firstCells('group')}` === `${numbers}`);
+    eventually(
+      `rows from ${numbers[0]}`,
+      async () => `${await firstCells('group')}` === `${numbers}`,
+    );
   await put(count(0, 120));
   await visit('open', { group: 'meter' });
   await shows(count(0, 50));
@@ -268,7 +271,7 @@ data('an operation that is passed to its owner is one request, with its steps', 
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });
   // The list stands still under the pointer.
   await page.mouse.move(0, 0);
-  await until('operations are recorded', async () => {
+  await eventually('operations are recorded', async () => {
     await db.increment('passed on');
     return (await rows.count()) > 0;
   });

@@ -5,9 +5,7 @@
  * Needs Debian's chromium; run by .ci/run, not by npm test.
  */
 import * as assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
@@ -17,25 +15,17 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import type { FeedMessage } from '../../src/inspector/data/records.ts';
-import { until } from '../live/lone-node.ts';
+import { eventually } from '../eventually.ts';
+import { startLocalCluster } from '../live/by-hand.ts';
 import { suite } from '../suite.ts';
 
 const inspector = suite('the page of the inspector');
-const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const PAGE = fileURLToPath(new URL('../../src/inspector/page/', import.meta.url));
 const GZIPPED_BYTES_MAX = 65_000;
 const DEADLINE_MS = 20_000;
 
-type Ready = {
-  readonly nodes: readonly {
-    readonly id: string;
-    readonly url: string;
-    readonly inspector: string;
-  }[];
-};
-
 const cleanups: (() => Promise<unknown>)[] = [];
-let ready: Ready;
+let ready: Awaited<ReturnType<typeof startLocalCluster>>;
 let browser: Browser;
 let page: Page;
 let client: Client;
@@ -44,23 +34,8 @@ let complaints: string[] = [];
 let addresses: string[] = [];
 
 inspector.before(async () => {
-  const dir = mkdtempSync(join(tmpdir(), 'coterie-page-'));
-  const flags = ['--nodes', '3', '--port', '0', '--data', dir, '--json', '--log-level', 'error'];
-  const cluster = fork(MAIN, ['cluster', ...flags, '--allow-faults', '--show-values'], {
-    stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-  });
-  cleanups.push(async () => {
-    const gone = new Promise((resolve) => cluster.once('exit', resolve));
-    cluster.kill('SIGTERM');
-    await gone;
-    rmSync(dir, { recursive: true, force: true });
-  });
-  ready = JSON.parse(
-    await new Promise<string>((resolve, reject) => {
-      cluster.stdout!.once('data', (text: Buffer) => resolve(text.toString()));
-      cluster.once('exit', (code) => reject(new Error(`the cluster ended with ${code}`)));
-    }),
-  ) as Ready;
+  ready = await startLocalCluster(['--nodes', '3', '--show-values']);
+  cleanups.push(() => ready[Symbol.asyncDispose]());
   client = connect(ready.nodes.map(({ url }) => url));
   cleanups.push(() => client.close());
   browser = await launchChromium();
@@ -212,16 +187,16 @@ inspector('Health charts requests, errors, memory, disk and keys', async () => {
     return values.reduce((sum, text) => sum + Number(text.split(/\s/).at(-1)), 0);
   };
   for (const name of ['memory, MiB', 'disk used, MiB', 'disk free, GiB']) {
-    await until(name, async () => (await latest(name)) > 0);
+    await eventually(name, async () => (await latest(name)) > 0);
   }
   const keys = await latest('keys stored');
   for (let i = 0; i < 5; i++) await client.put(`counted:${i}`, 'x');
-  await until('each node counts them', async () => (await latest('keys stored')) >= keys + 15);
-  await until('requests are counted', async () => {
+  await eventually('each node counts them', async () => (await latest('keys stored')) >= keys + 15);
+  await eventually('requests are counted', async () => {
     await client.get('counted:0');
     return (await latest('requests a second')) > 0;
   });
-  await until('errors are counted', async () => {
+  await eventually('errors are counted', async () => {
     await assert.rejects(client.get('counted:0', { r: 7 }));
     return (await latest('errors a second')) > 0;
   });
@@ -260,7 +235,7 @@ inspector('when the serving node dies, the banner leads to the page of another',
     await page.waitForSelector('[data-chip=n3].silent');
     await row.getByRole('button', { name: 'start', exact: true }).click();
     await page.waitForSelector('[data-chip=n3]:not(.silent)');
-    await until('all nodes are healthy again', async () =>
+    await eventually('all nodes are healthy again', async () =>
       (await statusNow()).nodes.every(({ health }) => health === 'healthy'),
     );
   } finally {

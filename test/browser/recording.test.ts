@@ -5,20 +5,18 @@
  * Needs Debian's chromium; run by .ci/run, not by npm test.
  */
 import * as assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
 import type { Recording } from '../../src/inspector/data/records.ts';
+import { launch } from '../launch.ts';
 import { cli } from '../live/harness.ts';
 import { suite } from '../suite.ts';
 
 const recording = suite('recordings in the page');
-const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 /** Written by `coterie simulate --seed 42 --nodes 3 --operations 4 --inspect` of commit f69e112. */
 const RELEASED = new URL('../../../test/release/f69e112/recording.json.gz', import.meta.url);
 
@@ -46,17 +44,9 @@ recording.after(async () => {
 
 /** The page that `coterie inspect` serves with `path` in it. */
 const inspect = async (path: string): Promise<void> => {
-  const child = fork(MAIN, ['inspect', path], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
-  const gone = new Promise((resolve) => child.once('exit', resolve));
-  cleanups.push(() => {
-    child.kill('SIGTERM');
-    return gone;
-  });
-  const url = await new Promise<string>((resolve, reject) => {
-    child.once('message', (message: { readonly url: string }) => resolve(message.url));
-    child.once('exit', (code) => reject(new Error(`coterie inspect ended with ${code}`)));
-  });
-  await page.goto(url);
+  const { listening, end } = launch(['inspect', path], { stderr: 'inherit' });
+  cleanups.push(end);
+  await page.goto((await listening()).url);
   await page.waitForSelector('.timeline');
 };
 

@@ -5,10 +5,10 @@ import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const shopping = suite('the shopping list');
@@ -59,9 +59,12 @@ const shows = async (tab, expected) => {
     tab.$$eval('li', (lines) =>
       lines.map(({ children: [box, name] }) => `${box.checked ? '✓' : ''}${name.value}`),
     );
-  const endMs = Date.now() + DEADLINE_MS;
-  while (!isDeepStrictEqual(await read(), expected) && Date.now() < endMs) await sleep(25);
-  assert.deepEqual(await read(), expected);
+  let shown;
+  await eventually(
+    () => JSON.stringify({ expected, shown }),
+    async () => isDeepStrictEqual((shown = await read()), expected),
+    { withinMs: DEADLINE_MS },
+  );
 };
 
 const add = async (tab, name) => {

@@ -2,9 +2,10 @@
 import * as assert from 'node:assert/strict';
 import type { Browser, Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { eventually } from '../eventually.ts';
 import { startLocalCluster } from '../live/by-hand.ts';
 import { cli } from '../live/harness.ts';
-import { DEADLINE_MS, until } from '../live/lone-node.ts';
+import { DEADLINE_MS } from '../live/lone-node.ts';
 import { suite } from '../suite.ts';
 
 const sites = suite('two sites');
@@ -97,7 +98,7 @@ sites('a site is cut off and healed, and then has what it missed', async () => {
   assert.equal((await cli(['get', 'missed'], us)).code, 1);
   await row.getByRole('button', { name: 'heal' }).click();
   await page.waitForSelector('[data-pair="eu us"][data-state=known]');
-  await until('it has crossed', async () => (await cli(['get', 'missed'], us)).code === 0);
+  await eventually('it has crossed', async () => (await cli(['get', 'missed'], us)).code === 0);
   for (const { state, sentBytes } of await replication())
     assert.ok(state === 'known' && sentBytes > 0);
 });

@@ -4,8 +4,9 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { launchChromium } from '../../bench/support/chromium.ts';
+import { eventually } from '../eventually.ts';
 import { startLocalCluster } from '../live/by-hand.ts';
-import { DEADLINE_MS, until } from '../live/lone-node.ts';
+import { DEADLINE_MS } from '../live/lone-node.ts';
 import { suite } from '../suite.ts';
 
 const tour = suite('the tour');
@@ -55,7 +56,7 @@ tour('a link is healed when its scene is left, in any way', async () => {
     await begin(3);
     assert.equal(await cuts(), 1);
     await leave();
-    await until(`${leave} heals the link`, async () => (await cuts()) === 0);
+    await eventually(`${leave} heals the link`, async () => (await cuts()) === 0);
   }
 });
 

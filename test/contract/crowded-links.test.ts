@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { onLoopback } from './ws-loopback.ts';
 
@@ -54,12 +55,15 @@ crowds('whoever has gone leaves nothing behind', async () => {
     }
     const left = (): number => accepted.filter((each) => each.deref() !== undefined).length;
     // Some of the last may be kept by Node.js itself for a while.
-    for (let tries = 0; tries < 100 && left() > 5; tries++) {
-      await new Promise((resolve) => setTimeout(resolve, 10));
-      collect();
-    }
+    await eventually(
+      () => `${left()} of 20 are still in memory`,
+      () => {
+        collect();
+        return left() <= 5;
+      },
+      { withinMs: 5000 },
+    );
     assert.equal(accepted.length, 20);
-    assert.ok(left() <= 5, `${left()} of 20 are still in memory`);
   } finally {
     unsubscribe('net.server.socket', note);
     await new Promise<void>((resolve) => links.close(resolve));

@@ -4,12 +4,11 @@ import type { WsLinks } from '../../src/adapters/ws-links.ts';
 import { WorldClock } from '../../src/sim/runtime/clock.ts';
 import { SimNetwork } from '../../src/sim/runtime/network.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
+import { turnsUntil } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { Witness, linksContract } from './links.ts';
 import type { LinksHarness } from './links.ts';
 import { onLoopback } from './ws-loopback.ts';
-
-const DEADLINE_MS = 10_000;
 
 const overSockets = (): LinksHarness => {
   const opened: WsLinks[] = [];
@@ -25,13 +24,7 @@ const overSockets = (): LinksHarness => {
     },
     // The port of "tcpmux": privileged, and nobody has served it for decades.
     nowhere: 'ws://127.0.0.1:1',
-    until: async (met) => {
-      const deadlineMs = performance.now() + DEADLINE_MS;
-      while (!met()) {
-        if (performance.now() > deadlineMs) throw new Error(`waited ${DEADLINE_MS} ms in vain`);
-        await new Promise((resolve) => setImmediate(resolve));
-      }
-    },
+    until: turnsUntil,
     end: async () => {
       await Promise.all(
         opened.map((links) => new Promise<void>((resolve) => links.close(resolve))),

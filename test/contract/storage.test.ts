@@ -18,19 +18,10 @@ import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { SimDisk } from '../../src/sim/runtime/disk.ts';
 import { randomStream } from '../../src/sim/runtime/random.ts';
+import { turnsUntil } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { storageContract } from './storage.ts';
 import type { StorageHarness } from './storage.ts';
-
-const DEADLINE_MS = 10_000;
-
-const turnsUntil = async (met: () => boolean): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (!met()) {
-    if (performance.now() > deadlineMs) throw new Error(`waited ${DEADLINE_MS} ms in vain`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-};
 
 const temporaryFolder = (): string => mkdtempSync(join(tmpdir(), 'coterie-storage-'));
 

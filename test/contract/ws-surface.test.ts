@@ -5,21 +5,13 @@ import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
 import { SUBPROTOCOLS } from '../../src/adapters/ws-links.ts';
 import type { WsLinks } from '../../src/adapters/ws-links.ts';
+import { turnsUntil } from '../eventually.ts';
 import { N1_CERT, N1_KEY } from '../live/certificates.ts';
 import { suite } from '../suite.ts';
 import { Witness } from './links.ts';
 import { onLoopback } from './ws-loopback.ts';
 
-const DEADLINE_MS = 10_000;
 const surface = suite('ws surface');
-
-const until = async (met: () => boolean): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (!met()) {
-    if (performance.now() > deadlineMs) throw new Error(`waited ${DEADLINE_MS} ms in vain`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-};
 
 type Place = { readonly links: WsLinks; readonly accepted: Witness[] };
 
@@ -41,7 +33,7 @@ const it = (
       // Whatever it was: the node lives on and serves the next one.
       const next = new Witness();
       links.dial(`ws://127.0.0.1:${links.port}`, 'client', next);
-      await until(() => next.log.length > 0);
+      await turnsUntil(() => next.log.length > 0);
       assert.deepEqual(next.log, ['opened']);
     } finally {
       await new Promise<void>((resolve) => links.close(resolve));
@@ -61,7 +53,7 @@ const raw = (links: WsLinks): { socket: Socket; heard: () => string; isOver: () 
 const answerTo = async (links: WsLinks, request: string): Promise<string> => {
   const { socket, heard, isOver } = raw(links);
   socket.write(request);
-  await until(isOver);
+  await turnsUntil(isOver);
   return heard();
 };
 
@@ -101,7 +93,7 @@ const client = async (
   ws.on('error', () => undefined);
   ws.on('open', () => (open = true));
   ws.on('close', (found) => (code = found));
-  await until(() => open || code !== undefined);
+  await turnsUntil(() => open || code !== undefined);
   return { ws, code: () => code };
 };
 
@@ -109,16 +101,16 @@ const client = async (
 const closeCodeAfter = async (place: Place, bytes: Buffer): Promise<number> => {
   const { socket, heard, isOver } = raw(place.links);
   socket.write(handshake());
-  await until(() => heard().includes('\r\n\r\n'));
+  await turnsUntil(() => heard().includes('\r\n\r\n'));
   assert.match(heard(), /^HTTP\/1\.1 101 /);
   const greeting = heard().length;
   socket.write(bytes);
-  await until(() => heard().length >= greeting + 4);
+  await turnsUntil(() => heard().length >= greeting + 4);
   const answer = Buffer.from(heard().slice(greeting), 'latin1');
   assert.equal(answer[0], 0x88, 'a close frame');
   socket.destroy();
-  await until(isOver);
-  await until(() => place.accepted.every(({ isClosed }) => isClosed));
+  await turnsUntil(isOver);
+  await turnsUntil(() => place.accepted.every(({ isClosed }) => isClosed));
   return answer.readUInt16BE(2);
 };
 
@@ -183,7 +175,7 @@ it(
     for (const Host of ['localhost', '127.0.0.1:1', '[::1]:7400', 'Node1.Internal:7400']) {
       const { socket, heard } = raw(links);
       socket.write(handshake({ Host }));
-      await until(() => heard().length > 0);
+      await turnsUntil(() => heard().length > 0);
       assert.match(heard(), /^HTTP\/1\.1 101 /, Host);
       socket.destroy();
     }
@@ -211,7 +203,7 @@ it(
     dribbler.socket.write('GET /v1 HTTP/1.1\r\nHost: localhost\r\nX: ');
     const dribble = setInterval(() => dribbler.socket.write('x'), 20);
     try {
-      await until(() => dribbler.isOver() && mute.isOver());
+      await turnsUntil(() => dribbler.isOver() && mute.isOver());
     } finally {
       clearInterval(dribble);
     }
@@ -238,15 +230,15 @@ it(
   async (place) => {
     const { ws, code } = await client(place.links);
     ws.send(new Uint8Array(1000));
-    await until(() => place.accepted[0]!.frames.length === 1);
+    await turnsUntil(() => place.accepted[0]!.frames.length === 1);
     ws.send(new Uint8Array(1001));
-    await until(() => code() !== undefined);
+    await turnsUntil(() => code() !== undefined);
     assert.equal(code(), 1009);
     const claimed = Buffer.from([0x82, 0xff, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
     assert.equal(await closeCodeAfter(place, claimed), 1009);
     const peer = new Witness();
     place.links.dial(`ws://127.0.0.1:${place.links.port}`, 'peer', peer).send(new Uint8Array(1));
-    await until(() => peer.log.includes('opened'));
+    await turnsUntil(() => peer.log.includes('opened'));
   },
   { limits: { clientFrameBytesMax: 1000, peerFrameBytesMax: 5000 } },
 );
@@ -262,12 +254,12 @@ it('a stranger is cut at 16 KiB, also in a frame that he never ends', async ({ l
     const { socket, heard, isOver } = raw(links);
     const subprotocol = { 'Sec-WebSocket-Protocol': SUBPROTOCOLS[purpose] };
     socket.write(handshake({ path: purpose === 'peer' ? '/peer' : '/v1', ...subprotocol }));
-    await until(() => heard().includes('\r\n\r\n'));
+    await turnsUntil(() => heard().includes('\r\n\r\n'));
     // A greeting that proves nothing makes nobody less of a stranger.
     socket.write(frame(2, Buffer.from('hello')));
-    await until(() => accepted.at(-1)!.frames.length === 1);
+    await turnsUntil(() => accepted.at(-1)!.frames.length === 1);
     socket.write(Buffer.concat([HEAD_OF_A_MEGABYTE, Buffer.alloc(16 * 1024)]));
-    await until(() => isOver() && accepted.at(-1)!.isClosed);
+    await turnsUntil(() => isOver() && accepted.at(-1)!.isClosed);
   }
 });
 
@@ -283,10 +275,10 @@ it('what comes behind the greeting in one piece may be large', async ({ links })
   }));
   const { socket, heard } = raw(links);
   socket.write(handshake());
-  await until(() => heard().includes('\r\n\r\n'));
+  await turnsUntil(() => heard().includes('\r\n\r\n'));
   const megabyte = Buffer.alloc(1024 * 1024);
   socket.write(Buffer.concat([frame(2, Buffer.from('hello')), HEAD_OF_A_MEGABYTE, megabyte]));
-  await until(() => frames.length === 2);
+  await turnsUntil(() => frames.length === 2);
   assert.deepEqual(frames, [5, megabyte.length]);
   socket.destroy();
 });
@@ -304,10 +296,10 @@ it('a message in a few fragments, with a ping between, is one frame', async ({
 }) => {
   const { socket, heard } = raw(links);
   socket.write(handshake());
-  await until(() => heard().includes('\r\n\r\n'));
+  await turnsUntil(() => heard().includes('\r\n\r\n'));
   const pieces = [frame(2, Buffer.from('ab'), false), frame(9, Buffer.from('!'))];
   socket.write(Buffer.concat([...pieces, frame(0, Buffer.from('cd'))]));
-  await until(() => accepted[0]!.frames.length === 1);
+  await turnsUntil(() => accepted[0]!.frames.length === 1);
   assert.deepEqual(accepted[0]!.texts, ['abcd']);
   socket.destroy();
 });
@@ -315,7 +307,7 @@ it('a message in a few fragments, with a ping between, is one frame', async ({
 it('a ping flood closes with 4429 [bad input 7a]', async ({ links, accepted }) => {
   const { ws, code } = await client(links);
   for (let i = 0; i < 200; i++) ws.ping();
-  await until(() => code() !== undefined && accepted[0]!.isClosed);
+  await turnsUntil(() => code() !== undefined && accepted[0]!.isClosed);
   assert.equal(code(), 4429);
 });
 
@@ -327,7 +319,7 @@ it(
     ws.on('pong', () => (pongs += 1));
     for (const soFar of [2, 4]) {
       for (let i = 0; i < 2; i++) ws.ping();
-      await until(() => pongs === soFar || code() !== undefined);
+      await turnsUntil(() => pongs === soFar || code() !== undefined);
       if (soFar === 2) await new Promise((resolve) => setTimeout(resolve, 1010));
     }
     assert.equal(code(), undefined);
@@ -346,7 +338,7 @@ it('a client that never reads is seen in bufferedBytes, and terminate is prompt 
   for (let i = 0; i < 40; i++) connection!.send(megabyte);
   assert.ok(connection!.bufferedBytes() > 8 * megabyte.length, `${connection!.bufferedBytes()}`);
   connection!.terminate();
-  await until(() => accepted[0]!.isClosed);
+  await turnsUntil(() => accepted[0]!.isClosed);
   assert.equal(connection!.bufferedBytes(), 0);
   ws.terminate();
 });
@@ -358,7 +350,7 @@ it(
     ws.pause();
     for (let i = 0; i < 40; i++) accepted[0]!.connection!.send(new Uint8Array(1024 * 1024));
     accepted[0]!.connection!.close(1000, '');
-    await until(() => accepted[0]!.isClosed);
+    await turnsUntil(() => accepted[0]!.isClosed);
     ws.terminate();
   },
   { limits: { closeTimeoutMs: 100 } },
@@ -369,8 +361,8 @@ it(
   async ({ links, accepted }) => {
     const { socket, heard, isOver } = raw(links);
     socket.write(handshake());
-    await until(() => heard().includes('\r\n\r\n'));
-    await until(() => accepted[0]!.isClosed && isOver());
+    await turnsUntil(() => heard().includes('\r\n\r\n'));
+    await turnsUntil(() => accepted[0]!.isClosed && isOver());
     assert.equal(heard().split('\x89').length - 1, 1, 'pings');
   },
   { limits: { heartbeatMs: 200 } },
@@ -388,9 +380,9 @@ it(
     await new Promise((resolve) => setTimeout(resolve, 1000));
     assert.ok(!accepted[0]!.isClosed, 'five heartbeats');
     ws.resume();
-    await until(() => read === bytes);
+    await turnsUntil(() => read === bytes);
     ws.pause();
-    await until(() => accepted[0]!.isClosed);
+    await turnsUntil(() => accepted[0]!.isClosed);
     ws.terminate();
   },
   { limits: { heartbeatMs: 200 } },
@@ -402,7 +394,7 @@ it(
     const { ws } = await client(links);
     ws.pause();
     accepted[0]!.connection!.send(new Uint8Array(100 * 1024 * 1024));
-    await until(() => accepted[0]!.isClosed);
+    await turnsUntil(() => accepted[0]!.isClosed);
     ws.terminate();
   },
   { limits: { heartbeatMs: 200 } },
@@ -418,7 +410,7 @@ it(
     const { port } = silent.address() as { readonly port: number };
     links.dial(`ws://127.0.0.1:${port}`, 'peer', witness);
     try {
-      await until(() => witness.isClosed);
+      await turnsUntil(() => witness.isClosed);
       assert.deepEqual(witness.log.length, 1);
       assert.match(witness.log[0]!, /^closed 1006/);
     } finally {
@@ -432,9 +424,9 @@ it(
   'one stranger more than allowed is dropped at once',
   async ({ links }) => {
     const kept = [raw(links), raw(links), raw(links)];
-    await until(() => kept.some(({ isOver }) => isOver()));
+    await turnsUntil(() => kept.some(({ isOver }) => isOver()));
     for (const { socket } of kept) socket.destroy();
-    await until(() => kept.every(({ isOver }) => isOver()));
+    await turnsUntil(() => kept.every(({ isOver }) => isOver()));
   },
   { limits: { connectionsMax: 2 } },
 );
@@ -459,8 +451,8 @@ surface('closing answers soon, though a stranger keeps his connection open', asy
   deaf.socket.write(handshake());
   let isClosed = false;
   const close = (): void => links.close(() => (isClosed = true));
-  await until(() => deaf.heard().includes('\r\n\r\n')).finally(close);
-  await until(() => isClosed && mute.isOver() && deaf.isOver());
+  await turnsUntil(() => deaf.heard().includes('\r\n\r\n')).finally(close);
+  await turnsUntil(() => isClosed && mute.isOver() && deaf.isOver());
 });
 
 surface('closing does not wait for one who never begins his TLS handshake', async () => {
@@ -469,8 +461,8 @@ surface('closing does not wait for one who never begins his TLS handshake', asyn
   const mute = raw(links);
   let isClosed = false;
   const close = (): void => links.close(() => (isClosed = true));
-  await until(() => mute.socket.readyState === 'open').finally(close);
-  await until(() => isClosed && mute.isOver());
+  await turnsUntil(() => mute.socket.readyState === 'open').finally(close);
+  await turnsUntil(() => isClosed && mute.isOver());
 });
 
 surface.run();

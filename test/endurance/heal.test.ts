@@ -7,6 +7,7 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { RepairStatus } from '../../src/node/anti-entropy/repair-commands.ts';
 import type { StreamReport } from '../../src/core/load/stream-report.ts';
+import { eventually } from '../eventually.ts';
 import { assertEqualOnDisk } from '../live/disks.ts';
 import { LiveCluster, cli } from '../live/harness.ts';
 import { suite } from '../suite.ts';
@@ -184,15 +185,15 @@ const pushedTo = (node: string, { peers }: RepairStatus): number =>
 
 /** The first status after the wipe that lacks nothing; fails after five minutes. */
 const whenWhole = async (url: string): Promise<RepairStatus> => {
-  const deadlineMs = performance.now() + 300_000;
   const client = connect(url);
   try {
-    for (;;) {
-      const status = (await client.admin('repair.status')) as unknown as RepairStatus;
-      if (status.incomplete === 0) return status;
-      assert.ok(performance.now() < deadlineMs, `${status.incomplete} partitions still lacking`);
-      await seconds(0.1);
-    }
+    let status;
+    await eventually(
+      () => `${status.incomplete} partitions still lacking`,
+      async () => (status = await client.admin('repair.status')).incomplete === 0,
+      { withinMs: 300_000, everyMs: 100 },
+    );
+    return status;
   } finally {
     await client.close();
   }

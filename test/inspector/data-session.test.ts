@@ -9,7 +9,7 @@ import { systemClock } from '../../src/adapters/system-clock.ts';
 import { startNode } from '../../src/index.ts';
 import { DataSession } from '../../src/inspector/data-session.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
-import { until } from '../live/lone-node.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');
@@ -40,7 +40,8 @@ const open = (parts = {}) => {
   const follow = (query, seen) => session.answer({ type: 'follow', query, seen });
   return { session, follow };
 };
-const watches = (count) => until(`${count} watches`, () => node.status().watches.open === count);
+const watches = (count) =>
+  eventually(`${count} watches`, () => node.status().watches.open === count);
 const rowsOf = (group) => ({ type: 'rows', group, prefix: '', reverse: false });
 
 sessions('with hidden values a key and its row are only sizes', async () => {
@@ -118,7 +119,7 @@ sessions('a node without --allow-faults writes nothing, and forgets a closed pag
   const ask = async (request) => {
     const question = { type: 'data', id: ++id, request };
     socket.send(JSON.stringify({ type: 'ask', node: node.id, ask: question }));
-    await until('an answer', () => told.has(id));
+    await eventually('an answer', () => told.has(id));
     return told.get(id);
   };
   const { answer } = await ask({ type: 'follow', query: { type: 'key', key: 'guarded' } });

@@ -21,6 +21,7 @@ import type { SessionModule } from '../../src/client/express-session.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { KeyvCoterie } from '../../src/client/keyv.ts';
+import { eventually } from '../eventually.ts';
 import { LiveCluster } from '../live/harness.ts';
 import { suite } from '../suite.ts';
 
@@ -161,8 +162,8 @@ adapters(
     keyv.on('error', (error) => told.push((error as { code: string }).code));
     await keyv.set('k', 'v', 300);
     assert.equal((await client.get('mortal:k')).state, 'found');
-    const deadlineMs = Date.now() + 10_000;
-    while ((await client.get('mortal:k')).state !== 'deleted') assert.ok(Date.now() < deadlineMs);
+    const isExpired = async () => (await client.get('mortal:k')).state === 'deleted';
+    await eventually('the value expires', isExpired, { withinMs: 10_000 });
     assert.equal(await keyv.get('k'), undefined);
     assert.equal(await keyv.set('x'.repeat(2000), 'v'), false);
     assert.equal(await keyv.get('x'.repeat(2000)), undefined);
@@ -234,13 +235,12 @@ adapters(
       assert.equal(await alice('/look'), 0);
       assert.equal(await bob('/look'), 1);
       assert.equal(await bob('/brief'), 'brief');
-      const deadlineMs = Date.now() + 10_000;
-      let left = 1;
-      while (left > 0) {
-        assert.ok(Date.now() < deadlineMs, 'it expires');
-        left = 0;
+      const isEmpty = async () => {
+        let left = 0;
         for await (const key of client.scan({ prefix: 'session:' })) left += key.length > 0 ? 1 : 0;
-      }
+        return left === 0;
+      };
+      await eventually('the session expires', isEmpty, { withinMs: 10_000 });
       assert.equal(await bob('/look'), 0);
     } finally {
       server.closeAllConnections();

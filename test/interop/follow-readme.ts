@@ -8,7 +8,8 @@ import { execFileSync, spawn } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
-import { ROOT, eventually } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { ROOT } from '../release/build.ts';
 
 assert.deepEqual(networkInterfaces(), {}, 'expected a new network namespace');
 execFileSync('ip', ['link', 'set', 'lo', 'up']);

@@ -9,6 +9,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
 import { KeyvCoterie } from '../../src/client/keyv.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const [folder, url] = process.argv.slice(2);
@@ -165,8 +166,8 @@ it('6: an empty prefix reads bare keys, but neither lists nor clears', async (pl
 it('6: the nodes expire values, and each error is told once', async ({ client, cache, errors }) => {
   const plain = cache(6);
   await plain.set('k', 'v', 300);
-  const deadlineMs = Date.now() + 10_000;
-  while ((await client.get('keyv6:k')).state !== 'deleted') assert.ok(Date.now() < deadlineMs);
+  const isExpired = async () => (await client.get('keyv6:k')).state === 'deleted';
+  await eventually('the value expires', isExpired, { withinMs: 10_000 });
   assert.equal(await plain.get('x'.repeat(2000)), undefined);
   assert.equal(await plain.set('x'.repeat(2000), 'v'), false);
   assert.equal(errors.length, 2);

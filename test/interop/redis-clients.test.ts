@@ -15,9 +15,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
+import { eventually } from '../eventually.ts';
 import { FAULTS, startNodes } from '../redis/nodes.ts';
 import { encoded } from '../redis/resp-client.ts';
-import { eventually } from '../release/build.ts';
 import { suite } from '../suite.ts';
 
 const clients = suite('real Redis clients');

@@ -14,6 +14,7 @@ import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import type { RequestSeen } from '../../src/ports/request-seen.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const admin = suite('health and metrics');
@@ -33,15 +34,6 @@ const withNode = async (
     await task(node, node.inspectorUrl === undefined ? '' : new URL(node.inspectorUrl).origin);
   } finally {
     await node.stop();
-  }
-};
-
-const DEADLINE_MS = 20_000;
-const until = async (met: () => Promise<boolean>): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (!(await met())) {
-    assert.ok(performance.now() < deadlineMs, 'in vain');
-    await new Promise((resolve) => setTimeout(resolve, 10));
   }
 };
 
@@ -72,7 +64,7 @@ admin(
   async () => {
     await withNode({}, async (_, base) => {
       assert.equal((await fetch(`${base}/livez`)).status, 200);
-      await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+      await eventually('it is ready', async () => (await fetch(`${base}/readyz`)).status === 200);
       assert.equal((await fetch(`${base}/startupz`)).status, 200);
       assert.equal((await fetch(`${base}/readyz`, { method: 'POST' })).status, 405);
     });
@@ -93,22 +85,22 @@ admin('a founder is ready once it has met a write quorum, and stays so without i
       return `${answer.status} ${await answer.text()}`;
     };
     const alone = '503 no write quorum yet: it must reach 1 more of the nodes\n';
-    await until(async () => !(await readiness()).includes('joining'));
+    await eventually('it has joined', async () => !(await readiness()).includes('joining'));
     assert.equal(await readiness(), alone);
     assert.equal((await fetch(`${base}/startupz`)).status, 200);
     await withNode({ id: 'n4', seeds: [n1.url] }, async (n4) => {
-      await until(async () => n4.status().nodes.length === 3);
+      await eventually('n4 knows the founders', async () => n4.status().nodes.length === 3);
       assert.equal(await readiness(), alone, 'a node that is no member does not count');
     });
     await withNode({ id: 'n2', bootstrap, seeds: [n1.url] }, async () => {
-      await until(async () => (await readiness()) === '200 ok\n');
+      await eventually('it is ready', async () => (await readiness()) === '200 ok\n');
       await n1.client().put('k', 'v');
     });
-    await until(async () => n1.status().nodes[1].health === 'down');
+    await eventually('n2 is down', async () => n1.status().nodes[1].health === 'down');
     assert.equal(await readiness(), '200 ok\n');
   });
   await withNode({ bootstrap, config: { defaultW: 1 } }, async (_, base) => {
-    await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+    await eventually('it is ready', async () => (await fetch(`${base}/readyz`)).status === 200);
   });
 });
 
@@ -135,7 +127,7 @@ admin('answers to the names of the node, and on all addresses to any name', asyn
 
 admin('answers to the name that it tells others to dial', async () => {
   await withNode({ advertise: 'ws://n1.example:7400' }, async ({ url }, base) => {
-    await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+    await eventually('it is ready', async () => (await fetch(`${base}/readyz`)).status === 200);
     const headers = { host: 'n1.example:7400' };
     const ws = new WebSocket(`${url}/v1`, 'coterie.1.cbor', { headers });
     await once(ws, 'open');
@@ -148,14 +140,17 @@ admin(
   'explaining a key tells the last requests on it, where an inspector remembers them',
   async () => {
     await withNode({}, async (node, base) => {
-      await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+      await eventually('it is ready', async () => (await fetch(`${base}/readyz`)).status === 200);
       const client = node.client();
       for (const value of ['a', 'b']) await client.put('twice', value);
       await client.get('twice');
       const explained = async (key: string) =>
         (await client.admin('key.explain', { key }))['requests'];
       // A coordinator is remembered once it is buried, after it lingered.
-      await until(async () => ((await explained('twice')) as object[]).length > 0);
+      await eventually(
+        'a request is listed',
+        async () => ((await explained('twice')) as object[]).length > 0,
+      );
       const [{ cause, replyMs, bornAtMs, ...last }] = (await explained('twice')) as [RequestSeen];
       assert.deepEqual(last, { machine: 'get', outcome: 'value', why: 'siblings' });
       assert.match(cause, /^n1\.\d+$/);
@@ -188,7 +183,7 @@ admin(
   'metrics count requests by outcome, sizes and siblings, each name with a help text',
   async () => {
     await withNode({}, async (node, base) => {
-      await until(async () => (await fetch(`${base}/readyz`)).status === 200);
+      await eventually('it is ready', async () => (await fetch(`${base}/readyz`)).status === 200);
       const client = node.client();
       await client.put('k', 'four');
       await client.put('k', 'more than that');
@@ -290,7 +285,7 @@ admin('metrics tell of peers, their clocks, comparisons and pages, in valid form
         /^coterie_background_slices\{node="n1"\} 100$/m,
       ];
       let text = '';
-      await until(async () => {
+      await eventually('the metrics appear', async () => {
         text = await (await fetch(`${base}/metrics`)).text();
         return wanted.every((each) => each.test(text));
       });

@@ -1,19 +1,17 @@
 /** Bad inputs that only a real process can show: hostile keys in what people read, a disk that fails. */
 import * as assert from 'node:assert/strict';
-import { fork, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { CoterieError, connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { launch } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 
 const inputs = suite('bad inputs, live');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-inputs-'));
 inputs.after(() => rmSync(dir, { recursive: true, force: true }));
-const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
 inputs('any bytes may be a key, and no table shows them raw [bad input 10d]', async () => {
   const node = await startNode({ dataDir: join(dir, 'keys'), id: 'n1', logLevel: 'silent' });
@@ -100,32 +98,15 @@ inputs(
   'a commit that the disk refuses: the process says so and exits with 3 [bad input 17c]',
   async () => {
     const start = ['start', '--id', 'n1', '--bootstrap', 'n1', '--data', join(dir, 'full')];
+    start.push('--listen', '127.0.0.1:0', '--log-level', 'error');
     // No file of this process may grow beyond 2 MiB: the next page is refused by the kernel.
-    const child = spawn(
-      'bash',
-      [
-        '-c',
-        'ulimit -f 2048; exec "$@"',
-        'bash',
-        process.execPath,
-        MAIN,
-        ...start,
-        '--listen',
-        '127.0.0.1:0',
-        '--log-level',
-        'error',
-      ],
-      { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] },
-    );
-    let stderr = '';
-    child.stderr!.on('data', (text: Buffer) => (stderr += text.toString()));
-    const over = new AbortController();
-    const ended = new Promise<number | null>((resolve) => child.once('close', resolve));
-    void ended.then(() => over.abort());
-    const { url } = await new Promise<{ readonly url: string }>((resolve, reject) => {
-      child.once('message', (message) => resolve(message as { readonly url: string }));
-      child.once('exit', (code) => reject(new Error(`it ended with ${code}: ${stderr}`)));
+    const { exited, listening, log } = launch(start, {
+      execPath: 'bash',
+      execArgv: ['-c', 'ulimit -f 2048; exec "$@"', 'bash', process.execPath],
     });
+    const over = new AbortController();
+    void exited.then(() => over.abort());
+    const { url } = await listening();
     const client = connect(url, { timeoutMs: 60_000 });
     const acknowledged: number[] = [];
     try {
@@ -138,14 +119,11 @@ inputs(
     } finally {
       await client.close('now');
     }
-    assert.equal(await ended, 3, stderr);
-    assert.match(stderr, /the node stopped: commit failed/);
-    const again = fork(MAIN, [...start, '--listen', '127.0.0.1:0', '--log-level', 'error']);
+    assert.equal((await exited)[0], 3, log());
+    assert.match(log(), /the node stopped: commit failed/);
+    const again = launch(start);
     try {
-      const reopened = await new Promise<{ readonly url: string }>((resolve, reject) => {
-        again.once('message', (message) => resolve(message as { readonly url: string }));
-        again.once('exit', (code) => reject(new Error(`it ended with ${code}`)));
-      });
+      const reopened = await again.listening();
       await using reader = connect(reopened.url);
       for (const i of acknowledged) {
         assert.equal(
@@ -155,9 +133,7 @@ inputs(
         );
       }
     } finally {
-      const gone = new Promise((resolve) => again.once('exit', resolve));
-      again.kill('SIGKILL');
-      await gone;
+      await again.end('SIGKILL');
     }
   },
 );

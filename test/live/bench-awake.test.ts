@@ -3,12 +3,11 @@ import * as assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { processors } from '../../bench/support/processes.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const awake = suite('processors kept awake');
-const PATIENCE_MS = 20_000;
 const MODULE = new URL('../../bench/support/awake.js', import.meta.url);
 const BENCHMARK = `
   const { keepAwake } = await import('${MODULE.href}');
@@ -24,14 +23,6 @@ const isLoop = (pid: number): boolean => {
   }
 };
 
-const until = async (isMet: () => boolean): Promise<void> => {
-  const deadlineMs = Date.now() + PATIENCE_MS;
-  while (!isMet()) {
-    assert.ok(Date.now() < deadlineMs, `never: ${isMet}`);
-    await sleep(20);
-  }
-};
-
 const canIdle = processors() !== undefined && spawnSync('chrt', ['-i', '0', 'true']).status === 0;
 
 (canIdle ? awake : awake.skip)(
@@ -42,7 +33,7 @@ const canIdle = processors() !== undefined && spawnSync('chrt', ['-i', '0', 'tru
     try {
       pids = JSON.parse(String(await once(benchmark.stdout, 'data'))) as number[];
       assert.equal(pids.length, processors()!.length);
-      await until(() => pids.every(isLoop));
+      await eventually('the loops run', () => pids.every(isLoop));
       pids.forEach((pid, i) => {
         assert.match(String(spawnSync('chrt', ['-p', String(pid)]).stdout), /SCHED_IDLE/);
         const allowed = /Cpus_allowed_list:\s+(.*)/.exec(
@@ -53,7 +44,7 @@ const canIdle = processors() !== undefined && spawnSync('chrt', ['-i', '0', 'tru
     } finally {
       benchmark.kill('SIGKILL');
     }
-    await until(() => !pids.some(isLoop));
+    await eventually('the loops have ended', () => !pids.some(isLoop));
   },
 );
 

@@ -3,7 +3,6 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
 import { connectOn } from '../../src/client/api/connect.ts';
 import type { Sockets } from '../../src/client/transport/node-connection.ts';
@@ -15,6 +14,7 @@ import {
 } from '../../src/client/transport/node-socket.ts';
 import { startNode } from '../../src/index.ts';
 import { decodeServerReply } from '../../src/wire/reply-codec.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 
@@ -77,11 +77,9 @@ clocks('inside a node write by the time of the other nodes', async () => {
       ...{ id: 'n3', dataDir: cluster.dataDir('n3'), seeds: cluster.urls, logLevel: 'silent' },
     });
     const client = node.client();
-    const deadlineMs = performance.now() + 30_000;
-    while (client.nowMs() > now() + 60_000) {
-      assert.ok(performance.now() < deadlineMs, 'it learns the time');
-      await pause(25);
-    }
+    await eventually('it learns the time', () => client.nowMs() <= now() + 60_000, {
+      withinMs: 30_000,
+    });
     // Asked at another node.
     const { stdout } = await cli(['status', '--every-node'], cluster.urlOf('n1'));
     assert.match(stdout, /note: the clock of n3 is 3 h ahead of most others/);
@@ -108,11 +106,9 @@ clocks('learn of it when the clocks of the nodes are set right', async () => {
     await client.put('cart', 'milk');
     assert.ok(client.nowMs() < now() - 7_000_000, 'the time of the nodes counts');
     Date.now = now;
-    const deadlineMs = performance.now() + 30_000;
-    while (client.nowMs() < now() - 60_000) {
-      assert.ok(performance.now() < deadlineMs, 'it learns the time');
-      await pause(25);
-    }
+    await eventually('it learns the time', () => client.nowMs() >= now() - 60_000, {
+      withinMs: 30_000,
+    });
     await client.put('session', 'eggs', { ttlMs: 60_000 });
     assert.deepEqual((await client.get('session')).texts(), ['eggs']);
   } finally {

@@ -1,6 +1,7 @@
 /** Three real processes, real files, real sockets, and kill -9. */
 import * as assert from 'node:assert/strict';
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/index.ts';
@@ -265,11 +266,10 @@ live('a founder whose zone was changed later is not told to change the list', as
 live(
   'a single embedded node without peers is a useful store by itself [bad input 22d]',
   async () => {
-    const cluster = await LiveCluster.start(1);
-    await cluster.stop('n1');
+    const dir = mkdtempSync(join(tmpdir(), 'coterie-alone-'));
     try {
       await using node = await startNode({
-        dataDir: join(cluster.dir, 'alone'),
+        dataDir: join(dir, 'alone'),
         logLevel: 'silent',
       });
       const client = node.client();
@@ -279,7 +279,7 @@ live(
       await using remote = connect(node.url);
       assert.deepEqual((await remote.get('k')).texts(), ['v']);
     } finally {
-      await cluster.end();
+      rmSync(dir, { recursive: true, force: true });
     }
   },
 );

@@ -1,6 +1,5 @@
 /** The command as a user types it: exit codes, and messages that name what is wrong. */
 import * as assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,8 +7,9 @@ import { bytesText } from '../../src/core/base/bytes-text.ts';
 import { tableText } from '../../src/cli/shared/table.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { launch } from '../launch.ts';
 import { suite } from '../suite.ts';
-import { MAIN, cli, startCli } from './harness.ts';
+import { cli, startCli } from './harness.ts';
 
 const command = suite('the command line');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-command-'));
@@ -148,27 +148,22 @@ command(
     if (!existsSync('/dev/full')) return;
     const log = openSync('/dev/full', 'w');
     const args = ['start', '--data', join(dir, 'full'), '--listen', ':0', '--log-level', 'debug'];
-    const node = fork(MAIN, args, { stdio: ['ignore', 'ignore', log, 'ipc'] });
+    const node = launch(args, { stderr: log });
     closeSync(log);
     try {
-      const url = await new Promise<string>((resolve, reject) => {
-        node.once('message', (started: { readonly url: string }) => resolve(started.url));
-        node.once('exit', (code) => reject(new Error(`ended with ${code}`)));
-      });
+      const { url } = await node.listening();
       await using client = connect(url);
       await client.put('cart', 'milk');
       assert.deepEqual((await client.get('cart')).texts(), ['milk']);
       await client.close();
-      assert.equal(node.exitCode, null);
+      assert.equal(node.child.exitCode, null);
       const full = openSync('/dev/full', 'w');
-      const put = fork(MAIN, ['put', 'cart', 'eggs', '--url', url], {
-        stdio: ['ignore', full, 'ignore', 'ipc'],
-      });
+      const put = launch(['put', 'cart', 'eggs', '--url', url], { stdout: full });
       closeSync(full);
-      const code = await new Promise((resolve) => put.once('exit', resolve));
+      const [code] = await put.exited;
       assert.equal(code, 4, 'it was applied, which cannot be told');
     } finally {
-      node.kill('SIGKILL');
+      await node.end('SIGKILL');
     }
   },
 );

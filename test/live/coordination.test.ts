@@ -4,10 +4,18 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
 const coordination = suite('clients that know the owners');
+
+/** The cluster of the tests that stop no node. */
+let shared: LiveCluster;
+coordination.before(async () => {
+  shared = await LiveCluster.start(3, ['--defaults', 'session:=lww']);
+});
+coordination.after(() => shared?.end());
 
 /** A client that has the ring and is connected to every node. */
 const coordinating = async (cluster: LiveCluster): Promise<Client> => {
@@ -15,14 +23,13 @@ const coordinating = async (cluster: LiveCluster): Promise<Client> => {
   const client = connect(cluster.urls, { coordination: 'client', timeoutMs: 20_000 });
   try {
     await client.put('probe', 'x');
-    const deadlineMs = Date.now() + 20_000;
-    for (;;) {
-      assert.ok(Date.now() < deadlineMs, 'reads its replicas in time');
+    await eventually('it reads its replicas', async () => {
       // A node that coordinates names itself; replicas that answer a client are many.
       const nodes = new Set<string | undefined>();
       for (let i = 0; i < 40; i++) nodes.add((await client.get('probe')).node);
-      if (nodes.size > 1) return client;
-    }
+      return nodes.size > 1;
+    });
+    return client;
   } catch (error) {
     await client.close();
     throw error;
@@ -30,31 +37,26 @@ const coordinating = async (cluster: LiveCluster): Promise<Client> => {
 };
 
 coordination('values, siblings and contexts are what a node would have answered', async () => {
-  const cluster = await LiveCluster.start(3);
-  try {
-    await using client = await coordinating(cluster);
-    await using plain = connect(cluster.urls[1]!);
-    for (let i = 0; i < 20; i++) {
-      const key = `cart:${i}`;
-      assert.equal((await client.get(key)).state, 'never-seen');
-      await client.put(key, 'milk');
-      await plain.put(key, 'eggs');
-      const read = await client.get(key, { r: 3 });
-      assert.deepEqual([...read.texts()].sort(), ['eggs', 'milk']);
-      await client.put(key, 'both', { context: read.context });
-      assert.deepEqual((await plain.get(key)).texts(), ['both']);
-      await client.delete(key);
-      const gone = await client.get(key);
-      assert.deepEqual([gone.state, gone.values.length], ['deleted', 0]);
-      await plain.put(key, 'again', { context: gone.context });
-      assert.deepEqual((await client.get(key, { r: 2 })).texts(), ['again']);
-    }
-    await client.put('mortal', 'v', { ttlMs: 1 });
-    const deadlineMs = Date.now() + 5000;
-    while ((await client.get('mortal')).state !== 'deleted') assert.ok(Date.now() < deadlineMs);
-  } finally {
-    await cluster.end();
+  await using client = await coordinating(shared);
+  await using plain = connect(shared.urls[1]!);
+  for (let i = 0; i < 20; i++) {
+    const key = `cart:${i}`;
+    assert.equal((await client.get(key)).state, 'never-seen');
+    await client.put(key, 'milk');
+    await plain.put(key, 'eggs');
+    const read = await client.get(key, { r: 3 });
+    assert.deepEqual([...read.texts()].sort(), ['eggs', 'milk']);
+    await client.put(key, 'both', { context: read.context });
+    assert.deepEqual((await plain.get(key)).texts(), ['both']);
+    await client.delete(key);
+    const gone = await client.get(key);
+    assert.deepEqual([gone.state, gone.values.length], ['deleted', 0]);
+    await plain.put(key, 'again', { context: gone.context });
+    assert.deepEqual((await client.get(key, { r: 2 })).texts(), ['again']);
   }
+  await client.put('mortal', 'v', { ttlMs: 1 });
+  const isExpired = async () => (await client.get('mortal')).state === 'deleted';
+  await eventually('the value expires', isExpired, { withinMs: 5000 });
 });
 
 coordination('an owner is asked, and none but owners, once the ring is known', async () => {
@@ -79,8 +81,7 @@ coordination('an owner is asked, and none but owners, once the ring is known', a
       }
       return found;
     };
-    const deadlineMs = Date.now() + 20_000;
-    while ((await strays()).length > 0) assert.ok(Date.now() < deadlineMs, 'asks owners in time');
+    await eventually('it asks only owners', async () => (await strays()).length === 0);
     assert.deepEqual(await strays(), []);
     const read = new Set<string | undefined>();
     for (let i = 0; i < 30; i++) read.add((await client.get(keys[0]!)).node);
@@ -170,18 +171,13 @@ coordination(
 );
 
 coordination('keys of a prefix with defaults of its own go by way of a node', async () => {
-  const cluster = await LiveCluster.start(3, ['--defaults', 'session:=lww']);
-  try {
-    await using client = await coordinating(cluster);
-    await using plain = connect(cluster.urls[1]!);
-    await plain.put('session:a', 'old', { lastWriteWins: false });
-    await plain.put('session:a', 'new', { lastWriteWins: false });
-    const newest = (await plain.get('session:a')).texts();
-    assert.equal(newest.length, 1);
-    for (let i = 0; i < 5; i++) assert.deepEqual((await client.get('session:a')).texts(), newest);
-  } finally {
-    await cluster.end();
-  }
+  await using client = await coordinating(shared);
+  await using plain = connect(shared.urls[1]!);
+  await plain.put('session:a', 'old', { lastWriteWins: false });
+  await plain.put('session:a', 'new', { lastWriteWins: false });
+  const newest = (await plain.get('session:a')).texts();
+  assert.equal(newest.length, 1);
+  for (let i = 0; i < 5; i++) assert.deepEqual((await client.get('session:a')).texts(), newest);
 });
 
 coordination.run();

@@ -1,24 +1,21 @@
 /** The setting `coordinators` decides whether XState itself runs a request. */
 import * as assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { mock } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { launch } from '../launch.ts';
 import { suite } from '../suite.ts';
 
 const setting = suite('the setting coordinators');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-coordinators-'));
 setting.after(() => rmSync(dir, { recursive: true, force: true }));
 
-const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const PUT = new URL('../../actors/put.js', import.meta.url).href;
 
 setting('is an option of startNode', async () => {
@@ -59,14 +56,15 @@ setting('is a flag, an environment variable and an entry of the file', async () 
   );
   const isRunByXState = async (name, args, env = {}) => {
     const common = ['start', '--data', join(dir, name), '--listen', '127.0.0.1:0'];
-    const child = fork(CLI, [...common, ...args], {
+    const { child, listening } = launch([...common, ...args], {
       env: { ...process.env, ...env },
       execArgv: ['--import', spy],
-      stdio: ['ignore', 'pipe', 'ignore', 'ipc'],
+      stdout: 'pipe',
+      timeout: 60_000,
     });
     const output = text(child.stdout);
     try {
-      const [{ url }] = await once(child, 'message', { signal: AbortSignal.timeout(30_000) });
+      const { url } = await listening();
       await using client = connect(url);
       await client.put('k', 'v');
     } finally {

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const embedded = suite('a node inside a program');
@@ -118,11 +119,7 @@ embedded('makes a service of three processes, as the guide for operators shows',
   try {
     const [url, other] = http.map((port) => `http://127.0.0.1:${port}/alice`);
     const put = () => fetch(`${url}/milk`, { method: 'PUT' }).catch(() => undefined);
-    const deadlineMs = performance.now() + 20_000;
-    while ((await put())?.status !== 200) {
-      assert.ok(performance.now() < deadlineMs, 'the service takes no puts');
-      await pause(50);
-    }
+    await eventually('the service takes puts', async () => (await put())?.status === 200);
     assert.deepEqual(await (await fetch(other!)).json(), { milk: 1 });
     for (const each of services) each.kill('SIGTERM');
     assert.deepEqual(await Promise.all(ends), [0, 0, 0]);

@@ -1,16 +1,15 @@
 /** Real node processes on loopback for the live tests: started, killed, restarted, and gone after. */
-import { fork } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { MAIN, launch } from '../launch.ts';
 import { nextMinorIn } from './next-minor.ts';
 
-export const MAIN = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const PATIENCE_MS = 60_000;
 
 export class LiveCluster {
@@ -18,7 +17,7 @@ export class LiveCluster {
   readonly ids: string[];
   readonly urls: string[];
   readonly #founders: readonly string[];
-  readonly #running = new Map<string, ChildProcess>();
+  readonly #running = new Map<string, ReturnType<typeof launch>>();
 
   readonly #flags: readonly string[];
 
@@ -65,16 +64,9 @@ export class LiveCluster {
     if (isFounder) args.push('--bootstrap', this.#founders.join(','));
     for (const seed of this.urls) if (seed !== url) args.push('--seed', seed);
     const main = speaks === 'next-minor' ? nextMinorIn(this.dir) : MAIN;
-    const child = fork(main, args, {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    });
-    this.#running.set(id, child);
-    await new Promise<void>((resolve, reject) => {
-      child.once('message', () => resolve());
-      child.once('exit', (code) =>
-        reject(new Error(`${id} ended with ${code} before it listened`)),
-      );
-    });
+    const node = launch(args, { main, stderr: 'inherit' });
+    this.#running.set(id, node);
+    await node.listening();
   }
 
   /** A node that is no member: a newcomer for an operator to let in. */
@@ -94,41 +86,29 @@ export class LiveCluster {
 
   /** SIGKILL: no goodbye, nothing flushed. */
   async kill(...ids: readonly string[]): Promise<void> {
-    const gone = ids.map((id) => exitOf(this.#running.get(id)!));
-    for (const id of ids) this.#running.get(id)!.kill('SIGKILL');
-    await Promise.all(gone);
+    await Promise.all(ids.map((id) => this.#running.get(id)!.end('SIGKILL')));
     for (const id of ids) this.#running.delete(id);
   }
 
   /** SIGTERM: drains; the exit code. */
   async stop(id: string): Promise<number | null> {
-    const child = this.#running.get(id)!;
-    const gone = exitOf(child);
-    child.kill('SIGTERM');
-    const code = await gone;
+    const code = await this.#running.get(id)!.end();
     this.#running.delete(id);
     return code;
   }
 
   /** Sends a signal and waits for nothing. */
   signal(id: string, signal: NodeJS.Signals): void {
-    this.#running.get(id)!.kill(signal);
+    this.#running.get(id)!.child.kill(signal);
   }
 
-  /** Waits until what every running node says of the cluster satisfies `met`; fails after a minute. */
+  /** Waits until what every running node says of the cluster satisfies `met`, a minute for each. */
   async until(met: (status: Status) => boolean): Promise<void> {
-    const deadlineMs = Date.now() + PATIENCE_MS;
     for (const id of this.#running.keys()) {
       // Nodes that have just started on a busy machine may need long for their first answer.
       const client = connect(this.urlOf(id), { timeoutMs: PATIENCE_MS });
       try {
-        for (;;) {
-          const status = (await client.status()) as unknown as Status;
-          if (met(status)) break;
-          if (Date.now() > deadlineMs)
-            throw new Error(`${id} still says ${JSON.stringify(status)}`);
-          await new Promise((resolve) => setTimeout(resolve, 25));
-        }
+        await untilStatus(client, met);
       } finally {
         await client.close();
       }
@@ -145,16 +125,20 @@ export class LiveCluster {
   }
 }
 
-const exitOf = (child: ChildProcess): Promise<number | null> =>
-  new Promise((resolve) => {
-    if (child.exitCode !== null || child.signalCode !== null) resolve(child.exitCode);
-    else child.once('exit', (code) => resolve(code));
-  });
+/** Waits until the status that `client` gets satisfies `met`. `options` are those of `eventually`. */
+export const untilStatus = async (client, met: (status: Status) => boolean, options = {}) => {
+  let status;
+  await eventually(
+    () => `the status is still ${JSON.stringify(status)}`,
+    async () => met((status = await client.status())),
+    options,
+  );
+};
 
 /** Begins one command of the CLI; whoever calls it ends it. */
 export const startCli = (args: readonly string[], url?: string): ChildProcess => {
   const env = { ...process.env, ...(url === undefined ? {} : { COTERIE_URL: url }) };
-  return fork(MAIN, [...args], { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], env });
+  return launch(args, { stdout: 'pipe', env }).child;
 };
 
 /** Runs one command of the CLI as a user would: its exit code and output. */

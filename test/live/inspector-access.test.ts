@@ -7,8 +7,8 @@ import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
-import { until } from './lone-node.ts';
 import { Viewer } from './viewer.ts';
 
 const access = suite('the inspector of nodes with tokens');
@@ -50,7 +50,7 @@ access.before(async () => {
     });
     nodes.push(node);
   }
-  await until('strong keys are served', () =>
+  await eventually('strong keys are served', () =>
     nodes[0]
       .client()
       .get('s:')
@@ -111,7 +111,7 @@ access("only an admin's token shows keys and values, of any node and in either f
   }
 
   const [shown, hidden] = [openStately({ authorization: 'Bearer admin' }), openStately({})];
-  await until(
+  await eventually(
     'both have the requests',
     () => PRIVATE.test(shown.text) && hidden.text.includes('n1:scan'),
   );

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { openCredentials } from '../../src/adapters/credentials.ts';
 import { startNode } from '../../src/index.ts';
 import type { NodeOptions } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { N1_CERT, N1_KEY, OLD_N1_CERT } from './certificates.ts';
 
@@ -18,8 +19,6 @@ const file = (name: string, content: string): string => {
   writeFileSync(path, content);
   return path;
 };
-
-const DEADLINE_MS = 10_000;
 
 /** Starts a node; returns what it says of settings that its cluster decides. */
 const settledAt = async (options: NodeOptions): Promise<readonly Record<string, unknown>[]> => {
@@ -79,11 +78,10 @@ log('each line names its node once, and any other as its peer', async () => {
     ...{ ...common, id: 'n2', dataDir: join(dir, 'n2') },
     seeds: [n1.url],
   });
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (about('peer.recovered').length < 2) {
-    assert.ok(performance.now() < deadlineMs, lines.join(''));
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  await eventually(
+    () => lines.join(''),
+    () => about('peer.recovered').length >= 2,
+  );
   const both = [
     ['n1', 'n2'],
     ['n2', 'n1'],
@@ -143,11 +141,10 @@ log('a node says why it cannot link to another', async () => {
     logTo: { write: (line: string) => void lines.push(line) },
   });
   const found = () => lines.filter((line) => line.includes('"peer.unreachable"'));
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (found().length === 0) {
-    assert.ok(performance.now() < deadlineMs, lines.join(''));
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  await eventually(
+    () => lines.join(''),
+    () => found().length > 0,
+  );
   const { remote, reason } = JSON.parse(found()[0]!) as Record<string, unknown>;
   assert.equal(remote, n2.url);
   assert.match(String(reason), /^unable to verify the first certificate/);

@@ -1,21 +1,10 @@
 /** One real node with an admin listener, for tests that look at its log, status and metrics. */
-import * as assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
-import { MAIN } from './harness.ts';
+import { eventually } from '../eventually.ts';
+import { launch } from '../launch.ts';
 
 export const DEADLINE_MS = 20_000;
-
-export const until = async (what: string, met: () => unknown): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (!(await met())) {
-    assert.ok(performance.now() < deadlineMs, `still waiting until ${what}`);
-    await sleep(20);
-  }
-};
 
 /** `stderr`: a file descriptor for its log; by default `logged` reads it. */
 export const startLoneNode = async (
@@ -23,16 +12,13 @@ export const startLoneNode = async (
   flags: readonly string[] = [],
   stderr: number | 'pipe' = 'pipe',
 ) => {
-  const child = fork(MAIN, ['start', '--id', 'n1', '--data', dataDir, '--listen', ':0', ...flags], {
-    stdio: ['ignore', 'ignore', stderr, 'ipc'],
+  const args = ['start', '--id', 'n1', '--data', dataDir, '--listen', ':0', ...flags];
+  const { child, exited, listening, log, end } = launch(args, {
+    stderr,
     timeout: 3 * DEADLINE_MS,
     killSignal: 'SIGKILL',
   });
-  let log = '';
-  child.stderr?.on('data', (text: Buffer) => (log += text.toString()));
-  const exited = once(child, 'exit');
-  const [started] = await Promise.race([once(child, 'message'), exited]);
-  assert.ok(started?.url, `the node did not start: ${log}`);
+  const started = await listening();
   const url: string = started.url;
   const client = connect(url, { timeoutMs: DEADLINE_MS });
   const page = (path: string) => fetch(new URL(path, started.inspector));
@@ -43,7 +29,7 @@ export const startLoneNode = async (
     client,
     page,
     status: async () => (await client.status()) as unknown as Status,
-    logged: (event: string) => until(`${event} is logged`, () => log.includes(`"${event}"`)),
+    logged: (event: string) => eventually(`${event} is logged`, () => log().includes(`"${event}"`)),
     /** The value of the first series that begins with `name`. */
     metric: async (name: string) => {
       const lines = (await (await page('/metrics')).text()).split('\n');
@@ -52,8 +38,7 @@ export const startLoneNode = async (
     },
     [Symbol.asyncDispose]: async () => {
       await client.close('now');
-      child.kill('SIGKILL');
-      await exited;
+      await end('SIGKILL');
     },
   };
 };

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { startNode } from '../../src/index.ts';
+import { MAIN } from '../launch.ts';
 import { suite } from '../suite.ts';
-import { MAIN } from './harness.ts';
 
 const systems = suite('other systems, by a mock');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-systems-'));

@@ -4,10 +4,12 @@ import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
 import { suite } from '../suite.ts';
-import { LiveCluster, cli } from './harness.ts';
+import { LiveCluster, cli, untilStatus } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
 
 const rolling = suite('a rolling restart');
+/** Some of the awaited states last only a moment. */
+const OFTEN = { everyMs: 5 };
 
 const WORKERS = 8;
 
@@ -131,9 +133,13 @@ rolling('a node that is to drain hands its hints over before it goes', async () 
     await cluster.kill('n3');
     const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
     await Promise.all(keys.map((key) => client.put(key, 'v')));
-    await until(client, ({ nodes }) => nodes.find(({ id }) => id === 'n1')!.hints > 0);
+    await untilStatus(client, ({ nodes }) => nodes.find(({ id }) => id === 'n1')!.hints > 0, OFTEN);
     await cluster.startNode('n3');
-    await until(client, ({ nodes }) => nodes.every(({ health }) => health === 'healthy'));
+    await untilStatus(
+      client,
+      ({ nodes }) => nodes.every(({ health }) => health === 'healthy'),
+      OFTEN,
+    );
     assert.equal(await cluster.stop('n1'), 0);
     const left = await cli(['verify', cluster.dataDir('n1'), '--json']);
     const { hints, damaged, end } = JSON.parse(left.stdout) as Record<string, unknown>;
@@ -152,11 +158,12 @@ rolling('a second signal does not wait for what is in flight', async () => {
     cluster.signal('n3', 'SIGSTOP');
     const strict = { w: 3, dw: 3, strict: true, timeoutMs: 60_000 };
     const put = client.put('k', 'v', strict).catch(() => undefined);
-    await until(client, ({ coordinators }) => coordinators > 0);
+    await untilStatus(client, ({ coordinators }) => coordinators > 0, OFTEN);
     cluster.signal('n1', 'SIGTERM');
     // Going away, it welcomes nobody any more.
     await client.status().then(
-      () => until(client, ({ nodes }) => nodes.some(({ state }) => state === 'draining')),
+      () =>
+        untilStatus(client, ({ nodes }) => nodes.some(({ state }) => state === 'draining'), OFTEN),
       () => undefined,
     );
     assert.equal(await cluster.stop('n1'), 1);
@@ -175,19 +182,6 @@ const statusOf = async (url: string): Promise<Status> => {
     return (await client.status()) as unknown as Status;
   } finally {
     await client.close();
-  }
-};
-
-const DEADLINE_MS = 20_000;
-
-/** Waits until the status of one node satisfies `met`. */
-const until = async (client: Client, met: (status: Status) => boolean): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  for (;;) {
-    const status = (await client.status()) as unknown as Status;
-    if (met(status)) return;
-    assert.ok(performance.now() < deadlineMs, JSON.stringify(status));
-    await new Promise((resolve) => setTimeout(resolve, 5));
   }
 };
 

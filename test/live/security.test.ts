@@ -22,6 +22,7 @@ import { startNode } from '../../src/index.ts';
 import type { NodeOptions, RunningNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import {
   CA,
@@ -59,18 +60,10 @@ const start = async (options: Partial<NodeOptions>): Promise<RunningNode> => {
   running.push(node);
   const serves = () =>
     node.status().nodes.some(({ id, state }) => id === node.id && state === 'serving');
-  await until(serves, 'it serves');
+  await eventually('it serves', serves);
   return node;
 };
 
-const DEADLINE_MS = 20_000;
-const until = async (met: () => boolean | Promise<boolean>, what: string): Promise<void> => {
-  const deadlineMs = performance.now() + DEADLINE_MS;
-  while (!(await met())) {
-    assert.ok(performance.now() < deadlineMs, `in vain: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-};
 const linked = (node: RunningNode, other: string): boolean =>
   node.status().nodes.some(({ id, health }) => id === other && health === 'healthy');
 const refusals = (node: RunningNode, other: string): boolean =>
@@ -160,7 +153,7 @@ security('nodes that share a secret link; it changes without an interruption', a
   const bootstrap = 'n1,n2';
   const n1 = await start({ bootstrap, security: { secretFile } });
   const n2 = await start({ id: 'n2', bootstrap, seeds: [n1.url], security: { secretFile } });
-  await until(() => linked(n1, 'n2') && linked(n2, 'n1'), 'both linked');
+  await eventually('both linked', () => linked(n1, 'n2') && linked(n2, 'n1'));
   writeFileSync(secretFile, `${'t'.repeat(32)}\n${SECRET}\n`);
   n1.reload();
   n2.reload();
@@ -199,13 +192,16 @@ security(
       [tls(N1_CERT, N1_KEY), /certificate does not name it n2/],
     ] as const) {
       const impostor = await start({ id: 'n2', bootstrap, seeds, security: files });
-      await until(() => refusals(n1, 'n2') && refusals(impostor, 'n1'), 'refused on both sides');
-      await until(() => why.test(lines.join('')), String(why));
+      await eventually(
+        'refused on both sides',
+        () => refusals(n1, 'n2') && refusals(impostor, 'n1'),
+      );
+      await eventually(String(why), () => why.test(lines.join('')));
       running.splice(running.indexOf(impostor), 1);
       await impostor.stop();
     }
     const n2 = await start({ id: 'n2', bootstrap, seeds, security: tls(N2_CERT, N2_KEY) });
-    await until(() => linked(n1, 'n2') && linked(n2, 'n1'), 'both linked');
+    await eventually('both linked', () => linked(n1, 'n2') && linked(n2, 'n1'));
 
     process.env['NODE_EXTRA_CA_CERTS'] = ca;
     const { code, stdout, stderr } = await cli(['put', 'k', 'v', '--w', '2', '--json'], n2.url);
@@ -222,9 +218,14 @@ security(
     let log = '';
     node.stderr!.on('data', (text: Buffer) => (log += text.toString()));
     const ended = new Promise((resolve) => node.once('close', (...end) => resolve(end)));
-    await until(() => existsSync(join(dataDir, 'LOCK')), 'it has read its files');
+    await eventually('it has read its files', () => existsSync(join(dataDir, 'LOCK')), {
+      everyMs: 10,
+    });
     node.kill('SIGHUP');
-    await until(() => log.includes('security.reloaded') || node.signalCode !== null, 'it reloads');
+    await eventually(
+      'it reloads',
+      () => log.includes('security.reloaded') || node.signalCode !== null,
+    );
     node.kill('SIGTERM');
     assert.deepEqual(await ended, [0, null], log);
   },
@@ -237,10 +238,10 @@ security('a reload that fails is a line of the log, and the node goes on', async
   let log = '';
   node.stderr!.on('data', (text: Buffer) => (log += text.toString()));
   const ended = new Promise((resolve) => node.once('close', (...end) => resolve(end)));
-  await until(() => log.includes('node.serving'), 'it serves');
+  await eventually('it serves', () => log.includes('node.serving'));
   writeFileSync(secretFile, 'short');
   node.kill('SIGHUP');
-  await until(() => log.includes('at least 32 characters'), 'it says why');
+  await eventually('it says why', () => log.includes('at least 32 characters'));
   node.kill('SIGTERM');
   assert.deepEqual(await ended, [0, null], log);
   for (const line of log.trim().split('\n')) assert.ok(line.startsWith('{'), line);
@@ -251,13 +252,12 @@ security('a node with another secret is not ready, and the others are', async ()
   const right = { ...common, security: { secretFile: file(SECRET) } };
   const n1 = await start(right);
   const n2 = await start({ ...right, id: 'n2', seeds: [n1.url] });
-  await until(() => linked(n1, 'n2') && linked(n2, 'n1'), 'both linked');
+  await eventually('both linked', () => linked(n1, 'n2') && linked(n2, 'n1'));
   const wrong = { secretFile: file('x'.repeat(32)) };
   const n3 = await start({ ...common, id: 'n3', seeds: [n1.url], security: wrong });
   const ready = (node: RunningNode) => fetch(new URL('/readyz', node.inspectorUrl));
-  await until(
-    async () => /same cluster secret/.test(await (await ready(n3)).text()),
-    'it says why',
+  await eventually('it says why', async () =>
+    /same cluster secret/.test(await (await ready(n3)).text()),
   );
   assert.equal((await ready(n3)).status, 503);
   assert.match(n3.status().notes.join(), new RegExp(`${n1.url} .*same cluster secret`));
@@ -265,9 +265,12 @@ security('a node with another secret is not ready, and the others are', async ()
   assert.equal((await ready(n1)).status, 200, 'it was let in once');
   writeFileSync(wrong.secretFile, SECRET);
   n3.reload();
-  await until(async () => (await ready(n3)).status === 200, 'it is let in');
+  await eventually('it is let in', async () => (await ready(n3)).status === 200);
   const refuse = ({ notes }: { readonly notes: readonly string[] }) => /refuse/.test(notes.join());
-  await until(() => !refuse(n1.status()) && !refuse(n3.status()), 'nobody is refused any more');
+  await eventually(
+    'nobody is refused any more',
+    () => !refuse(n1.status()) && !refuse(n3.status()),
+  );
 });
 
 security('the command says how to reach a node with TLS', async () => {

@@ -1,7 +1,7 @@
 /** One counter in two sites of real processes, incremented on both sides of a cut. */
 import * as assert from 'node:assert/strict';
 import { connect } from '../../src/client/index.ts';
-import { eventually } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 

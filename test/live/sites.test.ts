@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
-import { eventually, isSettled } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { isSettled } from '../release/build.ts';
 import { suite } from '../suite.ts';
 import { cli } from './harness.ts';
 

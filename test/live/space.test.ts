@@ -3,11 +3,11 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { startNode } from '../../src/index.ts';
 import { loadPassedMs, passedTimeOps } from '../../src/node/storage/passed-time.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const files = suite('the data file');
@@ -45,10 +45,10 @@ files('holds no deleted, overwritten or expired value after compact, and all oth
   for (const size of sizes) {
     await client.put(`expired ${size}`, filled('<expired>', size), { dw: 1, ttlMs: 200 });
   }
-  for (let tries = 0; (await client.get(`expired ${sizes.at(-1)}`)).values.length > 0; tries++) {
-    assert.ok(tries < 500, 'the last value expires');
-    await pause(20);
-  }
+  await eventually(
+    'the last value expires',
+    async () => (await client.get(`expired ${sizes.at(-1)}`)).values.length === 0,
+  );
   await node.stop();
   const gone = ['<deleted>', '<overwritten>', '<expired>'];
   assert.ok(gone.every((text) => holds('compact', text)));
@@ -75,10 +75,10 @@ files(
     await using node = await start('times');
     await node.client().put('later', '<later>', { ttlMs: 3_600_000 });
     await node.client().put('soon', '<soon>', { ttlMs: 200 });
-    for (let tries = 0; (await node.client().get('soon')).values.length > 0; tries++) {
-      assert.ok(tries < 500, 'the value expires');
-      await pause(20);
-    }
+    await eventually(
+      'the value expires',
+      async () => (await node.client().get('soon')).values.length === 0,
+    );
     await node.stop();
     const compactAt = async (passedMs: number): Promise<boolean[]> => {
       const storage = openLmdbStorage(join(dir, 'times'));

@@ -21,6 +21,7 @@ import { startNode } from '../../src/index.ts';
 import type { RunningNode } from '../../src/index.ts';
 import { encodeRegisters } from '../../src/node/membership/register-store.ts';
 import type { PeerMessage } from '../../src/wire/peer-messages.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
@@ -124,11 +125,10 @@ peers('a hint for somebody unknown is kept for nobody but the owners [bad input 
   const ask = { type: 'write', request: 5, key: keyOfText('hinted'), durable: true } as const;
   await sayUntil('written', { ...ask, record, round: 0, hintFor: nodeId('nobody') });
   // It may have gone to the owners already.
-  const deadlineMs = performance.now() + 20_000;
-  while ((await metrics()).includes('target="nobody"')) {
-    assert.ok(performance.now() < deadlineMs, 'a hint for nobody is still kept');
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  await eventually(
+    'no hint for nobody is kept',
+    async () => !(await metrics()).includes('target="nobody"'),
+  );
   await using client = connect(node.url);
   assert.deepEqual((await client.get('hinted')).texts(), ['brought']);
 });
@@ -169,14 +169,15 @@ peers('a retired id: told with 4410, it says why and exits with 5 [bad input 19c
     await cluster.until(({ nodes }) => nodes.length === 2);
     const { cluster: name } = (await statusOf(cluster.urlOf('n1'))) as { cluster: string };
     // The others count its time while they run: on a busy machine that takes as long as it takes.
-    const deadlineMs = Date.now() + 30_000;
-    for (let end = ''; end !== '4410 removed too long ago to come back';) {
-      assert.ok(Date.now() < deadlineMs, `it is let in, or told ${end}`);
+    let end = '';
+    const isRefused = async () => {
       const late = await greet(cluster.urlOf('n1'), helloAs('n3', name), []);
       const letIn = new Promise<string>((resolve) => setTimeout(resolve, 500, 'nothing'));
       end = await Promise.race([late.closed, letIn]);
       late.end();
-    }
+      return end === '4410 removed too long ago to come back';
+    };
+    await eventually(() => `it is let in, or told ${end}`, isRefused);
 
     const args = [
       'start',
@@ -247,11 +248,10 @@ peers('a seed by a name that many share may lead to this very node first', async
     seeds: [`ws://127.0.0.1:${(name.address() as AddressInfo).port}`],
   });
   try {
-    const deadlineMs = Date.now() + 20_000;
-    while (newcomer.status().cluster !== founder.status().cluster) {
-      assert.ok(Date.now() < deadlineMs, `still alone after ${dials} dials`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+    await eventually(
+      () => `still alone after ${dials} dials`,
+      () => newcomer.status().cluster === founder.status().cluster,
+    );
   } finally {
     await newcomer.stop();
     await founder.stop();
@@ -281,13 +281,10 @@ peers('a node of another cluster is named to operators, with what to do', async 
     ...{ ...found, dataDir: join(dir, 'c2'), bootstrap: 'c2', id: 'c2' },
     seeds: [first.url],
   });
-  const deadlineMs = performance.now() + 10_000;
-  while (
-    !second.status().notes.join().includes(`${first.url} is in another cluster, ${cluster}:`)
-  ) {
-    assert.ok(performance.now() < deadlineMs, second.status().notes.join());
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  const notes = () => second.status().notes.join();
+  await eventually(notes, () =>
+    notes().includes(`${first.url} is in another cluster, ${cluster}:`),
+  );
 });
 
 peers('what a node of another cluster needs is not said of this one', async () => {
@@ -300,24 +297,20 @@ peers('what a node of another cluster needs is not said of this one', async () =
   const seeds = [one.url];
   const founder = { ...second, dataDir: join(dir, 'd2'), bootstrap: 'd1,d2', seeds };
   await using two = await startNode(founder);
-  await until(() => one.status().nodes.every(({ address }) => address !== ''));
+  await eventually('all addresses are known', () =>
+    one.status().nodes.every(({ address }) => address !== ''),
+  );
   await two.stop();
   // Its disk is lost, and the list of founders was changed since.
   await using lost = await startNode({
     ...{ ...founder, dataDir: join(dir, 'd2-again'), bootstrap: 'd1,d2@rack2' },
   });
-  await until(() => lost.status().notes.join().includes('node remove d1'));
+  await eventually('a note says to remove d1', () =>
+    lost.status().notes.join().includes('node remove d1'),
+  );
   const { stdout } = await cli(['status', '--every-node'], one.url);
   assert.match(stdout, /^note: d2 could not be asked: its address leads to another cluster, /m);
   assert.doesNotMatch(stdout, /node remove d1/);
 });
-
-const until = async (met: () => boolean): Promise<void> => {
-  const deadlineMs = performance.now() + 20_000;
-  while (!met()) {
-    assert.ok(performance.now() < deadlineMs, 'waited in vain');
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-};
 
 peers.run();

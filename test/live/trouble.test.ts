@@ -10,9 +10,10 @@ import type { Client } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import type { StorageOp } from '../../src/ports/storage.ts';
 import { openStorage } from '../../src/server/storage.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli } from './harness.ts';
-import { DEADLINE_MS, startLoneNode, until } from './lone-node.ts';
+import { DEADLINE_MS, startLoneNode } from './lone-node.ts';
 
 const trouble = suite('trouble is seen');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-trouble-'));
@@ -32,7 +33,7 @@ trouble('status --every-node names a cut link between two other nodes', async ()
     assert.match(text, /^n3 +serving +suspect \(for n2\)/m);
     assert.equal(text.match(/the link between n2 and n3 is down/g)?.length, 1, text);
     await cli(['fault', 'heal', 'n3'], cluster.urlOf('n2'));
-    await until('all are healthy again', async () => {
+    await eventually('all are healthy again', async () => {
       const { nodes, notes } = JSON.parse(await status('--json'));
       return (
         notes.length === 0 && nodes.every(({ health }: { health: string }) => health === 'healthy')
@@ -47,7 +48,7 @@ trouble('status --every-node names a cut link between two other nodes', async ()
 const crowd = async (url: string, reason: RegExp, look: () => Promise<void>): Promise<void> => {
   const clients: Client[] = [];
   try {
-    await until(`a client is told ${reason}`, () => {
+    await eventually(`a client is told ${reason}`, () => {
       // A refused client dials again until its deadline, so that is short.
       const client = connect(url, { timeoutMs: 500 });
       clients.push(client);
@@ -148,7 +149,7 @@ trouble('a page that LMDB cannot read shows at the first get, and spoils no othe
   const dataDir = join(dir, 'unreadable');
   const lost = await damage(dataDir, LEAF);
   await using node = await startLoneNode(dataDir);
-  await until('it is ready', async () => (await node.page('/readyz')).ok);
+  await eventually('it is ready', async () => (await node.page('/readyz')).ok);
   await using client = connect(node.url, { retriesMax: 0, timeoutMs: DEADLINE_MS });
   const reads = await Promise.allSettled(KEYS.map((key) => client.get(key)));
   const failed = KEYS.filter((_, i) => reads[i]!.status === 'rejected');

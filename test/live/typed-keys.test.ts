@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { MAIN } from '../launch.ts';
 import { suite } from '../suite.ts';
-import { MAIN, cli, startCli } from './harness.ts';
-import { until } from './lone-node.ts';
+import { cli, startCli } from './harness.ts';
 
 const typed = suite('typed keys at real nodes');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-typed-'));
@@ -24,7 +25,7 @@ typed.before(async () => {
   }
   db = nodes[0].client();
   await db.increment('ready', 1, { w: 3, timeoutMs: 30_000 });
-  await until('all owners answer reads', () =>
+  await eventually('all owners answer reads', () =>
     nodes.every((node) => node.status().incomplete === 0),
   );
 });

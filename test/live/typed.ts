@@ -1,6 +1,6 @@
 /** Runs the command from a shell, where pipes, raw bytes and a terminal can be had. */
 import { spawn } from 'node:child_process';
-import { MAIN } from './harness.ts';
+import { MAIN } from '../launch.ts';
 
 /** Runs `line` in sh with `coterie` defined; `bytes` is stdout undecoded. */
 export const typed = (line, { env = {}, cwd, input = '' } = {}) =>

@@ -1,6 +1,6 @@
 /** A log that nobody reads stops nothing, and what is dropped is counted. */
 import * as assert from 'node:assert/strict';
-import { execFileSync, fork, spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,9 +8,10 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { BACKLOG_BYTES_MAX } from '../../src/adapters/log-output.ts';
 import { startNode } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { launch } from '../launch.ts';
 import { suite } from '../suite.ts';
-import { MAIN } from './harness.ts';
-import { DEADLINE_MS, startLoneNode, until } from './lone-node.ts';
+import { DEADLINE_MS, startLoneNode } from './lone-node.ts';
 
 const unread = suite('a log that is not read');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-unread-'));
@@ -45,12 +46,11 @@ unread('a node serves, lives and obeys SIGTERM', async () => {
 unread('coterie cluster starts and obeys SIGTERM', async () => {
   using pipe = fullPipe('cluster.log');
   const args = ['cluster', '--nodes', '1', '--port', '0', '--data', join(dir, 'cluster')];
-  const cluster = fork(MAIN, args, { stdio: ['ignore', 'pipe', pipe.fd, 'ipc'], ...WITH_DEADLINE });
-  const exited = once(cluster, 'exit');
-  const [text] = await Promise.race([once(cluster.stdout!, 'data'), exited]);
-  cluster.kill('SIGTERM');
-  assert.match(String(text), /The cluster is ready/);
-  assert.deepEqual(await exited, [0, null]);
+  const cluster = launch(args, { stdout: 'pipe', stderr: pipe.fd, ...WITH_DEADLINE });
+  const text = await cluster.printed();
+  cluster.child.kill('SIGTERM');
+  assert.match(text, /The cluster is ready/);
+  assert.deepEqual(await cluster.exited, [0, null]);
 });
 
 unread(
@@ -73,7 +73,7 @@ unread(
     const dropped = Number(String((await Promise.race([once(child.stdout, 'data'), closed]))[0]));
     let log = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => (log += text));
-    await until('the count is logged', () => log.includes('log.dropped'));
+    await eventually('the count is logged', () => log.includes('log.dropped'));
     child.stdin.end();
     await closed;
     const read = log
@@ -102,7 +102,7 @@ unread('a stream given as logTo does not grow without bound, and the status tell
   assert.match(metrics, /^coterie_log_lines_dropped_total\S* [1-9]/m);
   let log = '';
   logTo.on('data', (text: Buffer) => (log += text.toString()));
-  await until('the count is logged', () => log.includes('log.dropped'));
+  await eventually('the count is logged', () => log.includes('log.dropped'));
   assert.ok(log.includes(`"lines":${node.status().incidents.logLinesDropped}}`));
 });
 

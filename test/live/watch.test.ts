@@ -5,11 +5,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as pause } from 'node:timers/promises';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect, json } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, startCli } from './harness.ts';
 
@@ -28,12 +28,6 @@ const take = async (changes, count) => {
   const lines = [];
   while (lines.length < count) lines.push(lineOf(await next(changes)));
   return lines;
-};
-const until = async (met) => {
-  for (let ms = 0; !met(); ms += 5) {
-    assert.ok(ms < 10_000, `waited in vain for ${met}`);
-    await pause(5);
-  }
 };
 
 for (const [how, clientOf] of [
@@ -63,10 +57,13 @@ for (const [how, clientOf] of [
     const waiting = [states.next(), typed.next(), left.next()];
     stop.abort();
     await typed.return();
-    await until(() => node.status().watches.open === 1);
+    await eventually('one watch is open', () => node.status().watches.open === 1);
     await db.close();
     for (const each of waiting) assert.equal((await each).done, true);
-    await until(() => node.status().watches.open + node.status().watches.topics === 0);
+    await eventually(
+      'no watch is left',
+      () => node.status().watches.open + node.status().watches.topics === 0,
+    );
   });
 
   watch(`${how}: a group's watcher that falls behind is reset`, async () => {
@@ -159,9 +156,15 @@ watch('the command prints states until it is interrupted', async () => {
   });
   const [row, group, asJson] = commands.map(({ lines }) => lines);
   try {
-    await until(() => row.length + group.length + asJson.length === 5);
+    await eventually(
+      'the states are printed',
+      () => row.length + group.length + asJson.length === 5,
+    );
     await db.delete(['g', 'a']);
-    await until(() => row.length + group.length + asJson.length === 8);
+    await eventually(
+      'the changes are printed',
+      () => row.length + group.length + asJson.length === 8,
+    );
   } finally {
     for (const { child } of commands) child.kill('SIGINT');
   }

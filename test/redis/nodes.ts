@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startNode } from '../../src/index.ts';
-import { eventually, isSettled } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { isSettled } from '../release/build.ts';
 import { respClient } from './resp-client.ts';
 
 /** On a busy machine, a request must not time out, nor a slow node count as down. */

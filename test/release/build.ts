@@ -1,10 +1,9 @@
 /** A built copy of coterie, today's or a release's, used only as its users would. */
-import { execFile, fork } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { launch } from '../launch.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
@@ -36,33 +35,11 @@ export const buildAt = (root) => {
       }),
     /** Runs `coterie start`, and resolves when the node listens. */
     start: async (args) => {
-      const child = fork(main, ['start', '--admin', 'off', ...args], { stdio: 'pipe' });
-      let log = '';
-      child.stdout.resume();
-      child.stderr.on('data', (text) => (log += text));
-      const exit = once(child, 'close');
-      const early = exit.then(([code]) => assertFails(`the node exited with ${code}: ${log}`));
-      const [{ url, redis }] = await Promise.race([once(child, 'message'), early]);
-      const end = async (signal = 'SIGTERM') => {
-        child.kill(signal);
-        return (await exit)[0];
-      };
-      return { url, redis, log: () => log, end };
+      const { listening, log, end } = launch(['start', '--admin', 'off', ...args], { main });
+      const { url, redis } = await listening();
+      return { url, redis, log, end };
     },
   };
-};
-
-const assertFails = (message) => {
-  throw new Error(message);
-};
-
-/** Polls until `met` resolves to true. Fails after a minute. */
-export const eventually = async (what, met) => {
-  const deadlineMs = performance.now() + 60_000;
-  while (!(await met())) {
-    if (performance.now() > deadlineMs) assertFails(`waited in vain: ${what}`);
-    await sleep(25);
-  }
 };
 
 /** Whether a status shows every node healthy, and the answering one complete. */

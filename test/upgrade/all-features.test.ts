@@ -1,6 +1,7 @@
 /** A rolling upgrade from each release that has sites, groups, watches, typed and strong keys. */
 import * as assert from 'node:assert/strict';
-import { RELEASES, eventually } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { RELEASES } from '../release/build.ts';
 import { checkRows, writeRows } from '../release/sample-rows.ts';
 import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
 import { checkSample, writeSample } from '../release/sample.ts';

@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
-import { ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { ROOT, buildAt, isSettled } from '../release/build.ts';
 
 export const today = buildAt(ROOT);
 export const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));

@@ -6,7 +6,8 @@
 import * as assert from 'node:assert/strict';
 import { appendFileSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { RELEASES, ROOT, buildAt, eventually, isSettled } from '../release/build.ts';
+import { eventually } from '../eventually.ts';
+import { RELEASES, ROOT, buildAt, isSettled } from '../release/build.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
 import { buildRelease, scratch, today, withCluster } from './clusters.ts';

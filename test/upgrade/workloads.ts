@@ -4,8 +4,8 @@
  */
 import * as assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers/promises';
+import { eventually } from '../eventually.ts';
 import { respClient } from '../redis/resp-client.ts';
-import { eventually } from '../release/build.ts';
 import { textsIn } from '../release/sample-rows.ts';
 
 export const STRONG = 'strong:';
