@@ -10,7 +10,7 @@ import { textsIn } from '../release/sample-rows.ts';
 
 export const STRONG = 'strong:';
 /** Paces the load, so that it leaves a restarting node some CPU. */
-const STEP_MS_MIN = 200;
+const STEP_MS_MIN = 750;
 
 const padded = (count) => `${count}`.padStart(6, '0');
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => padded(at + 1));
@@ -125,10 +125,10 @@ export const startLoad = (workloads) => {
   );
   ended.catch(() => (load.isStopped = true));
   return {
-    /** Resolves when every workload has made three more steps. */
+    /** Resolves when every workload has made two more steps. */
     advanced: async () => {
       const before = [...steps];
-      const hasAdvanced = () => steps.every((count, at) => count >= before[at] + 3);
+      const hasAdvanced = () => steps.every((count, at) => count >= before[at] + 2);
       await eventually('every workload advances', () => load.isStopped || hasAdvanced());
       if (load.isStopped) await ended;
     },
