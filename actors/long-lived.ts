@@ -2,8 +2,11 @@
 import type { EventFromLogic, InputFrom } from 'xstate';
 import { admissionMachine } from './admission.ts';
 import { antiEntropyMachine } from './anti-entropy.ts';
+import { declarationsMachine } from './declarations.ts';
+import { epochChangesMachine } from './epoch-changes.ts';
 import type { ExchangeEvent } from './exchange.ts';
 import { failureDetectorMachine } from './failure-detector.ts';
+import { firstEpochsMachine } from './first-epochs.ts';
 import { handoffMachine } from './handoff.ts';
 import { housekeepingMachine } from './housekeeping.ts';
 import { membershipMachine } from './membership.ts';
@@ -26,6 +29,9 @@ export const LONG_LIVED = {
   transfer: transferMachine,
   scrub: scrubMachine,
   reap: reapMachine,
+  declarations: declarationsMachine,
+  firstEpochs: firstEpochsMachine,
+  epochChanges: epochChangesMachine,
 } as const;
 
 export type LongLivedActor = keyof typeof LONG_LIVED;

@@ -1,6 +1,6 @@
 /** Creates the supervisor of the long-lived actors. */
 import { createActor } from 'xstate';
-import type { ActorRefFrom } from 'xstate';
+import type { ActorRefFrom, AnyActorRef } from 'xstate';
 import type { ActorInputs } from '../../actors/long-lived.ts';
 import { nodeMachine } from '../../actors/node.ts';
 import type { NodePorts } from '../../actors/node.ts';
@@ -35,6 +35,18 @@ export const createSupervisor = (
     clock: xstateClock(clock),
     input: { ...inputs, ports, restartBackoffMs, restartsMax, drainTimeoutMs },
   });
-  supervisor.subscribe({ error: (error) => failed(`the supervisor crashed: ${String(error)}`) });
+  let running: readonly AnyActorRef[] = [];
+  supervisor.subscribe({
+    // If an action throws, XState lets the actor's children run on beside those of its next start.
+    next: () => {
+      const crashed = running.filter((actor) => actor.getSnapshot().status === 'error');
+      for (const child of crashed.flatMap(childrenOf)) child.send({ type: 'xstate.stop' });
+      running = childrenOf(supervisor);
+    },
+    error: (error) => failed(`the supervisor crashed: ${String(error)}`),
+  });
   return supervisor;
 };
+
+const childrenOf = (actor: AnyActorRef): readonly AnyActorRef[] =>
+  Object.values(actor.getSnapshot().children ?? {});

@@ -3,6 +3,8 @@ import type { AnyStateMachine } from 'xstate';
 import { allSitesMachine } from '../../../actors/all-sites.ts';
 import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
 import { consensusMachine } from '../../../actors/consensus.ts';
+import { declarationMachine } from '../../../actors/declaration.ts';
+import { shardChangeMachine } from '../../../actors/shard-change.ts';
 import { strongRequestMachine } from '../../../actors/strong-request.ts';
 import { exchangeMachine } from '../../../actors/exchange.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
@@ -31,6 +33,8 @@ export const MACHINES = {
   node: nodeMachine,
   ...LONG_LIVED,
   exchange: exchangeMachine,
+  declaration: declarationMachine,
+  shardChange: shardChangeMachine,
 } as const;
 
 /** `put 17` runs the machine `put`. */

@@ -31,6 +31,8 @@ export class ActorObserver {
   readonly #parts: ActorObserverParts;
   readonly #counts = new Map<string, ActorCount>();
   readonly #budgets = new Map<string, { left: number; sinceMs: number }>();
+  /** Of each machine that long-lived actors spawn, the actor that was last seen at work. */
+  readonly #spawned = new Map<string, AnyActorRef>();
   readonly #bornAtMs: number;
   #supervisor: AnyActorRef | undefined;
   #unobserve: (() => void) | undefined;
@@ -55,7 +57,10 @@ export class ActorObserver {
     if (this.#supervisor === undefined || this.#unobserve !== undefined) return;
     const translators = new Map<string, (event: InspectionEvent) => void>();
     const subscription = this.#supervisor.system.inspect((event) => {
-      const name = nameOf(event.actorRef as unknown as AnyActorRef, this.#supervisor!);
+      const ref = event.actorRef as unknown as AnyActorRef & { readonly systemId?: string };
+      const name = nameOf(ref, this.#supervisor!);
+      const isSpawned = event.type === '@xstate.snapshot' && name !== 'node' && !ref.systemId;
+      if (isSpawned) this.#spawned.set(name, ref);
       this.#count(name, event);
       let translate = translators.get(name);
       if (translate === undefined) {
@@ -92,8 +97,8 @@ export class ActorObserver {
       const state = value === undefined ? 'backing off' : stateText(value);
       return { actor, state, events, mailbox, restarts: crashes[actor] ?? 0, bornAtMs };
     };
-    const children = Object.keys(crashes).map((name) => {
-      const ref = supervisor.system.get(name) as AnyActorRef | undefined;
+    const children = [...Object.keys(crashes), ...this.#spawned.keys()].map((name) => {
+      const ref = this.#refOf(name);
       return of(name, (ref?.getSnapshot() as { value?: unknown } | undefined)?.value);
     });
     return [of('node', own.value), ...children];
@@ -101,9 +106,13 @@ export class ActorObserver {
 
   /** The context of a long-lived actor, fit for JSON; undefined if none has that name. */
   contextOf(actor: string): unknown {
-    const ref = actor === 'node' ? this.#supervisor : this.#supervisor?.system.get(actor);
+    const ref = actor === 'node' ? this.#supervisor : this.#refOf(actor);
     const context = (ref?.getSnapshot() as { readonly context?: object } | undefined)?.context;
     return context === undefined ? undefined : plain(withoutValues(context), 0);
+  }
+
+  #refOf(actor: string): AnyActorRef | undefined {
+    return this.#supervisor?.system.get(actor) ?? this.#spawned.get(actor);
   }
 
   /** XState reports each event when it is sent, and a snapshot once it has been handled. */

@@ -46,10 +46,10 @@ export const strongCalls = (
 /** Who has voted in the present phase, from the context of a round. */
 export const voteFacts = (context: object | undefined): Facts | undefined => {
   const { input, voters } = (context ?? {}) as {
-    input: ConsensusInput;
+    input?: ConsensusInput;
     voters?: readonly string[];
   };
-  return voters && { votes: voters, majority: input.majority };
+  return input && voters && { votes: voters, majority: input.majority };
 };
 
 /** The last proposal that an acceptor has accepted. */

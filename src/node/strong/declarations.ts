@@ -1,14 +1,11 @@
-/**
- * Makes a prefix strong in a running cluster (RULES S1).
- *
- *   survey ──▶ proposed ──▶ survey, search ──all done, twice in a row──▶ declared
- *                              └──a value, a node out of reach, an overlap──▶ withdrawn
- */
+/** Makes a prefix strong in a running cluster, for `actors/declarations.ts` (RULES S1). */
+import type { Issued, Proposal, Refusal, Reply } from '../../../actors/declaration.ts';
+import type { DeclarationsEvent, DeclarationsPorts } from '../../../actors/declarations.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { hexOf, showKey } from '../../core/base/ids.ts';
-import type { Key, NodeId, StartId } from '../../core/base/ids.ts';
-import type { MembershipEvent, StrongPrefix, UnissuedEvent } from '../../core/ring/members.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { MembershipEvent, StrongPrefix } from '../../core/ring/members.ts';
 import { nameOfSite } from '../../core/ring/sites.ts';
 import { overlap } from '../../core/strong/prefixes.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -16,8 +13,10 @@ import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Calls } from './calls.ts';
 
-export type DeclarationsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'random' | 'trace'> & {
-  readonly start: StartId;
+export type DeclarationsDependencies = Pick<
+  NodeBasics,
+  'self' | 'clock' | 'random' | 'trace' | 'state' | 'tell'
+> & {
   readonly map: Pick<ClusterMap, 'ring' | 'nextEvent' | 'isIssuing'>;
   readonly issue: (event: MembershipEvent, inForce?: () => void) => void;
   readonly strongKeys: StrongKeys;
@@ -28,24 +27,18 @@ export type DeclarationsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'rand
 export type Declaring =
   { readonly state: 'checking'; readonly progress: number } | { readonly state: 'strong' };
 
-type Attempt = StrongPrefix & {
-  readonly id: string;
-  isProposed: boolean;
+/** What the next command is told of an attempt. */
+type Attempt = Proposal & {
   progress: number;
-  /** Surveys in a row that found another history somewhere. */
-  disagreements: number;
   refusal?: { readonly error: CoterieError; readonly atMs: number };
 };
 
-const POLL_MS = 100;
-const DISAGREEMENTS_MAX = 100;
 /** A refusal that nobody has asked for by then is not that of the next command, ms. */
 const REFUSAL_MS = 5000;
 
-export class Declarations {
+export class Declarations implements DeclarationsPorts {
   readonly #dependencies: DeclarationsDependencies;
   readonly #attempts = new Map<Key, Attempt>();
-  #isWithdrawing = false;
 
   constructor(dependencies: DeclarationsDependencies) {
     this.#dependencies = dependencies;
@@ -53,7 +46,7 @@ export class Declarations {
 
   /** Begins, or says how far it has come. Throws CoterieError with the reason of a refusal. */
   add({ prefix, home }: StrongPrefix): Declaring {
-    const { clock, random, strongKeys } = this.#dependencies;
+    const { clock, random, strongKeys, tell } = this.#dependencies;
     const known = strongKeys.prefixes.declared.find((each) => overlap(each.prefix, prefix));
     if (known?.prefix === prefix && known.home === home) return { state: 'strong' };
     if (known !== undefined) {
@@ -65,92 +58,101 @@ export class Declarations {
     if (progress !== undefined && refusal === undefined) return { state: 'checking', progress };
     this.#attempts.delete(prefix);
     if (refusal && clock.monotonicMs() - refusal.atMs < REFUSAL_MS) throw refusal.error;
-    const id = hexOf(random.bytes(8));
-    const attempt = { prefix, home, id, isProposed: false, progress: 0, disagreements: 0 };
-    this.#attempts.set(prefix, attempt);
-    this.#survey(attempt, () => {
-      attempt.isProposed = true;
-      this.#issue({ type: 'strong-propose', id, prefix, home }, () => this.#search(attempt));
-    });
+    const proposal = { id: hexOf(random.bytes(8)), prefix, home };
+    this.#attempts.set(prefix, { ...proposal, progress: 0 });
+    tell('declarations', { type: 'prefix.wanted', proposal });
     return { state: 'checking', progress: 0 };
   }
 
-  /** Withdraws a proposal whose issuer has restarted or gone, once nobody can know it as declared. */
-  withdrawOrphans(): void {
-    const { self, start, calls, map, strongKeys } = this.#dependencies;
-    const { ring } = map;
-    const isFirst = ring.members()[0]?.id === self;
-    const orphan = strongKeys.prefixes.open.find(({ issuer, life }) =>
-      issuer === self ? life !== start : isFirst && ring.isRemoved(issuer),
-    );
-    if (orphan === undefined || this.#isWithdrawing || map.isIssuing('strong-withdraw')) return;
-    this.#isWithdrawing = true;
-    calls.survey((survey) => {
-      this.#isWithdrawing = false;
-      const isOpen = strongKeys.prefixes.open.includes(orphan);
-      if (isOpen && !('reason' in survey)) this.#issue({ type: 'strong-withdraw', id: orphan.id });
-    });
-  }
-
-  #survey(attempt: Attempt, then: (nodes: readonly NodeId[]) => void): void {
-    const { calls, clock, strongKeys } = this.#dependencies;
+  survey({ id, prefix }: Proposal, reply: Reply): void {
+    const { calls, strongKeys } = this.#dependencies;
     calls.survey((survey) => {
       if ('reason' in survey) {
-        if (survey.isPassing && ++attempt.disagreements < DISAGREEMENTS_MAX) {
-          clock.setTimeout(() => this.#survey(attempt, then), POLL_MS);
-        } else this.#refuse(attempt, 'NOT_READY', survey.reason);
-        return;
+        const type = survey.isPassing ? 'histories.differ' : 'prefix.refused';
+        return reply({ type, refusal: { code: 'NOT_READY', reason: survey.reason } });
       }
-      attempt.disagreements = 0;
       const { declared, open } = strongKeys.prefixes;
-      const rival = [...declared, ...open.filter(({ id }) => id !== attempt.id)].find((each) =>
-        overlap(each.prefix, attempt.prefix),
-      );
-      if (rival === undefined) return then([...survey.keys()]);
-      this.#refuse(attempt, 'NOT_READY', `${showKey(rival.prefix)} is being made strong as well`);
+      const others = [...declared, ...open.filter((each) => each.id !== id)];
+      const rival = others.find((each) => overlap(each.prefix, prefix));
+      if (rival === undefined) reply({ type: 'histories.equal', nodes: [...survey.keys()] });
+      else refuse(reply, `${showKey(rival.prefix)} is being made strong as well`);
     });
   }
 
-  #search(attempt: Attempt): void {
-    const { calls, clock, trace } = this.#dependencies;
-    const { id, prefix, home } = attempt;
-    this.#survey(attempt, (nodes) =>
-      calls.askAll(nodes, { type: 'search', proposal: id }, (answers) => {
-        let progress = 1;
-        for (const [node, answer] of answers) {
-          if (answer.type !== 'search')
-            return this.#refuse(attempt, 'NOT_READY', `${node} cannot be reached`);
-          if (answer.hasFound) {
-            const reason = `${node} holds a value there: delete the keys, or take another prefix`;
-            return this.#refuse(attempt, 'CONDITION_NOT_MET', reason);
-          }
-          progress = Math.min(progress, answer.progress);
+  search({ id }: Proposal, nodes: readonly NodeId[], reply: Reply): void {
+    this.#dependencies.calls.askAll(nodes, { type: 'search', proposal: id }, (answers) => {
+      let progress = 1;
+      for (const [node, answer] of answers) {
+        if (answer.type !== 'search') return refuse(reply, `${node} cannot be reached`);
+        if (answer.hasFound) {
+          const reason = `${node} holds a value there: delete the keys, or take another prefix`;
+          return refuse(reply, reason, 'CONDITION_NOT_MET');
         }
-        const isConfirmed = attempt.progress === 1 && progress === 1;
-        attempt.progress = progress;
-        if (!isConfirmed) return void clock.setTimeout(() => this.#search(attempt), POLL_MS);
-        trace.log('info', 'strong.declared', { key: prefix, site: home });
-        this.#issue({ type: 'strong-declare', id, prefix, home }, () =>
-          this.#attempts.delete(prefix),
-        );
-      }),
-    );
+        progress = Math.min(progress, answer.progress);
+      }
+      reply({ type: 'search.advanced', progress });
+    });
   }
 
-  #refuse(attempt: Attempt, code: ErrorCode, reason: string): void {
-    const tell = (): void => {
-      const error = refusalOf(attempt.prefix, code, reason);
-      attempt.refusal = { error, atMs: this.#dependencies.clock.monotonicMs() };
-    };
-    if (attempt.isProposed) this.#issue({ type: 'strong-withdraw', id: attempt.id }, tell);
-    else tell();
+  issue({ id, prefix, home }: Proposal, type: Issued, reply: Reply): void {
+    const { issue, map, trace } = this.#dependencies;
+    if (type === 'strong-declare')
+      trace.log('info', 'strong.declared', { key: prefix, site: home });
+    const change = type === 'strong-withdraw' ? { type, id } : { type, id, prefix, home };
+    issue(map.nextEvent(change), () => reply({ type: 'event.durable' }));
   }
 
-  #issue(change: UnissuedEvent, inForce?: () => void): void {
+  showProgress({ prefix }: Proposal, progress: number): void {
+    this.#attempts.get(prefix)!.progress = progress;
+  }
+
+  end({ id, prefix }: Proposal, refusal: Refusal | undefined): void {
+    const { clock, tell } = this.#dependencies;
+    const error = refusal && refusalOf(prefix, refusal.code, refusal.reason);
+    if (error === undefined) this.#attempts.delete(prefix);
+    else this.#attempts.get(prefix)!.refusal ??= { error, atMs: clock.monotonicMs() };
+    tell('declarations', { type: 'declaration.ended', id });
+  }
+
+  abandonAttempts(): void {
+    const reason = 'the check was interrupted: try again';
+    for (const attempt of this.#attempts.values()) this.end(attempt, { code: 'NOT_READY', reason });
+  }
+
+  hasOrphan(): boolean {
+    return this.#orphan() !== undefined;
+  }
+
+  surveyOrphan(reply: (event: DeclarationsEvent) => void): void {
+    const { calls, map, state } = this.#dependencies;
+    const orphan = this.#orphan();
+    // A declaration may have crashed while its last event was on its way to the disk.
+    const isEnding = map.isIssuing('strong-withdraw') || map.isIssuing('strong-declare');
+    if (!orphan || isEnding || state() !== 'serving') return reply({ type: 'orphan.none' });
+    calls.survey((survey) => {
+      if ('reason' in survey || this.#orphan() !== orphan) reply({ type: 'orphan.none' });
+      else reply({ type: 'orphan.confirmed', id: orphan.id });
+    });
+  }
+
+  withdraw(id: string): void {
     const { issue, map } = this.#dependencies;
-    issue(map.nextEvent(change), inForce);
+    issue(map.nextEvent({ type: 'strong-withdraw', id }));
+  }
+
+  /** A node answers for its own proposals, and the first member for those of removed nodes. */
+  #orphan(): Proposal | undefined {
+    const { self, map, strongKeys } = this.#dependencies;
+    return strongKeys.prefixes.open.find(({ id, issuer, prefix }) => {
+      if (issuer !== self) return map.ring.members()[0]?.id === self && map.ring.isRemoved(issuer);
+      const attempt = this.#attempts.get(prefix);
+      return attempt?.id !== id || attempt.refusal !== undefined;
+    });
   }
 }
+
+const refuse = (reply: Reply, reason: string, code: ErrorCode = 'NOT_READY'): void =>
+  reply({ type: 'prefix.refused', refusal: { code, reason } });
 
 const refusalOf = (prefix: Key, code: ErrorCode, reason: string): CoterieError =>
   new CoterieError(code, `${showKey(prefix)} cannot be made strong: ${reason}`, {

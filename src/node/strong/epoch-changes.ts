@@ -1,11 +1,13 @@
 /**
- * Keeps the acceptors of each shard in step with the ring (RULES S6).
+ * Finds and makes the change that each shard needs, for `actors/epoch-changes.ts` (RULES S6).
  *
  *   voting, and the ring wants others ──▶ proposes the successor
  *   named in a new epoch ───────────────▶ copies the rows, then votes
  *   holds rows, and is named no more ───▶ deletes them once a majority votes in the new epoch
  *   an owner, and not named ────────────▶ reminds the acceptors to ask for its disk
  */
+import type { EpochChangesPorts, Waits } from '../../../actors/epoch-changes.ts';
+import type { After, Change, Reply, ShardChangeEvent } from '../../../actors/shard-change.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { homeOfShard, isAmong, nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
@@ -13,37 +15,28 @@ import * as forms from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { StalledCopy } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
+import type { Calls } from './calls.ts';
 import { ShardCopy } from './shard-copy.ts';
 import type { CopyDependencies } from './shard-copy.ts';
-import { clearShard } from './shard-rows.ts';
+import { PAGE_ROWS } from './shard-rows.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
 export type EpochChangesDependencies = CopyDependencies &
-  Pick<NodeBasics, 'send' | 'trace'> & { readonly requests: StrongRequests };
+  Pick<NodeBasics, 'send' | 'tell'> & { readonly calls: Calls; readonly requests: StrongRequests };
 
 /** A shard pauses from its seal until its rows are copied, so only a few are changed at a time. */
-const PROPOSALS_MAX = 8;
-const COPIES_MAX = 32;
+const CHANGES_MAX = { propose: 8, copy: 32, leave: 8, clear: 32 };
 const REQUEST_MS = 3000;
-/** Gossip rounds between two reminders. Each makes the acceptors wait for their turns anew. */
-const REMINDER_ROUNDS = 10;
 
-export class EpochChanges {
+export class EpochChanges implements EpochChangesPorts {
   readonly #dependencies: EpochChangesDependencies;
   readonly #copied: (shard: ShardId) => void;
   /** The disk of each node, as told over its present link. An entry is empty until the answer comes. */
   readonly #disks = new Map<NodeId, { disk?: string }>();
-  readonly #busy = new Map<ShardId, 'proposing' | 'copying' | 'leaving'>();
-  /** Shards whose last step failed, and waits for the next gossip round. */
-  readonly #resting = new Set<ShardId>();
-  /** For how many gossip rounds each shard has needed other acceptors. */
-  readonly #overdue = new Map<ShardId, number>();
   /** Shards that may have rows but no votes, after a crash or a new disk name. */
   #unchecked: Set<ShardId> | undefined;
   /** The copies whose last attempt found too few sources. */
   readonly #stalled = new Map<ShardId, StalledCopy & { readonly epoch: number }>();
-  #roundsUnnamed = 0;
-  #isDue = false;
 
   constructor(dependencies: EpochChangesDependencies, copied: (shard: ShardId) => void) {
     this.#dependencies = dependencies;
@@ -81,7 +74,7 @@ export class EpochChanges {
   /** `node` may have another disk by now. */
   forgetDiskOf(node: NodeId): void {
     this.#disks.delete(node);
-    if (node === this.#dependencies.self) this.#unchecked = undefined;
+    if (node === this.#dependencies.self) this.recheckRows();
   }
 
   /**
@@ -94,29 +87,23 @@ export class EpochChanges {
     if (disk !== undefined && isAmong(acceptors, { node, disk })) this.forgetDiskOf(node);
   }
 
-  /** Call once each gossip round. */
-  round(): void {
-    this.#remindOfDisk();
-    this.#resting.clear();
-    for (const [shard, rounds] of this.#overdue) this.#overdue.set(shard, rounds + 1);
-    this.#step();
+  /** Has the shards reviewed soon, since something has changed. */
+  wake(): void {
+    this.#dependencies.tell('epochChanges', { type: 'shards.changed' });
   }
 
-  /** Takes the next steps soon, since something has changed. */
-  wake(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
-    this.#dependencies.clock.setTimeout(() => {
-      this.#isDue = false;
-      this.#step();
-    }, 0);
+  hasPrefixes(): boolean {
+    return this.#dependencies.strongKeys.prefixes.declared.length > 0;
+  }
+
+  recheckRows(): void {
+    this.#unchecked = undefined;
   }
 
   /** The message that told of this node's new disk name may have been lost on a link that held. */
-  #remindOfDisk(): void {
+  remindOfDisk(): void {
     const { self, send, shards } = this.#dependencies;
     const unnamed = shards.withoutVote.filter((shard) => shards.standingIn(shard) === 'other-disk');
-    if (unnamed.length === 0 || ++this.#roundsUnnamed % REMINDER_ROUNDS !== 0) return;
     for (const node of new Set(
       unnamed.flatMap((shard) => shards.inReach(shards.epochOf(shard)!)),
     )) {
@@ -124,93 +111,115 @@ export class EpochChanges {
     }
   }
 
-  #step(): void {
-    const { rows, shards, state } = this.#dependencies;
-    if (state() === 'draining' || state() === 'stopped') return;
+  review({ round, busy, resting, overdue: before }: Waits): void {
+    const { self, rows, shards, strongKeys, tell } = this.#dependencies;
+    if (this.#isStopping) return;
     this.#unchecked ??= new Set(rows.epochs.keys());
+    const skipped = new Set([...resting, ...busy.map(({ shard }) => shard)]);
+    const [overdue, room] = [{ ...before }, { ...CHANGES_MAX }];
+    for (const { kind } of busy) room[kind] -= 1;
+    const changes: Change[] = [];
+    const begin = (change: Change): void => {
+      if (room[change.kind]-- <= 0) return;
+      if (change.kind === 'clear') this.#unchecked?.delete(change.shard);
+      changes.push(change);
+    };
     for (const [shard, epoch] of rows.epochs) {
-      if (this.#busy.has(shard) || this.#resting.has(shard)) continue;
+      if (skipped.has(shard)) continue;
+      delete overdue[shard];
       const standing = shards.standingIn(shard);
-      if (standing === 'voting') this.#review(shard, epoch);
-      else if (standing === 'copying') this.#copy(shard, epoch.number);
-      else if (rows.votes.has(shard)) this.#leave(shard, epoch);
-      else if (this.#unchecked.delete(shard)) this.#clear(shard);
+      if (standing === 'voting') {
+        const successor = this.#successorOf(shard, epoch);
+        if (successor === undefined) continue;
+        const since = (overdue[shard] = before[shard] ?? round);
+        // The later acceptors give the first ones time.
+        const isTurn = round - since >= shards.inReach(epoch).indexOf(self);
+        if (isTurn) begin({ kind: 'propose', shard, epoch, successor });
+      } else if (standing === 'copying') {
+        // S2: no vote comes before the event that rules out other first epochs.
+        const isFounded = strongKeys.prefixes.founded.has(homeOfShard(shard));
+        if (epoch.number > 1 || isFounded) begin({ kind: 'copy', shard, epoch });
+      } else if (rows.votes.has(shard)) begin({ kind: 'leave', shard, epoch });
+      else if (this.#unchecked?.has(shard)) begin({ kind: 'clear', shard, epoch });
     }
+    if (changes.length + Object.keys({ ...before, ...overdue }).length === 0) return;
+    tell('epochChanges', { type: 'shards.reviewed', changes, overdue });
   }
 
-  #review(shard: ShardId, epoch: Epoch): void {
-    const { self, ring, shards } = this.#dependencies;
+  copyFor(change: Change): ShardCopy {
+    return new ShardCopy(this.#dependencies, change);
+  }
+
+  propose(change: Change, reply: Reply): void {
+    const value = { bytes: forms.encodeAs(forms.epoch, change.successor!), isTyped: false };
+    this.#ask(change, { type: 'put', value, seen: { version: 0, hasValue: false } }, (isLatest) =>
+      reply({ type: isLatest ? 'change.failed' : 'change.done' }),
+    );
+  }
+
+  /** A read in the new epoch succeeds only if a majority has copied the rows. */
+  confirm(change: Change, reply: Reply): void {
+    this.#ask(change, { type: 'get' }, (isLatest, isDecided) =>
+      reply({ type: isLatest && isDecided ? 'majority.votes' : 'change.failed' }),
+    );
+  }
+
+  dropVotes({ shard }: Change): void {
+    this.#dependencies.rows.setVotes(shard, undefined);
+  }
+
+  awaitDurable(reply: Reply): void {
+    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'rows.durable' }));
+  }
+
+  deletePage({ shard }: Change, reply: Reply): void {
+    const { rows } = this.#dependencies;
+    if (this.#isStopping) return reply({ type: 'change.failed' });
+    const stored = rows.page(shard, undefined, PAGE_ROWS);
+    for (const each of stored) rows.remove(shard, each);
+    reply({ type: stored.length === 0 ? 'rows.none' : 'rows.deleted' });
+  }
+
+  askPage({ shard, epoch }: Change, source: NodeId, after: After, reply: Reply): void {
+    const call = { type: 'page', shard, epoch, after } as const;
+    this.#dependencies.calls.ask(source, call, (page) => reply({ type: 'page.heard', page }));
+  }
+
+  end({ kind, shard, epoch }: Change, last: ShardChangeEvent): void {
+    const hasFailed = last.type === 'change.failed';
+    if (kind === 'copy') {
+      if (!hasFailed || last.silent === undefined) this.#stalled.delete(shard);
+      else this.#stalled.set(shard, { shard, epoch: epoch.number, silent: last.silent });
+      if (hasFailed) this.#unchecked?.add(shard);
+      else this.#copied(shard);
+    }
+    this.#dependencies.tell('epochChanges', { type: 'change.ended', shard, hasFailed });
+  }
+
+  get #isStopping(): boolean {
+    return ['draining', 'stopped'].includes(this.#dependencies.state());
+  }
+
+  #successorOf(shard: ShardId, epoch: Epoch): Epoch | undefined {
+    const { ring, shards } = this.#dependencies;
     const owners = shards
       .ownersOf(shard)
       .map((node) => ({ node, disk: this.#diskOf(node), isRemoved: ring.isRemoved(node) }));
     const acceptors = nextAcceptors(epoch, owners);
-    if (acceptors === undefined) return void this.#overdue.delete(shard);
-    const rounds = this.#overdue.get(shard) ?? 0;
-    this.#overdue.set(shard, rounds);
-    // The later acceptors give the first ones time.
-    const isTurn = rounds >= shards.inReach(epoch).indexOf(self);
-    if (!isTurn || this.#count('proposing') >= PROPOSALS_MAX) return;
-    const bytes = forms.encodeAs(forms.epoch, successorOf(epoch, acceptors));
-    const seen = { version: 0, hasValue: false };
-    this.#ask(shard, 'proposing', { type: 'put', value: { bytes, isTyped: false }, seen }, () =>
-      this.#end(shard, shards.epochOf(shard) !== epoch),
-    );
+    return acceptors && successorOf(epoch, acceptors);
   }
 
-  #copy(shard: ShardId, epoch: number): void {
-    // S2: no vote comes before the event that rules out other first epochs.
-    const isFounded = this.#dependencies.strongKeys.prefixes.founded.has(homeOfShard(shard));
-    if ((epoch === 1 && !isFounded) || this.#count('copying') >= COPIES_MAX) return;
-    this.#busy.set(shard, 'copying');
-    this.#overdue.delete(shard);
-    new ShardCopy(this.#dependencies, shard, (isCopied, silent) => {
-      if (silent === undefined) this.#stalled.delete(shard);
-      else this.#stalled.set(shard, { shard, epoch, silent });
-      if (isCopied) this.#copied(shard);
-      else this.#unchecked?.add(shard);
-      this.#end(shard, isCopied);
-    }).start();
-  }
-
-  /** A read in the new epoch succeeds only if a majority has copied the rows. */
-  #leave(shard: ShardId, epoch: Epoch): void {
-    const { shards } = this.#dependencies;
-    if (this.#count('leaving') >= PROPOSALS_MAX) return;
-    this.#overdue.delete(shard);
-    this.#ask(shard, 'leaving', { type: 'get' }, (isDecided) => {
-      if (isDecided && shards.epochOf(shard) === epoch) this.#clear(shard);
-      else this.#end(shard, false);
-    });
-  }
-
-  #clear(shard: ShardId): void {
-    this.#busy.set(shard, 'leaving');
-    clearShard(this.#dependencies, shard, () => this.#end(shard, true));
-  }
-
+  /** Asks the register of the successor. `isLatest` says that no later epoch is known by then. */
   #ask(
-    shard: ShardId,
-    what: 'proposing' | 'leaving',
+    { shard, epoch }: Change,
     command: Parameters<StrongRequests['firstTry']>[1],
-    then: (isDecided: boolean) => void,
+    then: (isLatest: boolean, isDecided: boolean) => void,
   ): void {
     const { requests, shards } = this.#dependencies;
-    this.#busy.set(shard, what);
     const asked = requests.firstTry({ shard, key: SUCCESSOR }, command);
-    const epoch = shards.epochOf(shard)!.number;
-    requests.ask({ ...asked, epoch }, REQUEST_MS, ({ type }) => then(type === 'decided'));
-  }
-
-  #end(shard: ShardId, hasSucceeded: boolean): void {
-    this.#busy.delete(shard);
-    if (!hasSucceeded) this.#resting.add(shard);
-    this.wake();
-  }
-
-  #count(what: string): number {
-    let count = 0;
-    for (const each of this.#busy.values()) if (each === what) count += 1;
-    return count;
+    requests.ask({ ...asked, epoch: epoch.number }, REQUEST_MS, ({ type }) =>
+      then(shards.epochOf(shard) === epoch, type === 'decided'),
+    );
   }
 
   /** Undefined while it is not known, or the node is out of reach. */

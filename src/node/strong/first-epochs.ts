@@ -1,9 +1,7 @@
-/**
- * All members agree on the first epochs of a home site, by Paxos with all as the quorum. An event
- * then records that they have, so that nodes which lose their epochs never agree on others (RULES S2).
- */
+/** This node as the proposer of first epochs, for `actors/first-epochs.ts`, and as a voter (RULES S2). */
+import type { FirstEpochsPorts, Founding, Reply } from '../../../actors/first-epochs.ts';
 import { partitionId } from '../../core/base/ids.ts';
-import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { StartId } from '../../core/base/ids.ts';
 import type { MembershipEvent } from '../../core/ring/members.ts';
 import { NO_BALLOT, compareBallots } from '../../core/strong/ballots.ts';
 import { firstEpoch, shardId } from '../../core/strong/epochs.ts';
@@ -29,11 +27,15 @@ export type FirstEpochsDependencies = Pick<NodeBasics, 'self' | 'state' | 'trace
   readonly calls: Calls;
 };
 
+type Question = Extract<Call, { readonly type: 'first.prepare' | 'first.accept' }>;
 type Vote = Extract<CallAnswer, { readonly type: 'first' }>;
 
-export class FirstEpochs {
+const ballotOf = (call: Question): Proposal['ballot'] =>
+  call.type === 'first.prepare' ? call.ballot : call.proposal.ballot;
+
+export class FirstEpochs implements FirstEpochsPorts {
   readonly #dependencies: FirstEpochsDependencies;
-  #isProposing = false;
+  /** The highest ballot outlives a crash of the actor, so that none is used for two proposals. */
   #highest = 0;
   #obstacle: string | undefined;
 
@@ -47,29 +49,76 @@ export class FirstEpochs {
     return isAwaited ? (this.#obstacle ?? 'they are being agreed') : undefined;
   }
 
-  /** The first member proposes, if some home site has no epochs. All members have to answer anyway. */
-  step(): void {
-    const { self, calls, ring } = this.#dependencies;
-    this.#recordFounding();
+  get hasWork(): boolean {
+    return this.#homes().some((home) => this.#lacks(home) || !this.#isFounded(home));
+  }
+
+  /** Only the first member proposes, since all members have to answer anyway. */
+  chooseHome(reply: Reply): void {
+    const { ring, rows, state } = this.#dependencies;
+    if (state() === 'draining' || state() === 'stopped') return reply({ type: 'home.none' });
+    const known = this.#homes().filter((each) => !this.#lacks(each));
+    for (const home of known) rows.setFirstVote(home, undefined);
+    if (!this.hasWork) return reply({ type: 'home.none' });
+    const agreed = known.find((each) => this.#mayRecord(each));
+    if (agreed !== undefined) return reply({ type: 'home.agreed', home: agreed });
     const lacking = this.#homes().filter((each) => this.#lacks(each));
     const home = lacking.find((each) => !this.#isFounded(each)) ?? lacking[0];
-    if (home === undefined || this.#isProposing) return;
+    if (home === undefined) return this.#fail(reply);
     const down = ring
       .nodes()
       .find((node) => ring.healthOf(node) === 'down' && !ring.isRemoved(node));
     this.#obstacle = down && `${down} cannot be reached`;
-    if (down !== undefined || ring.members()[0]?.id !== self) return;
-    this.#isProposing = true;
-    calls.survey((survey) => {
-      if ('reason' in survey) this.#end(survey.reason);
-      else this.#prepare(home, survey);
+    reply(!down && this.#isFirst ? { type: 'home.chosen', home } : { type: 'attempt.failed' });
+  }
+
+  survey(reply: Reply): void {
+    this.#dependencies.calls.survey((survey) => {
+      if ('reason' in survey) return this.#fail(reply, survey.reason);
+      reply({ type: 'all.surveyed', voters: [...survey].map(([node, disk]) => ({ node, disk })) });
     });
   }
 
-  vote(
-    call: Extract<Call, { readonly type: 'first.prepare' | 'first.accept' }>,
-    answer: (answer: CallAnswer) => void,
-  ): void {
+  prepare({ home, voters }: Founding, reply: Reply): void {
+    const ballot = { number: ++this.#highest, proposer: this.#dependencies.start };
+    this.#ask(voters, { type: 'first.prepare', home, ballot }, reply, (votes) => {
+      const [earlier] = votes
+        .flatMap(({ accepted }) => accepted ?? [])
+        .sort((a, b) => compareBallots(b.ballot, a.ballot));
+      // Keys may have been written under epochs that all have lost: that takes an operator (S8).
+      if (earlier === undefined && this.#isFounded(home)) return this.#fail(reply);
+      const table = earlier?.table ?? this.#tableOf(home, voters);
+      if (table.some(({ length }) => length === 0)) this.#fail(reply, 'the site is being filled');
+      else reply({ type: 'all.promised', proposal: { ballot, table } });
+    });
+  }
+
+  accept({ home, voters, proposal }: Founding, reply: Reply): void {
+    const call = { type: 'first.accept', home, proposal } as const;
+    this.#ask(voters, call, reply, () => reply({ type: 'all.accepted' }));
+  }
+
+  announce({ home, proposal }: Founding): void {
+    const { shards, trace } = this.#dependencies;
+    trace.log('info', 'strong.founded', { site: home });
+    shards.announce(
+      proposal.table.map((acceptors, partition) => ({
+        shard: shardId(partitionId(partition), home),
+        epoch: firstEpoch(acceptors),
+      })),
+    );
+  }
+
+  awaitDurable(reply: Reply): void {
+    this.#dependencies.rows.whenAllDurable(() => reply({ type: 'epochs.durable' }));
+  }
+
+  issueFounded({ home }: Founding): void {
+    const { issue, map } = this.#dependencies;
+    if (this.#mayRecord(home)) issue(map.nextEvent({ type: 'strong-founded', home }));
+  }
+
+  vote(call: Question, answer: (answer: CallAnswer) => void): void {
     const { rows } = this.#dependencies;
     const { home } = call;
     // The proposer learns the epochs by gossip.
@@ -77,7 +126,7 @@ export class FirstEpochs {
       return answer({ type: 'not now' });
     }
     let vote = rows.firstVoteOf(home) ?? { home, promised: NO_BALLOT };
-    const promised = call.type === 'first.prepare' ? call.ballot : call.proposal.ballot;
+    const promised = ballotOf(call);
     if (compareBallots(promised, vote.promised) >= 0) {
       const accepted = call.type === 'first.accept' ? call.proposal : vote.accepted;
       rows.setFirstVote(home, (vote = { home, promised, accepted }));
@@ -85,13 +134,6 @@ export class FirstEpochs {
     rows.whenAllDurable(() =>
       answer({ type: 'first', promised: vote.promised, accepted: vote.accepted }),
     );
-  }
-
-  /** Drops the votes that known epochs have made needless. */
-  tidy(): void {
-    for (const home of this.#homes()) {
-      if (!this.#lacks(home)) this.#dependencies.rows.setFirstVote(home, undefined);
-    }
   }
 
   #homes(): readonly string[] {
@@ -107,78 +149,44 @@ export class FirstEpochs {
     return this.#dependencies.strongKeys.prefixes.founded.has(home);
   }
 
-  /** The first member issues the event, once the epochs are on its disk. */
-  #recordFounding(): void {
-    const { self, issue, map, ring, rows, state } = this.#dependencies;
-    const home = this.#homes().find((each) => !this.#isFounded(each) && !this.#lacks(each));
-    if (home === undefined || ring.members()[0]?.id !== self) return;
-    rows.whenAllDurable(() => {
-      if (state() !== 'serving' || this.#isFounded(home) || map.isIssuing('strong-founded')) return;
-      issue(map.nextEvent({ type: 'strong-founded', home }));
-    });
+  get #isFirst(): boolean {
+    return this.#dependencies.ring.members()[0]?.id === this.#dependencies.self;
   }
 
-  #prepare(home: string, disks: ReadonlyMap<NodeId, string>): void {
-    const { start } = this.#dependencies;
-    const ballot = { number: ++this.#highest, proposer: start };
-    const nodes = [...disks.keys()];
-    this.#ask(nodes, { type: 'first.prepare', home, ballot }, ballot, (votes) => {
-      const [earlier] = votes
-        .flatMap(({ accepted }) => accepted ?? [])
-        .sort((a, b) => compareBallots(b.ballot, a.ballot));
-      // Keys may have been written under epochs that all have lost: that takes an operator (S8).
-      if (earlier === undefined && this.#isFounded(home)) return this.#end(undefined);
-      const table = earlier?.table ?? this.#tableOf(home, disks);
-      if (table.some(({ length }) => length === 0)) return this.#end('the site is being filled');
-      this.#ask(nodes, { type: 'first.accept', home, proposal: { ballot, table } }, ballot, () =>
-        this.#announce(home, table),
-      );
-    });
+  #mayRecord(home: string): boolean {
+    const { map, state } = this.#dependencies;
+    const isRecorded = this.#isFounded(home) || map.isIssuing('strong-founded');
+    return this.#isFirst && state() === 'serving' && !isRecorded;
   }
 
-  /** Goes on only if every node has answered under `ballot`. */
+  /** Goes on only if every voter has answered under the ballot of `call`. */
   #ask(
-    nodes: readonly NodeId[],
-    call: Call,
-    ballot: Proposal['ballot'],
+    voters: readonly Acceptor[],
+    call: Question,
+    reply: Reply,
     then: (votes: readonly Vote[]) => void,
   ): void {
+    const nodes = voters.map(({ node }) => node);
     this.#dependencies.calls.askAll(nodes, call, (answers) => {
       const votes = [...answers.values()].filter((answer) => answer.type === 'first');
       for (const { promised } of votes) this.#highest = Math.max(this.#highest, promised.number);
-      const granted = votes.filter(({ promised }) => compareBallots(promised, ballot) === 0);
+      const granted = votes.filter((vote) => compareBallots(vote.promised, ballotOf(call)) === 0);
       if (granted.length === nodes.length) then(votes);
-      else this.#end(undefined);
+      else this.#fail(reply);
     });
   }
 
-  #tableOf(home: string, disks: ReadonlyMap<NodeId, string>): Proposal['table'] {
+  #tableOf(home: string, voters: readonly Acceptor[]): Proposal['table'] {
     const { ring, shards } = this.#dependencies;
     return ring.inForce.table.map((_, partition) =>
       shards
         .ownersOf(shardId(partitionId(partition), home))
-        .flatMap((node): readonly Acceptor[] => {
-          const disk = disks.get(node);
-          return disk === undefined ? [] : [{ node, disk }];
-        }),
+        .flatMap((owner) => voters.find(({ node }) => node === owner) ?? []),
     );
   }
 
-  #announce(home: string, table: Proposal['table']): void {
-    const { shards, trace } = this.#dependencies;
-    this.#end(undefined);
-    trace.log('info', 'strong.founded', { site: home });
-    shards.announce(
-      table.map((acceptors, partition) => ({
-        shard: shardId(partitionId(partition), home),
-        epoch: firstEpoch(acceptors),
-      })),
-    );
-    this.#recordFounding();
-  }
-
-  #end(obstacle: string | undefined): void {
-    this.#isProposing = false;
+  #fail(reply: Reply, obstacle?: string): void {
     this.#obstacle = obstacle;
+    reply({ type: 'attempt.failed' });
   }
 }

@@ -1,4 +1,5 @@
 /** Copies the rows of a shard for a new epoch (RULES S6, S8). */
+import type { After, Change, Copy, ShardChangeEvent } from '../../../actors/shard-change.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import {
   DAMAGED_ROW,
@@ -23,35 +24,35 @@ import type { RingView } from '../ring/ring-view.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { keyOfRingKey } from '../storage/stored.ts';
-import type { Calls } from './calls.ts';
-import { PAGE_ROWS, clearShard } from './shard-rows.ts';
+import { PAGE_ROWS } from './shard-rows.ts';
 import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
 
-export type CopyDependencies = Pick<NodeBasics, 'self' | 'clock' | 'state'> & {
+export type CopyDependencies = Pick<NodeBasics, 'self' | 'state'> & {
   readonly ring: RingView;
   readonly strongKeys: StrongKeys;
   readonly store: Pick<RecordStore, 'recordsFrom' | 'refusalOf'>;
   readonly completeness: Pick<Completeness, 'isComplete'>;
   readonly rows: StrongStore;
   readonly shards: Shards;
-  readonly calls: Calls;
 };
 
 type Page = Extract<CallAnswer, { readonly type: 'page' }>;
 
 /** What one source had: the epoch of its rows, and the keys for which it abstains. */
-type Copied = { readonly epoch: number; readonly doubtful: ReadonlySet<Key> };
+type Copied = { readonly epoch: number; readonly doubtful: Set<Key> };
 
-/** `silent`, if there were too few sources: those that may yet answer. */
-type Done = (isCopied: boolean, silent?: readonly NodeId[]) => void;
+const FAILED: ShardChangeEvent = { type: 'change.failed' };
 
 /** One attempt. Nothing of it counts before its end, so a failed one simply begins again. */
-export class ShardCopy {
+export class ShardCopy implements Copy {
+  readonly keepsRows: boolean;
   readonly #dependencies: CopyDependencies;
   readonly #shard: ShardId;
   readonly #epoch: Epoch;
-  readonly #done: Done;
+  readonly #unasked: NodeId[];
+  /** What the present source has sent. All of it counts for the epoch of its first page. */
+  #partial: Copied | undefined;
   readonly #copied: Copied[] = [];
   readonly #silent: NodeId[] = [];
   /** Sources that never voted in the epoch before. */
@@ -60,25 +61,20 @@ export class ShardCopy {
   #floor: Floor;
   #highest: Stamp = NO_STAMP;
 
-  constructor(dependencies: CopyDependencies, shard: ShardId, done: Done) {
+  constructor(dependencies: CopyDependencies, { shard, epoch }: Change) {
     this.#dependencies = dependencies;
     this.#shard = shard;
-    this.#epoch = dependencies.shards.epochOf(shard)!;
-    this.#done = done;
+    this.#epoch = epoch;
     this.#floor = { ...NO_FLOOR, version: this.#epoch.versionFloor ?? 0 };
-  }
-
-  start(): void {
     const { self, rows } = this.#dependencies;
     const { number, acceptors, sources, isRecovery } = this.#epoch;
     const own = rows.votes.get(this.#shard)?.epoch;
     const isSource = isAmong(sources, { node: self, disk: rows.disk });
-    const keepsRows = isSource && own !== undefined && (isRecovery || own === number - 1);
+    this.keepsRows = isSource && own !== undefined && (isRecovery || own === number - 1);
     const named = [...sources, ...acceptors].map(({ node }) => node);
     const others = number === 1 ? [] : [...new Set(named)].filter((node) => node !== self);
     if (this.#isAbstainer(self, rows.disk, rows.lastVotedIn(this.#shard))) this.#abstainers += 1;
-    if (keepsRows) this.#fromNext([self, ...others]);
-    else clearShard(this.#dependencies, this.#shard, () => this.#fromNext(others));
+    this.#unasked = this.keepsRows ? [self, ...others] : others;
   }
 
   get #isWanted(): boolean {
@@ -86,8 +82,10 @@ export class ShardCopy {
     return shards.standingIn(this.#shard, this.#epoch.number) === 'copying';
   }
 
-  #fromNext([source, ...others]: readonly NodeId[]): void {
-    if (!this.#isWanted) return this.#done(false);
+  nextSource(): ShardChangeEvent {
+    const source = this.#unasked.shift();
+    this.#partial = undefined;
+    if (!this.#isWanted) return FAILED;
     const { number, isRecovery } = this.#epoch;
     const isEnough = number === 1 || (!isRecovery && this.#suffice(this.#copied));
     // A silent source may have the sound row of a doubtful key.
@@ -95,18 +93,14 @@ export class ShardCopy {
     if (isEnough && (isHeardOut || this.#doubtfulKeys().length === 0)) {
       return this.#finish(this.#doubtfulKeys());
     }
-    if (source !== undefined) {
-      return this.#pull(source, undefined, undefined, new Set(), (isCopied) => {
-        this.#hasMissedSource ||= !isCopied && this.#isSource(source);
-        this.#fromNext(others);
-      });
-    }
+    if (source !== undefined) return { type: 'page.wanted', source, after: undefined };
     // An acceptor that votes after a recovery has the rows of all sources, which may have left since.
     const hasVoter = this.#copied.some(
       ({ epoch, doubtful }) => epoch === number && doubtful.size === 0,
     );
-    if (isRecovery && (hasVoter || !this.#hasMissedSource)) this.#adoptPublished(undefined);
-    else this.#done(false, this.#silent);
+    return isRecovery && (hasVoter || !this.#hasMissedSource)
+      ? this.adoptPublished(undefined)
+      : { type: 'change.failed', silent: this.#silent };
   }
 
   #isSource(node: NodeId): boolean {
@@ -129,35 +123,26 @@ export class ShardCopy {
     );
   }
 
-  /** `first`: the epoch of the source's first page, for which the whole copy counts. */
-  #pull(
-    source: NodeId,
-    after: Uint8Array | undefined,
-    first: number | undefined,
-    doubtful: Set<Key>,
-    then: (isCopied: boolean) => void,
-  ): void {
-    const { calls, ring, store } = this.#dependencies;
-    const call = { type: 'page', shard: this.#shard, epoch: this.#epoch, after } as const;
-    calls.ask(source, call, (page) => {
-      if (!this.#isWanted || store.refusalOf('delete') !== undefined) return this.#done(false);
-      if (page.type !== 'page') {
-        if (!ring.isRemoved(source)) this.#silent.push(source);
-        return then(false);
-      }
-      if (this.#isAbstainer(source, page.disk, page.lastVoted)) this.#abstainers += 1;
-      if (!this.#counts(source, page)) return then(false);
-      this.#floor = joinFloors(this.#floor, page.floor);
-      for (const { key, row } of page.rows) {
-        if (row.isDoubtful) doubtful.add(key);
-        if (compareStamps(row.stamp, this.#highest) > 0) this.#highest = row.stamp;
-        this.#take(key, row, source);
-      }
-      const epoch = first ?? page.epoch;
-      if (page.next !== undefined) return this.#pull(source, page.next, epoch, doubtful, then);
-      this.#copied.push({ epoch, doubtful });
-      then(true);
-    });
+  takePage(source: NodeId, page: CallAnswer): ShardChangeEvent {
+    const { ring, store } = this.#dependencies;
+    if (!this.#isWanted || store.refusalOf('delete') !== undefined) return FAILED;
+    if (page.type !== 'page') {
+      if (!ring.isRemoved(source)) this.#silent.push(source);
+    } else if (this.#isAbstainer(source, page.disk, page.lastVoted)) this.#abstainers += 1;
+    if (page.type !== 'page' || !this.#counts(source, page)) {
+      this.#hasMissedSource ||= this.#isSource(source);
+      return this.nextSource();
+    }
+    this.#partial ??= { epoch: page.epoch, doubtful: new Set() };
+    this.#floor = joinFloors(this.#floor, page.floor);
+    for (const { key, row } of page.rows) {
+      if (row.isDoubtful) this.#partial.doubtful.add(key);
+      if (compareStamps(row.stamp, this.#highest) > 0) this.#highest = row.stamp;
+      this.#take(key, row, source);
+    }
+    if (page.next !== undefined) return { type: 'page.wanted', source, after: page.next };
+    this.#copied.push(this.#partial);
+    return this.nextSource();
   }
 
   #isAbstainer(node: NodeId, disk: string, lastVoted: number): boolean {
@@ -199,11 +184,11 @@ export class ShardCopy {
   }
 
   /** S8: this node's records may have agreed states that no surviving row has. */
-  #adoptPublished(after: Uint8Array | undefined): void {
-    const { clock, completeness, ring, rows, state, store, strongKeys } = this.#dependencies;
+  adoptPublished(after: After): ShardChangeEvent {
+    const { completeness, ring, rows, state, store, strongKeys } = this.#dependencies;
     const partition = partitionOfShard(this.#shard);
     const isRefilling = ring.isOwner(partition) && !completeness.isComplete(partition);
-    if (!this.#isWanted || isRefilling || state() !== 'serving') return this.#done(false);
+    if (!this.#isWanted || isRefilling || state() !== 'serving') return FAILED;
     const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS);
     for (const { ringKey, record } of entries) {
       const key = keyOfRingKey(ringKey);
@@ -215,11 +200,10 @@ export class ShardCopy {
       const row = withCopied(own, this.#byVersion({ ...DAMAGED_ROW, value }));
       if (row !== own) rows.put(this.#shard, key, row);
     }
-    if (next === undefined) this.#finish([]);
-    else clock.setTimeout(() => this.#adoptPublished(next), 0);
+    return next === undefined ? this.#finish([]) : { type: 'records.wanted', after: next };
   }
 
-  #finish(doubtful: readonly Key[]): void {
+  #finish(doubtful: readonly Key[]): ShardChangeEvent {
     const { rows } = this.#dependencies;
     for (const key of doubtful) {
       const row = rows.rowOf(this.#shard, key);
@@ -233,6 +217,6 @@ export class ShardCopy {
     if (rows.rowOf(this.#shard, SUCCESSOR) !== undefined)
       rows.put(this.#shard, SUCCESSOR, undefined);
     rows.setVotes(this.#shard, firstVotes(this.#epoch.number, this.#floor, this.#highest));
-    this.#done(true);
+    return { type: 'change.done' };
   }
 }

@@ -1,16 +1,11 @@
-/** Hands out the rows of a shard in pages, and deletes them (RULES S6). */
+/** Hands out the rows of a shard in pages (RULES S6). */
 import { DAMAGED_ROW, NO_FLOOR } from '../../core/strong/acceptor.ts';
-import type { ShardId } from '../../core/strong/epochs.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { Call, CallAnswer, KeyedRow } from '../../wire/strong-messages.ts';
-import type { NodeBasics } from '../capability/capability.ts';
 import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
 
-type Dependencies = Pick<NodeBasics, 'clock' | 'state'> & {
-  readonly rows: StrongStore;
-  readonly shards: Shards;
-};
+type Dependencies = { readonly rows: StrongStore; readonly shards: Shards };
 
 export const PAGE_ROWS = 1000;
 
@@ -45,22 +40,4 @@ export const servePage = (
       next: stored.at(-1)?.name,
     });
   });
-};
-
-/** Deletes all rows of a shard, its votes first. */
-export const clearShard = (
-  { clock, rows, state }: Dependencies,
-  shard: ShardId,
-  done: () => void,
-): void => {
-  rows.setVotes(shard, undefined);
-  const step = (): void =>
-    rows.whenAllDurable(() => {
-      if (state() === 'draining' || state() === 'stopped') return;
-      const stored = rows.page(shard, undefined, PAGE_ROWS);
-      for (const each of stored) rows.remove(shard, each);
-      if (stored.length === 0) done();
-      else clock.setTimeout(step, 0);
-    });
-  step();
 };

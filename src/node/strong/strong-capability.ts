@@ -10,7 +10,8 @@ import { strongParts } from './strong-parts.ts';
 import type { StrongDependencies } from './strong-parts.ts';
 
 export const strongKeysCapability = (dependencies: StrongDependencies): Capability => {
-  const { admission, nursery, state, strongKeys } = dependencies;
+  const { admission, config, nursery, state, strongKeys, tell } = dependencies;
+  const intervalMs = config.gossipIntervalMs;
   const strong = strongParts(dependencies);
   const { acceptor, calls, changes, firstEpochs, requests, rows, searches, shards } = strong;
   const isRunning = (): boolean =>
@@ -28,7 +29,7 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
       ({ acceptors }) => votersAmong(acceptors) < majorityOf(acceptors.length),
     ).length;
   const agreeOnFirstEpochs = (): void => {
-    if (isRunning()) firstEpochs.step();
+    if (firstEpochs.hasWork) tell('firstEpochs', { type: 'cluster.changed' });
   };
   let hasWarned = false;
   // Where this node was the only acceptor, nobody is left to let its new disk in.
@@ -78,19 +79,21 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
       'strong.called': (from, { request, answer }) => calls.answered(from, request, answer),
     },
     commands: strongCommands({ ...dependencies, ...strong }),
+    actors: {
+      declarations: { ports: strong.declarations, intervalMs },
+      firstEpochs: { ports: firstEpochs, intervalMs },
+      epochChanges: { ports: changes, intervalMs },
+    },
     on: {
       housekeeping: () => {
-        if (state() === 'serving') strong.declarations.withdrawOrphans();
         if (!isRunning()) return;
         shards.gossip();
-        firstEpochs.tidy();
-        firstEpochs.step();
-        changes.round();
         strong.sweep.round();
       },
       ringChanged: () => {
         warnOfLostVotes();
         searches.tidy();
+        tell('declarations', { type: 'ring.changed' });
         agreeOnFirstEpochs();
         if (isRunning()) changes.wake();
       },

@@ -1,0 +1,104 @@
+/**
+ * Keeps the acceptors of each shard in step with the ring (RULES S6). It reviews all shards once a
+ * round and after each change, and runs at most one shard change for each.
+ *
+ *   idle ──a strong prefix──▶ starting ──▶ watching ──shards changed──▶ due
+ *                                           ▲ └──round──┐                │
+ *                                           └──review───┴───next turn────┘
+ */
+import { assign, enqueueActions, setup } from 'xstate';
+import type { ShardId } from '../src/core/strong/epochs.ts';
+import { shardChangeMachine } from './shard-change.ts';
+import type { Change, ShardChangePorts } from './shard-change.ts';
+
+export type Waits = {
+  readonly round: number;
+  readonly busy: readonly Change[];
+  /** The shards whose last change failed. They wait for the next round. */
+  readonly resting: readonly ShardId[];
+  /** The round since which each shard has needed other acceptors. */
+  readonly overdue: Readonly<Record<ShardId, number>>;
+};
+
+export type EpochChangesEvent =
+  | { readonly type: 'shards.changed' }
+  | ({ readonly type: 'shards.reviewed'; readonly changes: readonly Change[] } & Pick<
+      Waits,
+      'overdue'
+    >)
+  | { readonly type: 'change.ended'; readonly shard: ShardId; readonly hasFailed: boolean };
+
+export type EpochChangesPorts = ShardChangePorts & {
+  hasPrefixes(): boolean;
+  /** Makes the reviews look for rows without votes, which a crash may have left. */
+  recheckRows(): void;
+  /** Answers with `shards.reviewed`, unless there is nothing to do or to wait for. */
+  review(waits: Waits): void;
+  remindOfDisk(): void;
+};
+
+export type EpochChangesInput = { readonly ports: EpochChangesPorts; readonly intervalMs: number };
+
+/** Rounds between two reminders. Each makes the acceptors wait for their turns anew. */
+const REMINDER_ROUNDS = 10;
+
+export const epochChangesMachine = setup({
+  types: {
+    context: {} as EpochChangesInput & Waits,
+    input: {} as EpochChangesInput,
+    events: {} as EpochChangesEvent,
+  },
+  actors: { shardChange: shardChangeMachine },
+  delays: { round: ({ context }) => context.intervalMs, turn: 0 },
+  guards: { prefixDeclared: ({ context }) => context.ports.hasPrefixes() },
+  actions: {
+    recheckRows: ({ context }) => context.ports.recheckRows(),
+    review: ({ context }) => context.ports.review(context),
+    recordRound: assign(({ context }) => ({ round: context.round + 1, resting: [] })),
+    remindOfDisk: ({ context }) => {
+      if (context.round % REMINDER_ROUNDS === 0) context.ports.remindOfDisk();
+    },
+    startChanges: enqueueActions(({ context: { busy, ports }, event, enqueue }) => {
+      if (event.type !== 'shards.reviewed') return;
+      enqueue.assign({ busy: [...busy, ...event.changes], overdue: event.overdue });
+      for (const change of event.changes) {
+        enqueue.spawnChild('shardChange', { id: change.shard, input: { ...change, ports } });
+      }
+    }),
+    dropChange: enqueueActions(({ context: { busy, resting }, event, enqueue }) => {
+      if (event.type !== 'change.ended') return;
+      enqueue.stopChild(event.shard);
+      enqueue.assign({
+        busy: busy.filter(({ shard }) => shard !== event.shard),
+        resting: event.hasFailed ? [...resting, event.shard] : resting,
+      });
+      enqueue.raise({ type: 'shards.changed' });
+    }),
+  },
+}).createMachine({
+  id: 'epoch-changes',
+  context: ({ input }) => ({ ...input, round: 0, busy: [], resting: [], overdue: {} }),
+  entry: 'recheckRows',
+  initial: 'idle',
+  states: {
+    idle: {
+      always: { guard: 'prefixDeclared', target: 'starting' },
+      on: { 'shards.changed': 'idle' },
+    },
+    starting: { after: { turn: 'active' } },
+    active: {
+      initial: 'watching',
+      on: {
+        'shards.reviewed': { actions: 'startChanges' },
+        'change.ended': { actions: 'dropChange' },
+      },
+      after: {
+        round: { target: 'active', reenter: true, actions: ['recordRound', 'remindOfDisk'] },
+      },
+      states: {
+        watching: { entry: 'review', on: { 'shards.changed': 'due' } },
+        due: { after: { turn: 'watching' } },
+      },
+    },
+  },
+});
