@@ -101,7 +101,14 @@ const transcriptOf = (options, story) => {
     lines.push('', result === undefined ? title : `${title} → ${result}`, '----');
     for (const host of world.hosts) {
       const own = asked.filter(({ from }) => from === host.id);
-      const texts = own.map(({ to, text, answer = '' }) => `${host.id} > ${to}  ${text}${answer}`);
+      // The receivers of one question come in the order of their names.
+      const first = (it) =>
+        own.findIndex(
+          ({ text, message }) => text === it.text && message.request === it.message.request,
+        );
+      const texts = own
+        .toSorted((a, b) => first(a) - first(b) || a.to.localeCompare(b.to))
+        .map(({ to, text, answer = '' }) => `${host.id} > ${to}  ${text}${answer}`);
       lines.push(...new Set(texts), `${host.id}       ${host.node ? stateOf(host) : 'down'}`);
     }
   };
