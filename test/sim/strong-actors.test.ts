@@ -160,4 +160,21 @@ actors('the inspector follows them and their children', () => {
   assert.equal(observer.contextOf('shardChange').kind, 'copy');
 });
 
+actors('a node that has voted on the first epochs does not leave before they are known', () => {
+  const { world, add, put, supervisor } = supervised({ nodes: 4, partitions: 8 });
+  const { ports } = supervisor.getSnapshot().context.firstEpochs;
+  const accept = ports.accept.bind(ports);
+  // All accept the proposal, but its proposer never hears that.
+  ports.accept = (founding, reply) => accept(founding, () => reply({ type: 'attempt.failed' }));
+  add();
+  world.clock.advance(3000);
+  const { node, id } = world.hosts[3];
+  world.hosts[0].node.changeMembership({ type: 'leave', node: id });
+  world.clock.advance(15_000);
+  assert.equal(node.state, 'serving');
+  ports.accept = accept;
+  until(world, 'its departure', () => node.state === 'left');
+  assert.equal(put(1, 'v', {}, 500).version, 1);
+});
+
 actors.run();

@@ -136,6 +136,12 @@ export class FirstEpochs implements FirstEpochsPorts {
     );
   }
 
+  /** Whether this node has voted on first epochs that it does not know yet, and that may name it. */
+  get hasOpenVote(): boolean {
+    const { rows } = this.#dependencies;
+    return this.#homes().some((home) => this.#lacks(home) && rows.firstVoteOf(home) !== undefined);
+  }
+
   #homes(): readonly string[] {
     return this.#dependencies.strongKeys.prefixes.declared.map(({ home }) => home);
   }

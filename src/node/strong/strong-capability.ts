@@ -45,7 +45,7 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
   };
   return {
     intercept: (request, answer) => strong.clients.intercept(request, answer),
-    mayLeave: () => changes.isSpare,
+    mayLeave: () => changes.isSpare && !firstEpochs.hasOpenVote,
     messages: {
       ...handling(['strong.read', 'strong.prepare', 'strong.accept'], (from, question, reply) => {
         admission.served();
