@@ -57,7 +57,7 @@ for (const freeze of ['pause', 'sleep']) {
       assert.equal(run(asker, 'set 0'), 'OK');
       world.hosts[frozen].clock[freeze](6000);
       run(asker, 'set 1', { timeoutMs: 1000 }, 2500);
-      assert.equal(run(asker, 'set 2; del'), 1);
+      assert.equal(run(asker, 'set 2; del', {}, 3000), 1);
       world.clock.advance(10_000);
       assert.equal(run(asker, 'get'), null);
     }
