@@ -194,6 +194,8 @@ export const closeRecording = (): void => {
 /** What has happened by the playhead, oldest first; everything on a live cluster. */
 export const happened = (): readonly (typeof records)[number][] => {
   const end = playhead.value;
+  // A click can draw the log between the arrival of records and the next tick.
+  if (changed) records.sort((a, b) => a.atMs - b.atMs);
   if (end === Infinity) return records;
   let [low, high] = [0, records.length];
   while (low < high) {
