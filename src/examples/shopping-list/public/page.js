@@ -46,14 +46,22 @@ const newLine = () => {
   const [bought, name, remove] = element.children;
   let item;
   let isTyping = false;
+  let unsavedTicks = 0;
   const show = (latest = item) => {
     item = latest;
-    bought.checked = item.bought === true;
+    if (unsavedTicks === 0) bought.checked = item.bought === true;
     if (!isTyping) name.value = item.name;
     bought.ariaLabel = `Bought ${item.name}`;
     remove.ariaLabel = `Remove ${item.name}`;
   };
-  bought.addEventListener('change', () => save(list.tick(item, bought.checked), show));
+  bought.addEventListener('change', async () => {
+    const before = item;
+    let hasFailed = false;
+    unsavedTicks += 1;
+    await save(list.tick(item, bought.checked), () => (hasFailed = true));
+    unsavedTicks -= 1;
+    if (hasFailed || item !== before) show();
+  });
   remove.addEventListener('click', () => save(list.remove(item)));
   name.addEventListener('input', () => (isTyping = true));
   name.addEventListener('keydown', ({ key, isComposing }) => {
