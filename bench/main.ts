@@ -12,6 +12,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: () => import('./cluster/main.ts'),
   },
   peers: { measures: 'coterie beside etcd and Valkey', run: () => import('./peers/main.ts') },
+  tail: {
+    measures: 'the slowest requests while nodes stop, freeze, join and are backed up',
+    run: () => import('./tail/main.ts'),
+  },
   overload: {
     measures: 'more load than a cluster can serve',
     run: () => import('./cluster/overload.ts'),

@@ -12,6 +12,7 @@ import type { Status } from '../../src/node/telemetry/status.ts';
 import type { TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { Nodes } from '../cluster/nodes.ts';
+import type { NodeOptions } from '../cluster/nodes.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { sum } from '../support/numbers.ts';
 import { Worker } from '../support/worker.ts';
@@ -26,7 +27,8 @@ export type Setup = {
   /** When to give up, by `performance.now()`. */
   readonly deadlineMs: number;
   /** Another checkout to run instead of this one. */
-  readonly checkout?: string;
+  readonly checkout?: string | undefined;
+  readonly nodeOptions?: Pick<NodeOptions, 'redisPorts' | 'settings'>;
 };
 
 export type Move = {
@@ -200,7 +202,13 @@ export class FilledCluster {
 
   async #start(count: number): Promise<void> {
     const { program } = buildIn(this.#setup.checkout ?? THIS_CHECKOUT);
-    this.#nodes = await Nodes.start({ nodes: count, dir: this.#folder.path, program });
+    const { nodeOptions } = this.#setup;
+    this.#nodes = await Nodes.start({
+      ...nodeOptions,
+      nodes: count,
+      dir: this.#folder.path,
+      program,
+    });
     for (const index of this.nodes.pids.keys()) {
       await this.#until('the cluster features', async () => {
         // The first release has no features.

@@ -81,7 +81,7 @@ export class ServerProcesses {
     return /\d+\.\d+\.\d+/.exec(text)?.[0] ?? 'of an unknown release';
   }
 
-  spawn(args: readonly string[]): void {
+  spawn(args: readonly string[], index: number = this.#children.length): void {
     const child = spawn(this.#program, args, {
       cwd: this.dir,
       env: this.#env,
@@ -93,9 +93,24 @@ export class ServerProcesses {
     }
     child.on('error', (error) => (this.#failure ??= error.message));
     child.on('close', (code, signal) => {
+      if (child.killed) return;
       this.#failure ??= `it ended with ${signal ?? code}\n${output.trimEnd()}`;
     });
-    this.#children.push(child);
+    this.#children[index] = child;
+  }
+
+  /** Starts a server that has ended again, on its data. */
+  launch(index: number): void {
+    this.spawn(this.#children[index]!.spawnargs.slice(1), index);
+  }
+
+  signal(index: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
+    process.kill(this.pids[index]!, signal);
+  }
+
+  async end(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const child = this.#children[index]!;
+    if (child.kill(signal)) await once(child, 'exit');
   }
 
   /** Repeats `probe` until it returns something. Stops the servers and throws if it never does. */

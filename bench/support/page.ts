@@ -5,6 +5,8 @@ export type Line = {
   readonly points: readonly (readonly [x: number, y: number])[];
 };
 
+type Band = { readonly name: string; readonly from: number; readonly to: number };
+
 export type Plot = {
   readonly title: string;
   readonly x: string;
@@ -14,6 +16,8 @@ export type Plot = {
   readonly scaleY?: 'linear' | 'log';
   /** Where the axis starts, unless the numbers go lower. */
   readonly fromY?: number;
+  /** Named ranges of x, shaded behind the lines. */
+  readonly bands?: readonly Band[];
 };
 
 export type Section = {
@@ -48,6 +52,7 @@ export const plotSvg = (plot: Plot): string => {
     [HEIGHT - BOTTOM, TOP],
   );
   const parts = [
+    ...(plot.bands ?? []).flatMap((band) => shaded(band, x)),
     ...y.ticks.map((tick) => grid(LEFT, y.place(tick), WIDTH - RIGHT, y.place(tick))),
     ...y.ticks.map((tick) => label(LEFT - 6, y.place(tick) + 4, shown(tick), 'end')),
     ...x.ticks.map((tick) => label(x.place(tick), HEIGHT - BOTTOM + 16, shown(tick), 'middle')),
@@ -118,6 +123,14 @@ const drawn = ({ points }: Line, colour: string, x: Axis, y: Axis): string[] => 
           ([at, value]) =>
             `<circle cx="${at.toFixed(1)}" cy="${value.toFixed(1)}" r="2.4" fill="${colour}"/>`,
         )),
+  ];
+};
+
+const shaded = ({ name, from, to }: Band, x: Axis): string[] => {
+  const [left, right] = [Math.round(x.place(from)), Math.round(x.place(to))];
+  return [
+    `<rect x="${left}" y="${TOP}" width="${right - left}" height="${HEIGHT - BOTTOM - TOP}" fill="#eee" stroke="#fff"/>`,
+    label(left + 11, TOP + 4, name, 'end', `rotate(-90 ${left + 11} ${TOP + 4})`),
   ];
 };
 

@@ -1,0 +1,86 @@
+/** The process of the clients. All of them talk to one server, which stays up. */
+import { randomBytes } from 'node:crypto';
+import type { IOptions } from 'etcd3';
+import { CoterieClient } from '../peers/coterie.ts';
+import { clientOf } from '../peers/etcd.ts';
+import { answerQuestions } from '../support/worker.ts';
+import { nowMs, openLoop } from './open-loop.ts';
+import type { Request, Sample } from './open-loop.ts';
+
+export type Load = {
+  readonly system: 'coterie' | 'etcd';
+  readonly addresses: readonly string[];
+  readonly rate: number;
+  readonly valueBytes: number;
+  /** Seconds of a closed loop before the open loop begins. */
+  readonly warm: number;
+};
+
+export type Question = { readonly type: 'start'; readonly load: Load } | { readonly type: 'stop' };
+
+const KEYS = 1000;
+const WARM_IN_FLIGHT = 8;
+
+/** A read asks for the key that was written half a pass over the keys ago. */
+const requestOf = (
+  client: string,
+  command: string,
+  send: (key: string) => Promise<unknown>,
+): Request => {
+  const isWrite = command.toLowerCase() !== 'get';
+  const keyOf = (round: number): string => `${client}:${(round + (isWrite ? 0 : KEYS / 2)) % KEYS}`;
+  return { client, command, isWrite, send: (round) => send(keyOf(round)) };
+};
+
+const coterieRequests = (addresses: readonly string[], value: Buffer): readonly Request[] => {
+  const native = new CoterieClient(addresses);
+  const [plain, counting] = [native.connectionOf(0), native.connectionOf(1)];
+  return [
+    requestOf('native', 'put', (key) => native.overwrite(key, value)),
+    requestOf('Redis+INCR', 'GET', (key) => counting.getBuffer(key)),
+    requestOf('Redis', 'SET', (key) => plain.set(key, value)),
+    requestOf('Redis+INCR', 'INCR', (key) => counting.incr(`${key}:count`)),
+    requestOf('native', 'get', (key) => native.db.get(key)),
+    requestOf('Redis+INCR', 'SET', (key) => counting.set(key, value)),
+    requestOf('Redis', 'GET', (key) => plain.getBuffer(key)),
+  ];
+};
+
+/** The client's circuit breaker would refuse everything for five seconds after three errors. */
+const WITHOUT_BREAKER = {
+  faultHandling: { host: () => ({ execute: (call: () => unknown) => call() }) },
+} as unknown as Partial<IOptions>;
+
+const etcdRequests = ([address]: readonly string[], value: Buffer): readonly Request[] => {
+  const client = clientOf(address!, WITHOUT_BREAKER);
+  return [
+    requestOf('etcd', 'put', (key) => client.put(key).value(value).exec()),
+    requestOf('etcd', 'get', (key) => client.get(key).buffer()),
+  ];
+};
+
+const warmUp = async (requests: readonly Request[], seconds: number): Promise<void> => {
+  const endMs = nowMs() + seconds * 1000;
+  const lane = async (first: number): Promise<void> => {
+    for (let round = first; nowMs() < endMs; round += WARM_IN_FLIGHT) {
+      await Promise.all(requests.map(({ send }) => send(round)));
+    }
+  };
+  await Promise.all(Array.from({ length: WARM_IN_FLIGHT }, (_, first) => lane(first)));
+};
+
+const stopping = new AbortController();
+let samples: Promise<readonly Sample[]> = Promise.resolve([]);
+
+answerQuestions<Question, readonly Sample[]>(async (question) => {
+  if (question.type === 'stop') {
+    stopping.abort();
+    return samples;
+  }
+  const { system, addresses, rate, valueBytes, warm } = question.load;
+  const requestsOf = system === 'etcd' ? etcdRequests : coterieRequests;
+  const requests = requestsOf(addresses, randomBytes(valueBytes));
+  await warmUp(requests, warm);
+  samples = openLoop(requests, rate, stopping.signal);
+  return [];
+});

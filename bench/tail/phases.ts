@@ -1,0 +1,197 @@
+/** Takes a cluster through faults and moves, while its clients keep their rate. */
+import { execFile } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { bareCopy } from '../moves/bare-copy.ts';
+import { FilledCluster } from '../moves/filled-cluster.ts';
+import type { Move } from '../moves/filled-cluster.ts';
+import { launchEtcd, leaderOf, makeLeader } from '../peers/etcd.ts';
+import { temporaryFolder } from '../support/folder.ts';
+import { median } from '../support/numbers.ts';
+import { Worker } from '../support/worker.ts';
+import type { Load, Question } from './generator.ts';
+import { nowMs } from './open-loop.ts';
+import type { Sample } from './open-loop.ts';
+
+export const FAULTS = ['restart', 'kill', 'freeze'] as const;
+export const PHASES = [...FAULTS, 'join', 'leave', 'refill', 'backup', 'repair'] as const;
+
+export type Plan = Pick<Load, 'rate' | 'valueBytes' | 'warm'> & {
+  readonly only: readonly string[];
+  readonly keys: number;
+  /** The length of the calm and of the freeze. Other pauses are shares of it. */
+  readonly seconds: number;
+  readonly checkout?: string | undefined;
+};
+
+export type Phase = {
+  readonly name: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly megabytesPerSecond?: number | undefined;
+};
+
+export type Run = {
+  readonly system: string;
+  /** The calm comes first. */
+  readonly phases: readonly Phase[];
+  readonly samples: readonly Sample[];
+  readonly copyMegabytesPerSecond?: number;
+};
+
+type Target = {
+  readonly servers: {
+    end(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>;
+    launch(index: number): void;
+    signal(index: number, signal: 'SIGSTOP' | 'SIGCONT'): void;
+  };
+  readonly beforeFault?: () => Promise<void>;
+  readonly healthy: () => Promise<unknown>;
+};
+
+const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
+/** The clients talk to the first server, and the third has the faults. */
+const VICTIM = 2;
+const RUN_MS_MAX = 30 * 60_000;
+
+class Timeline {
+  readonly phases: Phase[] = [];
+  readonly #plan: Plan;
+
+  constructor(plan: Plan) {
+    this.#plan = plan;
+  }
+
+  wants(name: (typeof PHASES)[number]): boolean {
+    return this.#plan.only.includes(name);
+  }
+
+  pause(share: number): Promise<void> {
+    return sleep(share * this.#plan.seconds * 1000);
+  }
+
+  async phase(name: string, act: () => Promise<Move | void>): Promise<void> {
+    console.error(`  ${name}`);
+    const fromMs = nowMs();
+    const move = await act();
+    this.phases.push({ name, fromMs, toMs: nowMs(), megabytesPerSecond: move?.megabytesPerSecond });
+  }
+}
+
+const underLoad = async (
+  plan: Plan & Load,
+  act: (timeline: Timeline) => Promise<void>,
+): Promise<Run> => {
+  const script = new URL('./generator.js', import.meta.url);
+  const generator = new Worker<Question, readonly Sample[]>(script);
+  const timeline = new Timeline(plan);
+  try {
+    console.error(`warming ${plan.system} up`);
+    await generator.ask({ type: 'start', load: plan });
+    await timeline.pause(0.5);
+    await timeline.phase('calm', () => timeline.pause(1));
+    await act(timeline);
+    const { phases } = timeline;
+    const all = await generator.ask({ type: 'stop' });
+    const samples = all.filter(({ dueMs }) => dueMs >= phases[0]!.fromMs);
+    return { system: plan.system, phases, samples };
+  } finally {
+    await generator.stop();
+  }
+};
+
+const runFaults = async (timeline: Timeline, target: Target): Promise<void> => {
+  const { servers, beforeFault, healthy } = target;
+  const recover = (): Promise<void> => healthy().then(() => timeline.pause(0.5));
+  const relaunch = (): Promise<void> => {
+    servers.launch(VICTIM);
+    return recover();
+  };
+  if (timeline.wants('restart')) {
+    await beforeFault?.();
+    await timeline.phase('restart', () => servers.end(VICTIM, 'SIGTERM').then(relaunch));
+  }
+  if (timeline.wants('kill')) {
+    await beforeFault?.();
+    await timeline.phase('kill', async () => {
+      await servers.end(VICTIM, 'SIGKILL');
+      await timeline.pause(0.5);
+    });
+    await timeline.phase('return', relaunch);
+  }
+  if (timeline.wants('freeze')) {
+    await beforeFault?.();
+    servers.signal(VICTIM, 'SIGSTOP');
+    await timeline.phase('freeze', () => timeline.pause(1));
+    servers.signal(VICTIM, 'SIGCONT');
+    await timeline.phase('thaw', recover);
+  }
+};
+
+const runBackgroundWork = async (timeline: Timeline, cluster: FilledCluster): Promise<void> => {
+  const { nodes } = cluster;
+  const phase = async (name: string, act: () => Promise<Move | void>): Promise<void> => {
+    await timeline.pause(0.2);
+    await timeline.phase(name, act);
+  };
+  const command = async (...args: readonly string[]): Promise<void> => {
+    await promisify(execFile)(process.execPath, [CLI, ...args, '--url', nodes.addresses[0]!]);
+  };
+  if (timeline.wants('join') || timeline.wants('leave')) {
+    const spare = await cluster.addSpare();
+    await phase('join', () => cluster.join(spare).finally(() => cluster.settled()));
+    if (timeline.wants('leave')) {
+      await phase('leave', () => cluster.leave(spare));
+      await nodes.end(spare);
+    }
+  }
+  if (timeline.wants('refill')) await phase('refill', () => cluster.refill(VICTIM));
+  if (timeline.wants('backup')) {
+    const folder = temporaryFolder('backup');
+    await phase('backup', () => command('backup', folder.path)).finally(folder.remove);
+  }
+  if (timeline.wants('repair')) {
+    await phase('repair', () => command('repair', 'scrub').then(() => command('repair')));
+  }
+};
+
+export const runCoterie = async (plan: Plan): Promise<Run> => {
+  const settings = { COTERIE_STREAMS_BYTES_PER_SECOND_MIN: '0' };
+  const nodeOptions = { redisPorts: await freePorts(1), settings };
+  const setup = { ...plan, nodeOptions, deadlineMs: performance.now() + RUN_MS_MAX };
+  console.error(`filling three nodes with ${plan.keys} keys`);
+  return FilledCluster.with(3, setup, async (cluster) => {
+    const { nodes } = cluster;
+    const addresses = [nodes.addresses[0]!, ...nodes.redisUrls];
+    const run = await underLoad({ ...plan, system: 'coterie', addresses }, async (timeline) => {
+      await runFaults(timeline, { servers: nodes, healthy: () => nodes.healthy() });
+      await runBackgroundWork(timeline, cluster);
+    });
+    if (run.phases.every(({ megabytesPerSecond }) => megabytesPerSecond === undefined)) return run;
+    await cluster.stop();
+    const copy = (): Promise<number> =>
+      bareCopy(cluster.dirOf(0)).then(({ bytes, seconds }) => bytes / 1e6 / seconds);
+    return { ...run, copyMegabytesPerSecond: median([await copy(), await copy(), await copy()]) };
+  });
+};
+
+/** Before each fault the victim becomes the leader again, so the client is always at a follower. */
+export const runEtcd = async (plan: Plan): Promise<Run> => {
+  const cluster = await launchEtcd();
+  const { servers, clientUrls: addresses } = cluster;
+  try {
+    await makeLeader(cluster, VICTIM);
+    const run = await underLoad({ ...plan, system: 'etcd', addresses }, (timeline) =>
+      runFaults(timeline, {
+        servers,
+        beforeFault: () => makeLeader(cluster, VICTIM).then(() => timeline.pause(0.2)),
+        healthy: () => leaderOf(cluster),
+      }),
+    );
+    return { ...run, system: `etcd ${servers.release}` };
+  } finally {
+    await servers.stop();
+  }
+};
