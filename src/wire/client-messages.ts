@@ -276,6 +276,8 @@ export type RowsReply = Pick<ValueReply, 'node' | 'degraded'> & {
   readonly rows: readonly Omit<ChangedRow, 'state'>[];
   /** The `from` of the next page, or in reverse its `to`; absent after the last page. */
   readonly next?: string | undefined;
+  /** The deleted and expired rows that the page passed over. It is metered, and not sent. */
+  readonly deadRows?: number;
 };
 /** The state of a watched key or row; `sort` is a byte string, and empty for a plain key. */
 export type ChangedRow = Pick<ValueReply, 'state' | 'values' | 'content' | 'context'> & {

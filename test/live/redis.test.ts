@@ -66,6 +66,18 @@ redis('SCAN gives each key once, with its cursor at any node, and no rows of gro
   assert.ok(calls > 10);
 });
 
+redis('SCAN does not count deleted and expired keys, and still keeps to COUNT', async () => {
+  await using own = await startNodes(1);
+  const { call, pipeline } = own.connect();
+  await pipeline(numbers(600).map((at) => `SET dead${at} v PX 1`));
+  await pipeline(numbers(15).map((at) => `SET live${at} v`));
+  await eventually('the keys expire', async () => (await call('DBSIZE')) === ':15');
+  const [, cursor, [, ...first]] = await call('SCAN 0');
+  const [, end, [, ...second]] = await call(`SCAN ${cursor.slice(1)}`);
+  assert.deepEqual([first.length, second.length, end], [10, 5, '$0']);
+  assert.equal(new Set([...first, ...second]).size, 15);
+});
+
 redis('FLUSHDB spares strong keys and the rows of groups', async () => {
   const [{ call, pipeline }] = connections;
   await pipeline(['SET strong:held me', 'SADD plain a']);

@@ -72,6 +72,11 @@ export const clientApi = (dependencies: Dependencies): Capability => {
       ),
       histogram('coterie_value_bytes', 'Sizes of the values written and read.', meters.valueBytes),
       histogram('coterie_get_siblings', 'Concurrent values that a get returned.', meters.siblings),
+      histogram(
+        'coterie_range_dead_rows',
+        'Deleted or expired rows that a page of a range passed over.',
+        meters.deadRows,
+      ),
     ],
   };
 };

@@ -102,7 +102,8 @@ const rowsReply = (
       content === undefined ? { sort, values, context } : { sort, values, content, context },
     );
   }
-  const reply = { type: 'rows', rows, next: page.next, node: self } as const;
+  const deadRows = page.rows.length - rows.length;
+  const reply = { type: 'rows', rows, next: page.next, node: self, deadRows } as const;
   return page.degraded ? { ...reply, degraded: true } : reply;
 };
 

@@ -22,6 +22,9 @@ const SECONDS = [
 ];
 const BYTES = [64, 256, 1024, 4096, 16_384, 65_536, 262_144, 1_048_576];
 const SIBLINGS = [0, 1, 2, 4, 8, 16, 32, 64];
+const DEAD_ROWS = [0, 10, 100, 1000];
+/** A page of a range that passes so many rows without a value counts as slow. */
+const SLOW_DEAD_ROWS = 1000;
 /** More than this many slow requests a second tell nothing new. */
 const SLOW_LOGS_PER_SECOND = 10;
 
@@ -40,6 +43,7 @@ export class Meters {
   readonly #written = new Buckets(BYTES);
   readonly #read = new Buckets(BYTES);
   readonly #siblings = new Buckets(SIBLINGS);
+  readonly #deadRows = new Buckets(DEAD_ROWS);
   readonly #keys = new TopK<Key>(KEYS_KEPT);
   readonly #nonsense = new Map<Nonsense, number>([
     ['incarnation', 0],
@@ -60,6 +64,7 @@ export class Meters {
     if (reply.type === 'applied' && request.type === 'put' && request.value !== 'tombstone') {
       this.#written.record(request.value.length);
     }
+    if (reply.type === 'rows') this.#deadRows.record(deadRowsIn(reply));
     if (reply.type === 'value') {
       this.#siblings.record(reply.values.length);
       for (const value of reply.values) this.#read.record(value.length);
@@ -142,6 +147,10 @@ export class Meters {
     ];
   }
 
+  get deadRows(): readonly Series[] {
+    return [{ labels: {}, buckets: this.#deadRows }];
+  }
+
   get siblings(): readonly Series[] {
     return [{ labels: {}, buckets: this.#siblings }];
   }
@@ -170,6 +179,8 @@ export const metered = (inner: ClientHandler, parts: MeteringParts): ClientHandl
         ms: Math.round(ms),
         outcome: reply.type === 'failed' ? reply.code : 'ok',
         ...('key' in request ? { key: shownKey(request.key, keys, digest) } : {}),
+        ...('group' in request ? { key: shownKey(request.group, keys, digest) } : {}),
+        ...(reply.type === 'rows' ? { deadRows: deadRowsIn(reply) } : {}),
         ...(reply.type === 'applied' ? { acks: reply.acks, durable: reply.durable } : {}),
         ...(reply.type === 'failed' ? { details: reply.details } : {}),
         // It may name the key.
@@ -188,12 +199,15 @@ export const metered = (inner: ClientHandler, parts: MeteringParts): ClientHandl
         const ms = clock.monotonicMs() - beganMs;
         const [asked, answer] = partOf(request, whole);
         meters.answered(asked, answer, ms);
-        if (ms >= slowRequestMs()) tell(asked, answer, ms);
+        if (ms >= slowRequestMs() || deadRowsIn(answer) >= SLOW_DEAD_ROWS) tell(asked, answer, ms);
         reply(whole);
       });
     },
   };
 };
+
+const deadRowsIn = (reply: HandledReply): number =>
+  reply.type === 'rows' ? (reply.deadRows ?? 0) : 0;
 
 /** One of many is counted as what it is, a get or a put; the whole when it is done. */
 const partOf = (

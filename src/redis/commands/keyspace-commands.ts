@@ -16,9 +16,11 @@ import type { PortCommand, PortCommands, RedisConnection } from './plan.ts';
 import { CURSOR_END, cursorOf, placeOf, startOfPartition } from './scan-cursor.ts';
 
 const READ_ALL: readonly Need[] = [{ type: 'role', role: 'read' }];
-/** One SCAN looks at so many keys, and so many pages, at most. */
+/** One SCAN lists so many live keys, and reads so many pages, at most. */
 const SCAN_COUNT_MAX = 10_000;
 const SCAN_PAGES_MAX = 256;
+/** Rows in a page once SCAN has met rows that do not count, such as deleted keys. */
+const SPARSE_PAGE_ROWS = 128;
 const PARTITIONS_AT_ONCE = 4;
 const KEYS_AT_ONCE = 32;
 /** What a listed key costs to keep, besides its bytes. */
@@ -121,23 +123,24 @@ const keysFrom = async (
 ): Promise<{ readonly keys: readonly Key[]; readonly to: number }> => {
   const { node } = connection.server;
   const partitions = node.partitions();
-  const glob = new Glob(pattern);
   const keys: Key[] = [];
   let { partition, after } = placeOf(from, partitions);
-  let [to, left] = [from, count];
+  let [to, rowsMin] = [from, 2];
   // A page may end among keys of one cursor. If that is `from`, the scan has not advanced yet.
   for (let pages = 0; to < CURSOR_END; pages++) {
-    if (to > from && (left <= 0 || pages >= SCAN_PAGES_MAX)) break;
+    if (to > from && (keys.length >= count || pages >= SCAN_PAGES_MAX)) break;
     // The last key of a page is left to the next call.
-    const limit = Math.min(SCAN_LIMIT_MAX, Math.max(1, left) + 1);
+    const limit = Math.min(SCAN_LIMIT_MAX, Math.max(rowsMin, count - keys.length + 1));
     const page = await pageOf(connection, { partition, after, prefix: prefixOf(pattern), limit });
-    keys.push(...glob.filter(page.keys));
+    keys.push(...page.keys);
     after = page.next;
-    left -= after === undefined ? page.keys.length : limit;
+    if (after !== undefined && page.keys.length < limit) rowsMin = SPARSE_PAGE_ROWS;
     to = after === undefined ? startOfPartition(++partition, partitions) : cursorOf(after);
   }
+  const surplus = keys.length > count ? cursorOf(node.positionOf(keys[count]!)) : to;
+  if (surplus > from) to = surplus;
   while (keys.length > 0 && cursorOf(node.positionOf(keys.at(-1)!)) >= to) keys.pop();
-  return { keys, to };
+  return { keys: new Glob(pattern).filter(keys), to };
 };
 
 const scan = async ([cursor, ...args]: Args, connection: RedisConnection): Promise<Result> => {

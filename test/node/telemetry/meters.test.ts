@@ -76,6 +76,15 @@ meters(
   },
 );
 
+meters('a range that passes many deleted rows is logged, however fast it is', () => {
+  const linesAfter = (deadRows) => {
+    const { ask, logged } = world('escaped', { type: 'rows', rows: [], deadRows });
+    ask({ type: 'range', group: 'jobs' }, 1);
+    return logged.map((line) => [line.event, line.key, line.deadRows]);
+  };
+  assert.deepEqual([linesAfter(999), linesAfter(1000)], [[], [['request.slow', 'jobs', 1000]]]);
+});
+
 meters('one of many is counted as the put it is, and the whole when it is done', () => {
   const meters = new Meters();
   const whole: HandledRequest = {
