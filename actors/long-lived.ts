@@ -10,6 +10,7 @@ import { firstEpochsMachine } from './first-epochs.ts';
 import { handoffMachine } from './handoff.ts';
 import { housekeepingMachine } from './housekeeping.ts';
 import { membershipMachine } from './membership.ts';
+import { readinessMachine } from './readiness.ts';
 import { reapMachine } from './reap.ts';
 import { scrubMachine } from './scrub.ts';
 import { streamsMachine } from './streams.ts';
@@ -32,6 +33,7 @@ export const LONG_LIVED = {
   declarations: declarationsMachine,
   firstEpochs: firstEpochsMachine,
   epochChanges: epochChangesMachine,
+  readiness: readinessMachine,
 } as const;
 
 export type LongLivedActor = keyof typeof LONG_LIVED;

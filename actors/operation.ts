@@ -1,37 +1,58 @@
 /**
- * Takes one operation on a typed key to the node that applies it (RULES T1): the first owner in
- * reach, which may be this node. There it waits in the key's queue, and shares a read and a write.
+ * Takes one operation on a typed key to the node that applies it (RULES T1), which may be this node.
+ * There it waits in the key's queue, and shares a read and a write.
  *
- *   holding ──▶ awaiting ──answered──▶ done (its reply)
- *                │   ▲ │
- *                │   └─┘ late: the same node again; refused by one that cannot write now: the next
- *                └──link lost──▶ lapsing ──its begin-by time has passed──▶ done (unknown)
+ *   holding ──a node is chosen──▶ awaiting ──answered──▶ done (its reply)
+ *     ▲  ▲                         │    │ the node is down, or its link is lost
+ *     │  └──late, or passed on─────┘    ▼
+ *     └────────a stamped SET─────── lapsing ──its begin-by time has passed──▶ done (unknown)
  *
- * Nobody would recognise a repeat, so it goes to another node only after a refusal. It is held only
- * while a node that is down could still begin an earlier operation of the key (RULES A17).
+ * Only the repeat of a stamped SET is recognised (T7). Any other operation is sent again only if it
+ * is certain that it was not applied.
  */
 import { assign, setup } from 'xstate';
 import { marksOf } from '../src/core/base/errors.ts';
 import type { ErrorCode } from '../src/core/base/errors.ts';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
+import { isOvertaken } from '../src/core/datatypes/stamped-set.ts';
+import type { Stamp } from '../src/core/datatypes/state.ts';
 import type { OperationCommand, OperationReply } from '../src/wire/operation-messages.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
 
+/** Where an operation goes, and under which stamp if it is a SET that may be repeated. */
+export type Route = { readonly node: NodeId; readonly stamp: Stamp | undefined };
+
 export type OperationEvent =
+  | { readonly type: 'operation.routed'; readonly route: Route }
+  /** No node is left that could apply it. */
+  | { readonly type: 'operation.refused'; readonly reply: FailedReply }
   | { readonly type: 'operation.answered'; readonly node: NodeId; readonly reply: OperationReply }
+  /** The node that was asked will not answer, but may begin the operation for `lapseMs` more. */
+  | { readonly type: 'operation.lost'; readonly lapseMs: number }
   /** A read or a write works for `requests` operations, this one among them; `story` is its name. */
   | { readonly type: 'batch.started'; readonly story: string; readonly requests: number }
-  /** `node` could not begin the operation by its begin-by time. */
-  | { readonly type: 'write.late'; readonly node: NodeId }
-  /** The link to `node` is gone, so it will not answer any more. */
-  | { readonly type: 'replica.lost'; readonly node: NodeId };
+  /** The node that was asked could not begin the operation by its begin-by time. */
+  | { readonly type: 'operation.late' };
+
+/** What has become of the earlier sendings of an operation. */
+export type Attempts = {
+  /** The nodes that cannot write now, and what the last of them said. */
+  readonly passedOver: readonly NodeId[];
+  readonly refusal?: FailedReply;
+  /** A stamped SET has found a later string, so the node that applies it must date it. */
+  readonly wasOvertaken?: true;
+  /** A sending that may have been applied. */
+  readonly lost?: Route;
+};
 
 export type OperationPorts = {
+  /** Answers with `operation.routed` or `operation.refused`, once the operation may go on. */
+  hold(request: RequestId, attempts: Attempts): void;
   /**
-   * Answers with `operation.answered`, `write.late`, or not at all. Another node begins the
-   * operation within `windowMs` and before the timeout, or never.
+   * Answers with `operation.answered`, `operation.lost`, `operation.late`, or not at all. Another node
+   * begins the operation within `windowMs` and before the timeout, or never.
    */
-  submit(input: OperationInput, to: NodeId, windowMs: number): void;
+  submit(input: OperationInput, to: NodeId, windowMs: number, stamp: Stamp | undefined): void;
   reply(request: RequestId, reply: OperationReply): void;
 };
 
@@ -39,22 +60,25 @@ export type OperationInput = {
   readonly request: RequestId;
   readonly key: Key;
   readonly operation: OperationCommand;
-  /** The nodes that may apply it, in order; at least one. */
-  readonly nodes: readonly NodeId[];
+  /** Undefined if it is to be held. */
+  readonly route: Route | undefined;
   /** The timeout, on the monotonic clock. */
   readonly dueMs: number;
   /** From this time on, this node neither applies the operation nor sends it on. */
   readonly beginByMs: number;
-  readonly holdMs: number;
   readonly ports: OperationPorts;
 };
 
-/** `at` is the index of the node that is asked. */
 type OperationContext = {
   readonly input: OperationInput;
-  readonly at: number;
+  /** Undefined while it is held. */
+  readonly route: Route | undefined;
+  readonly attempts: Attempts;
   readonly windowMs: number;
+  readonly lapseMs: number;
 };
+
+export const NO_ATTEMPTS: Attempts = { passedOver: [] };
 
 /** How long another node has to begin an operation. It doubles each time that it was too short. */
 const FIRST_WINDOW_MS = 1000;
@@ -66,20 +90,50 @@ const PASSED_OVER: ReadonlySet<ErrorCode> = new Set([
   'INSUFFICIENT_STORAGE',
 ]);
 
-const isPassedOver = (reply: OperationReply): boolean =>
-  reply.type === 'failed' &&
-  PASSED_OVER.has(reply.code) &&
-  marksOf(reply.code, reply.details).outcome === 'refused';
+const HELD_TOO_LONG: FailedReply = {
+  type: 'failed',
+  code: 'TIMEOUT',
+  message: 'the operation was not sent, since the owner of its key did not answer in time',
+  details: { outcome: 'refused' },
+};
 
-const isAsked = ({ input, at }: OperationContext, event: OperationEvent): boolean =>
-  event.type !== 'batch.started' && event.node === input.nodes[at];
+/** The attempts after `event`, if that is an answer on which the operation is sent again. */
+const attemptsAfter = (context: OperationContext, event: OperationEvent): Attempts | undefined => {
+  if (event.type !== 'operation.answered') return undefined;
+  const { attempts, route } = context;
+  const { node, reply } = event;
+  if (reply.type === 'operated') {
+    const isFirstCopy = route?.stamp !== undefined && attempts.lost === undefined;
+    return isFirstCopy && isOvertaken(reply.results)
+      ? { ...attempts, wasOvertaken: true }
+      : undefined;
+  }
+  const isRefused = marksOf(reply.code, reply.details).outcome === 'refused';
+  if (!isRefused || !PASSED_OVER.has(reply.code)) return undefined;
+  return { ...attempts, passedOver: [...attempts.passedOver, node], refusal: reply };
+};
 
-const unknown = (code: ErrorCode, { input, at }: OperationContext): FailedReply => ({
+const unknown = (code: ErrorCode, { node }: Route): FailedReply => ({
   type: 'failed',
   code,
-  message: `${input.nodes[at]} took the operation and did not answer: it may have been applied`,
+  message: `${node} took the operation and did not answer: it may have been applied`,
   details: { outcome: 'unknown' },
 });
+
+/** A repeat that fails says nothing of the copy that was lost. */
+const answer = ({ input, attempts: { lost } }: OperationContext, reply: OperationReply): void => {
+  const isUnknown = lost !== undefined && (reply.type === 'failed' || isOvertaken(reply.results));
+  input.ports.reply(input.request, isUnknown ? unknown('CONNECTION_LOST', lost) : reply);
+};
+
+/** A node that was found down may still answer before the begin-by time. */
+const ON_ANSWERS = {
+  'operation.answered': [
+    { guard: 'isSentAgain', target: 'holding', actions: 'recordAttempt' },
+    { target: 'done', actions: 'passOn' },
+  ],
+  'operation.late': { target: 'holding', actions: 'widenWindow' },
+} as const;
 
 export const operationMachine = setup({
   types: {
@@ -89,59 +143,69 @@ export const operationMachine = setup({
   },
   delays: {
     timeout: ({ context }) => context.input.operation.timeoutMs,
-    hold: ({ context }) => context.input.holdMs,
-    window: ({ context }) => context.windowMs,
+    lapse: ({ context }) => context.lapseMs,
   },
   guards: {
-    isFree: ({ context }) => context.input.holdMs <= 0,
-    isAsked: ({ context, event }) => isAsked(context, event),
-    nextMayApply: ({ context, event }) =>
-      event.type === 'operation.answered' &&
-      isAsked(context, event) &&
-      isPassedOver(event.reply) &&
-      context.at + 1 < context.input.nodes.length,
+    isRouted: ({ context }) => context.route !== undefined,
+    isSentAgain: ({ context, event }) => attemptsAfter(context, event) !== undefined,
+    isStamped: ({ context }) => context.route?.stamp !== undefined,
   },
   actions: {
-    submit: ({ context: { input, at, windowMs } }) =>
-      input.ports.submit(input, input.nodes[at]!, windowMs),
+    hold: ({ context: { input, attempts } }) => input.ports.hold(input.request, attempts),
+    recordRoute: assign(({ event }) => ({
+      route: event.type === 'operation.routed' ? event.route : undefined,
+    })),
+    submit: ({ context: { input, route, windowMs } }) =>
+      input.ports.submit(input, route!.node, windowMs, route!.stamp),
     widenWindow: assign(({ context: { input, windowMs } }) => ({
       windowMs: Math.min(2 * windowMs, input.operation.timeoutMs),
     })),
-    recordRefusal: assign(({ context }) => ({ at: context.at + 1 })),
-    passOn: ({ context: { input }, event }) => {
-      if (event.type === 'operation.answered') input.ports.reply(input.request, event.reply);
+    recordAttempt: assign(({ context, event }) => ({ attempts: attemptsAfter(context, event)! })),
+    recordLapse: assign(({ event }) => ('lapseMs' in event ? { lapseMs: event.lapseMs } : {})),
+    recordLoss: assign(({ context: { attempts, route } }) => ({
+      attempts: { ...attempts, lost: route! },
+    })),
+    passOn: ({ context, event }) => {
+      if ('reply' in event) answer(context, event.reply);
     },
-    replyUnknown: ({ context }, code: ErrorCode) =>
-      context.input.ports.reply(context.input.request, unknown(code, context)),
+    giveUp: ({ context }, code: ErrorCode) =>
+      answer(context, context.route === undefined ? HELD_TOO_LONG : unknown(code, context.route)),
   },
 }).createMachine({
   id: 'operation',
-  context: ({ input }) => ({ input, at: 0, windowMs: FIRST_WINDOW_MS }),
+  context: ({ input }) => ({
+    input,
+    route: input.route,
+    attempts: NO_ATTEMPTS,
+    windowMs: FIRST_WINDOW_MS,
+    lapseMs: 0,
+  }),
   initial: 'starting',
-  after: { timeout: { target: '.done', actions: { type: 'replyUnknown', params: 'TIMEOUT' } } },
+  after: { timeout: { target: '.done', actions: { type: 'giveUp', params: 'TIMEOUT' } } },
   states: {
-    starting: { always: [{ guard: 'isFree', target: 'awaiting' }, { target: 'holding' }] },
-    holding: { after: { hold: 'awaiting' } },
+    starting: { always: [{ guard: 'isRouted', target: 'awaiting' }, { target: 'holding' }] },
+    holding: {
+      entry: ['recordRoute', 'hold'],
+      on: {
+        'operation.routed': { target: 'awaiting', actions: 'recordRoute' },
+        'operation.refused': { target: 'done', actions: 'passOn' },
+      },
+    },
     awaiting: {
       entry: 'submit',
       on: {
-        'operation.answered': [
-          { guard: 'nextMayApply', target: 'awaiting', reenter: true, actions: 'recordRefusal' },
-          { guard: 'isAsked', target: 'done', actions: 'passOn' },
-        ],
+        ...ON_ANSWERS,
         'batch.started': { target: 'awaiting' },
-        'write.late': {
-          guard: 'isAsked',
-          target: 'awaiting',
-          reenter: true,
-          actions: 'widenWindow',
-        },
-        'replica.lost': { guard: 'isAsked', target: 'lapsing' },
+        'operation.lost': { target: 'lapsing', actions: 'recordLapse' },
       },
     },
     lapsing: {
+      on: ON_ANSWERS,
       after: {
-        window: { target: 'done', actions: { type: 'replyUnknown', params: 'CONNECTION_LOST' } },
+        lapse: [
+          { guard: 'isStamped', target: 'holding', actions: 'recordLoss' },
+          { target: 'done', actions: { type: 'giveUp', params: 'CONNECTION_LOST' } },
+        ],
       },
     },
     done: { type: 'final' },

@@ -14,6 +14,7 @@ import type { Storage } from '../ports/storage.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import { AdmissionDesk } from './background/admission-desk.ts';
 import type { MessageHandler, NodeBasics } from './capability/capability.ts';
+import { Stalls } from './client-api/stalls.ts';
 import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
 import { ForwardedRequests } from './coordinator/forwarded-requests.ts';
 import { Nursery } from './coordinator/nursery.ts';
@@ -30,6 +31,7 @@ import { Deadlines } from './peers/deadlines.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
+import { Phases } from './ring/phases.ts';
 import { Completeness } from './replica/completeness.ts';
 import { ReapRounds } from './replica/reap-rounds.ts';
 import { Replica } from './replica/replica.ts';
@@ -77,6 +79,8 @@ export type Components = NodeBasics &
     readonly peers: Peers;
     readonly clocks: PeerClocks;
     readonly deadlines: Deadlines;
+    readonly stalls: Stalls;
+    readonly phases: Phases;
     readonly witness: Witness;
     readonly store: RecordStore;
     readonly completeness: Completeness;
@@ -148,6 +152,9 @@ export const composeComponents = (
   });
   const clocks = new PeerClocks(clock, () => ring.nodes().length < 2);
   const deadlines = new Deadlines(clock);
+  const stalls = new Stalls({ config, clock, trace, tell, deadlines });
+  const isFounding = incarnation === 1 && parts.founding !== undefined;
+  const phases = new Phases(self, ring, isFounding ? 'ready' : 'returning');
   const nursery = new Nursery({
     self,
     clock,
@@ -247,9 +254,11 @@ export const composeComponents = (
       ...support,
       site: parts.place?.site,
       strongProposals: strongKeys.prefixes.proposals || undefined,
+      readiness: phases.own,
     }),
     featureRefusal: (hello) => {
       announced.record(hello);
+      phases.greeted(hello);
       strongKeys.heard(hello.node, hello.strongProposals);
       return features.refusalOf(hello.node);
     },
@@ -265,7 +274,12 @@ export const composeComponents = (
       { type: 'gossip.digest', digest: digestOf(map.book) },
       ...map.comparisons(),
     ],
-    besides: (node, messages) => witness.besides(node, messages),
+    besides: (node, messages) => {
+      // The first frame after a thaw must already say that this node is returning (RULES D3).
+      stalls.look();
+      const ages = witness.besides(node, messages);
+      return phases.of(self) === 'ready' ? ages : [phases.own, ...ages];
+    },
     receive: hooks.receive,
     linksChanged: events.linksChanged,
     lost: events.peerLost,
@@ -321,6 +335,8 @@ export const composeComponents = (
     ...hooks,
     ...shared,
     start,
+    stalls,
+    phases,
     strongKeys,
     prefixDefaults,
     scripts: parts.scripts,

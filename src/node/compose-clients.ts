@@ -9,7 +9,6 @@ import type { ServedRequest } from './capability/client-requests.ts';
 import { anyRequest } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
-import { Stalls } from './client-api/stalls.ts';
 import type { Components } from './components.ts';
 import { siteRefusal, stateRefusal } from './coordinator/refusals.ts';
 import type { NodeParts } from './node-parts.ts';
@@ -22,7 +21,6 @@ export type Clients = {
   /** Serves a request that is part of another, and so is not metered again. */
   readonly requestPart: ServedRequest;
   readonly clientPort: ClientPort;
-  readonly stalls: Stalls;
 };
 
 export const composeClients = (
@@ -31,9 +29,8 @@ export const composeClients = (
   capabilities: CapabilitySet,
 ): Clients => {
   const { self, config, clock, digest, trace, admit, watch, logKeys = 'escaped' } = parts;
-  const { nursery, meters, strongKeys } = components;
+  const { nursery, meters, strongKeys, stalls } = components;
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
-  const stalls = new Stalls(components);
   const inner = { welcome: () => welcomeOf(parts, components), handle };
   const handler: ClientHandler = {
     ...metered(inner, {
@@ -51,7 +48,7 @@ export const composeClients = (
   };
   const turnedAway = meters.turnedAway.bind(meters);
   const clientPort = new ClientPort({ clock, config, handler, trace, admit, needs, turnedAway });
-  return { handler, requestPart: { needs, handle }, clientPort, stalls };
+  return { handler, requestPart: { needs, handle }, clientPort };
 };
 
 const welcomeOf = (

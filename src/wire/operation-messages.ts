@@ -1,7 +1,9 @@
 /** Operations on typed keys (RULES T1), and the messages that take them to an owner. */
+import { isPutId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
-import type { Command, Operation } from '../core/datatypes/operation.ts';
+import type { Command, Operation, Stamped } from '../core/datatypes/operation.ts';
 import type { Result } from '../core/datatypes/results.ts';
+import type { Stamp } from '../core/datatypes/state.ts';
 import {
   bytes,
   finite,
@@ -13,6 +15,7 @@ import {
   oneOf,
   optional,
   text,
+  textOf,
   uint,
   uint64,
   variants,
@@ -21,14 +24,15 @@ import type { Form, Shape, Shapes } from './binary.ts';
 import type { FailedReply, RequestId, Scope } from './peer-messages.ts';
 
 /** Quorums that are absent take the defaults of the key's prefix. */
-export type OperationCommand = Operation & {
-  readonly key: Key;
-  readonly r?: number | undefined;
-  readonly w?: number | undefined;
-  readonly dw?: number | undefined;
-  readonly scope?: Scope | undefined;
-  readonly timeoutMs: number;
-};
+export type OperationCommand = Operation &
+  Stamped & {
+    readonly key: Key;
+    readonly r?: number | undefined;
+    readonly w?: number | undefined;
+    readonly dw?: number | undefined;
+    readonly scope?: Scope | undefined;
+    readonly timeoutMs: number;
+  };
 
 export type ForwardedOperation = OperationCommand & {
   /** From a complete owner: its record without the values, or no bytes if it has none. */
@@ -115,6 +119,7 @@ export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMes
     cause: optional(text),
     header: optional(bytes),
     beginByMs: optional(finite),
+    stamp: optional(object<Stamp>({ time: uint, count: uint, id: textOf('a put id', isPutId) })),
   },
   operated: {
     request: uint,

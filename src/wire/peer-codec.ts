@@ -41,6 +41,7 @@ import type { Form } from './binary.ts';
 import { decodeCbor, encodeCbor } from './cbor.ts';
 import { event, features, siteName, start } from './event-form.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
+import { announced, readinessShapes } from './readiness-messages.ts';
 import { operationShapes } from './operation-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SITE_SHAPES } from './site-messages.ts';
@@ -142,6 +143,7 @@ const message = variants<PeerMessage>({
     holdsFeatures: optional(flag),
     site: optional(siteName),
     strongProposals: optional(uint),
+    readiness: optional(announced),
   },
   ping: { sentAtMs: optional(finite), askedAtMs: optional(finite) },
   pong: {
@@ -284,6 +286,7 @@ const message = variants<PeerMessage>({
   ...operationShapes(failed),
   ...strongShapes(failed),
   late: { request: uint, clockMs: finite },
+  ...readinessShapes,
 });
 
 /**

@@ -4,6 +4,7 @@
  */
 import type { StrongMessage } from './strong-messages.ts';
 import type { OperationMessage } from './operation-messages.ts';
+import type { Announced, ReadinessMessage } from './readiness-messages.ts';
 import type { SiteMessage } from './site-messages.ts';
 import type { GossipMessage } from '../core/ring/gossip.ts';
 import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
@@ -43,6 +44,8 @@ export type Hello = {
   readonly site?: string | undefined;
   /** How many proposals of strong prefixes it knows, if any (RULES S1). */
   readonly strongProposals?: number | undefined;
+  /** RULES D3. An older node tells none. */
+  readonly readiness?: Announced | undefined;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */
@@ -500,6 +503,7 @@ export type PeerMessage =
   | ReplicaReply
   | Forwarding
   | Late
+  | ReadinessMessage
   | GossipMessage
   | Handoff
   | TreeQuestion

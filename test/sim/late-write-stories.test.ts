@@ -2,38 +2,26 @@
 import * as assert from 'node:assert/strict';
 import { suite } from '../suite.ts';
 import { codeOf, until } from './cluster.ts';
-import { KEY, lastOf, requestOf, typed } from './typed-cluster.ts';
+import { KEY, lastOf, requestOf, send, typed } from './typed-cluster.ts';
 
 const stories = suite('late writes');
 
 const STRONG = { strong: [{ prefix: KEY, home: 'default' }] };
 
-/** Sends `request`; the result gets `reply` and `atMs` once it is answered. */
-const send = (world, at, request) => {
-  const sent = {};
-  world.ask(world.hosts[at], request, (reply) =>
-    Object.assign(sent, { reply, atMs: world.clock.nowMs }),
-  );
-  return sent;
-};
-
 for (const freeze of ['pause', 'sleep']) {
   for (const [late, later, read, expected] of [
-    ['set 1', 'set 2; del', 'get', null],
+    ['getset 1', 'set 2; del', 'get', null],
     ['hset f old', 'hset f new', 'hget f', 'new'],
     ['sadd m', 'sadd m; srem m', 'smembers', []],
   ]) {
-    stories(
-      `"${late}" that timed out during its owner's ${freeze} does not undo "${later}"`,
-      () => {
-        const { world, run, first, second } = typed();
-        world.hosts[first].clock[freeze](6000);
-        assert.equal(run(second, late, {}, 3100), 'TIMEOUT');
-        run(second, later);
-        world.clock.advance(10_000);
-        assert.deepEqual(run(second, read, { r: 3 }), expected);
-      },
-    );
+    stories(`"${late}" that was given up in its owner's ${freeze} does not undo "${later}"`, () => {
+      const { world, run, first, second } = typed();
+      world.hosts[first].clock[freeze](6000);
+      assert.equal(run(second, late, {}, 3100), 'CONNECTION_LOST');
+      run(second, later);
+      world.clock.advance(10_000);
+      assert.deepEqual(run(second, read, { r: 3 }), expected);
+    });
   }
 
   stories(`a ${freeze} between the read and the write of a round drops its late operation`, () => {
@@ -122,7 +110,7 @@ stories('after a lost link, "unknown" and the next owner wait for the begin-by t
   const { world, first, second } = typed();
   const sentMs = world.clock.nowMs;
   world.hosts[first].clock.pause(100);
-  const lost = send(world, second, requestOf('set 1'));
+  const lost = send(world, second, requestOf('getset 1'));
   world.clock.advance(10);
   world.crash(world.hosts[first]);
   world.clock.advance(200);

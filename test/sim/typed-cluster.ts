@@ -26,6 +26,15 @@ const plain = (result) => {
 export const lastOf = (reply) =>
   reply.type === 'failed' ? reply.code : plain(reply.results.at(-1));
 
+/** Sends `request`; the result gets `reply` and `atMs` once it is answered. */
+export const send = (world, at, request) => {
+  const sent = { sentMs: world.clock.nowMs };
+  world.ask(world.hosts[at], request, (reply) =>
+    Object.assign(sent, { reply, atMs: world.clock.nowMs }),
+  );
+  return sent;
+};
+
 export const typed = (options = {}) => {
   const made = clusterOf({ seed: 1, nodes: 3, ...options });
   const { world } = made;

@@ -15,7 +15,7 @@ const STEP_MS_MIN = 750;
 const padded = (count) => `${count}`.padStart(6, '0');
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => padded(at + 1));
 
-/** A change of a typed key is not retried, so one that goes to a stopping node may end as unknown. */
+/** A node of 515f42c3 neither hands its keys over nor hears of a stop, so a change may end as unknown. */
 const unlessLost = (error) => {
   if (error.code !== 'CONNECTION_LOST' || error.outcome !== 'unknown') throw error;
 };

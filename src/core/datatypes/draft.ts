@@ -14,7 +14,7 @@ import {
   TOO_LARGE,
   WRONG_TYPE,
 } from './results.ts';
-import { NO_ENTRIES, NO_FIELD, isLive } from './state.ts';
+import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
 import type { Dotted, Field, Stamp, State, WriterId } from './state.ts';
 
 export type DatatypeLimits = {
@@ -64,6 +64,7 @@ export class Draft {
   /** Within `allOrNothing`, how to take back each change of a member or field. */
   #undo: (() => void)[] | undefined;
   #steps = 0;
+  #stamp: Stamp | undefined;
 
   constructor(state: State, write: Write) {
     this.#before = state;
@@ -101,6 +102,18 @@ export class Draft {
     const steps = this.#steps;
     this.#steps = 0;
     return steps;
+  }
+
+  /** Call before each operation, with the stamp that its sender chose, if any (RULES T7). */
+  useStamp(stamp: Stamp | undefined): 'new' | 'applied' | 'overtaken' {
+    this.#stamp = stamp;
+    if (stamp === undefined || compareStamps(stamp, this.#latestStamp()) > 0) return 'new';
+    const { floor, strings } = this.#state;
+    if (floor.id !== stamp.id && strings.every((it) => it.stamp.id !== stamp.id))
+      return 'overtaken';
+    // The state is written again, since the first copy may not have reached its quorum.
+    this.#changed();
+    return 'applied';
   }
 
   /** Call after each operation. */
@@ -186,7 +199,7 @@ export class Draft {
     const state = this.#changed();
     const { time, count } = state.floor;
     const stamp = time < nowMs ? { time: nowMs, count: 0, id } : { time, count: count + 1, id };
-    state.strings = [{ stamp, value, expiresAt: own }];
+    state.strings = [{ stamp: this.#stamp ?? stamp, value, expiresAt: own }];
     if (!isKept) state.expiries = [];
   }
 

@@ -8,9 +8,10 @@ import { wrongArity } from './commands/spec.ts';
 import { COMMANDS } from './commands/table.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
-import { TOO_LARGE, bytesIn, isError, resultOf } from './results.ts';
+import { OK, TOO_LARGE, bytesIn, isError, resultOf } from './results.ts';
 import type { ErrorResult, Result } from './results.ts';
-import type { State } from './state.ts';
+import { OVERTAKEN } from './stamped-set.ts';
+import type { Stamp, State } from './state.ts';
 
 /** A command of Redis for one key: its name in lower case, and its arguments without the key. */
 export type Command = { readonly name: string; readonly args: readonly Uint8Array[] };
@@ -21,6 +22,9 @@ export type Operation = {
   /** Whether an error ends it. Otherwise the later commands run all the same, as in MULTI. */
   readonly stopsAtError: boolean;
 };
+
+/** Only a plain SET can have a stamp, and may then be repeated (RULES T7). */
+export type Stamped = { readonly stamp?: Stamp | undefined };
 
 /** What commands may use besides the key's state. */
 export type Environment = { readonly key: Key; readonly scripts?: ScriptEngine | undefined };
@@ -53,12 +57,14 @@ export const isNotRun = (result: Result): boolean =>
 /** Applies `operations` in their order, as one write. */
 export const applyOperations = (
   state: State,
-  operations: readonly Operation[],
+  operations: readonly (Operation & Stamped)[],
   write: Write,
   environment: Environment,
 ): Outcome => {
   const draft = new Draft(state, write);
-  const results = operations.map(({ commands, stopsAtError }) => {
+  const results = operations.map(({ commands, stopsAtError, stamp }) => {
+    const found = draft.useStamp(stamp);
+    if (found !== 'new') return [found === 'applied' ? OK : OVERTAKEN];
     const own: Result[] = [];
     let [bytes, steps] = [0, 0];
     let notRun: Result | undefined;

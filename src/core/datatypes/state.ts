@@ -128,9 +128,10 @@ const hasSeen = ({ writers }: State, { writer, seq }: Dotted): boolean =>
 const holds = (list: readonly Dotted[], dot: Dotted): boolean =>
   list.some((item) => compareDotted(item, dot) === 0);
 
+/** Two copies of one SET (T7) may differ in their expiry, and the later one stays. */
 const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValue[] =>
   strings
-    .sort((a, b) => compareStamps(a.stamp, b.stamp))
+    .sort((a, b) => compareStamps(a.stamp, b.stamp) || (b.expiresAt ?? 0) - (a.expiresAt ?? 0))
     .filter(({ stamp }, at) => {
       const isRepeat = at > 0 && compareStamps(stamp, strings[at - 1]!.stamp) === 0;
       return !isRepeat && compareStamps(stamp, floor) > 0;

@@ -18,7 +18,7 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   'all-sites': ['ask', 'reply'],
   'batched-put': ['reply'],
   'batched-get': ['reply'],
-  operation: ['submit', 'reply'],
+  operation: ['hold', 'submit', 'reply'],
   'strong-request': ['read', 'conclude', 'choose', 'submit', 'reply'],
   consensus: ['prepare', 'apply', 'accept', 'reply'],
   scan: ['list', 'reply'],

@@ -192,7 +192,7 @@ const callParts = (name: string, given: readonly unknown[]): CallParts => {
 
 /** The key of a coordinator's input (of a scan: its partition), and what it was asked for. */
 export const inputFacts = (input: unknown): { readonly key: string; readonly facts: Facts } => {
-  const { key, partition, put, operation, nodes, batchOf, tally, coordinators, routes } = input as {
+  const { key, partition, put, operation, batchOf, tally, coordinators, routes } = input as {
     readonly key?: Key;
     /** Of a scan, which has no key. */
     readonly partition?: number;
@@ -201,8 +201,6 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
       readonly value?: Uint8Array | string;
     };
     readonly operation?: { readonly commands: readonly { readonly name: string }[] };
-    /** Of an operation: those that may apply it. */
-    readonly nodes?: readonly string[];
     readonly batchOf?: number;
     readonly tally?: Record<string, unknown>;
     readonly coordinators?: readonly string[];
@@ -217,7 +215,7 @@ export const inputFacts = (input: unknown): { readonly key: string; readonly fac
     facts: {
       key: shown,
       ...(put?.value === undefined ? {} : { value: valueText(put.value) }),
-      ...(operation === undefined ? {} : { commands: namesOf(operation.commands), nodes: nodes! }),
+      ...(operation === undefined ? {} : { commands: namesOf(operation.commands) }),
       ...(batchOf === undefined ? {} : { batchOf }),
       ...(slots === undefined ? {} : { owners: slots.map(({ owner }) => owner) }),
       ...(candidates === undefined ? {} : { candidates }),

@@ -31,6 +31,7 @@ export class CapabilitySet {
     recordMissed: this.#emitter('recordMissed'),
     leavesSuspected: this.#emitter('leavesSuspected'),
     strongKeyRestored: this.#emitter('strongKeyRestored'),
+    handOverAsked: this.#emitter('handOverAsked'),
     stopping: this.#emitter('stopping'),
   };
 

@@ -84,6 +84,11 @@ export type NodeEvents = {
   leavesSuspected(partition: PartitionId, leaves: readonly number[]): void;
   /** A backup brings the record of a strong key. Its one listener calls `done`. */
   strongKeyRestored(key: Key, record: RecordOfKey, done: (failure?: FailedReply) => void): void;
+  /**
+   * `node` gives up the keys that it orders, or takes them back (RULES D3). Its one listener calls
+   * `done` once this node has no operation for those keys under way.
+   */
+  handOverAsked(node: NodeId, done: () => void): void;
   /** The node has begun to stop, or has failed. */
   stopping(): void;
 };

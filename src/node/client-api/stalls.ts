@@ -10,7 +10,7 @@ import type { NodeBasics } from '../capability/capability.ts';
 import { failed } from '../coordinator/refusals.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 
-type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace'> & {
+type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
 };
 
@@ -38,7 +38,7 @@ export class Stalls implements StallCheck {
 
   /** Call at least once in `detectorTickMs`. */
   look(): void {
-    const { config, deadlines, trace } = this.#dependencies;
+    const { config, deadlines, trace, tell } = this.#dependencies;
     const nowMs = deadlines.nowMs();
     const ms = nowMs - this.#lookedAtMs;
     this.#lookedAtMs = nowMs;
@@ -47,6 +47,7 @@ export class Stalls implements StallCheck {
     this.#count += 1;
     this.#turnsLeft = CATCH_UP.turns;
     if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
+    tell('readiness', { type: 'node.stalled' });
   }
 
   mark(): number {

@@ -400,7 +400,7 @@ export const LIMITS = {
     unansweredMs: ms(
       200,
       [10, 600_000],
-      'How long a node may leave a request unanswered before other replicas are preferred. With lower values, a dead node slows fewer requests.',
+      'How long a node may leave a request unanswered before other replicas are preferred, and changes of its typed keys are held back. With lower values, a dead node slows fewer requests.',
     ),
     suspectAfterMs: ms(
       750,

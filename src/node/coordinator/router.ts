@@ -505,7 +505,7 @@ export class Router {
     const { self, ring, replica } = this.#parts;
     const fastest = replica.fastestIn(put);
     const rank = (node: NodeId): number =>
-      (ring.healthOf(node) === 'healthy' ? 0 : 2) + (node === fastest ? 0 : 1);
+      (ring.listedHealthOf(node) === 'healthy' ? 0 : 2) + (node === fastest ? 0 : 1);
     const { partition } = ring.placeOf(put.key);
     const others = ring.readersIn(partition, whom).filter((node) => node !== self);
     return others.sort((a, b) => rank(a) - rank(b));

@@ -71,7 +71,7 @@ export class Scans {
     const owners = ring.ownersIn(partition);
     const r = Math.min(config.defaultR, owners.length);
     const rank = (node: NodeId): number =>
-      (node === self ? 0 : 1) + (ring.healthOf(node) === 'suspect' ? 2 : 0);
+      (node === self ? 0 : 1) + (ring.listedHealthOf(node) === 'suspect' ? 2 : 0);
     const candidates = owners
       .filter((node) => ring.healthOf(node) !== 'down')
       .sort((a, b) => rank(a) - rank(b));

@@ -10,6 +10,7 @@ import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
+import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -150,10 +151,12 @@ export class KeyRounds {
         const results = outcome.results[at]!;
         this.#answer(waiting, { type: 'operated', results, node: self, degraded });
       });
+    const isSentAgain = outcome.results.every(isOvertaken);
     if (minted?.type === 'refused') this.#failAll(round, failedReply(minted.error));
     else if (minted !== undefined) this.#replicate(round, putId, minted, answer);
     // A13: that there is nothing to delete must not be said without an owner.
-    else if (degraded && !this.#isCompleteOwner(key)) this.#failAll(round, NO_OWNER);
+    else if (degraded && !isSentAgain && !this.#isCompleteOwner(key))
+      this.#failAll(round, NO_OWNER);
     else answer();
     this.#failAll(late, TOO_LATE);
   }

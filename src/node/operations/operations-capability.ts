@@ -4,14 +4,18 @@ import { DATATYPES } from '../../core/ring/features.ts';
 import type { Capability } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import { failed } from '../coordinator/refusals.ts';
-import { total } from '../telemetry/metric-kinds.ts';
+import { one, total } from '../telemetry/metric-kinds.ts';
+import { applierOf } from './appliers.ts';
+import { OpenOperations } from './open-operations.ts';
 import { Operations } from './operations.ts';
 import type { OperationsDependencies } from './operations.ts';
 
 const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
 
 export const operating = (dependencies: OperationsDependencies): Capability => {
-  const operations = new Operations(dependencies);
+  const { ring } = dependencies;
+  const open = new OpenOperations(dependencies);
+  const operations = new Operations(dependencies, open);
   return {
     requests: {
       operate: {
@@ -23,9 +27,27 @@ export const operating = (dependencies: OperationsDependencies): Capability => {
     },
     messages: {
       operate: (from, message, reply) => operations.forwarded(from, message, reply),
-      operated: (from, { request, reply }) => operations.answered(from, request, reply),
+      operated: (node, { request, reply }) =>
+        open.heard(node, request, { type: 'operation.answered', node, reply }),
+      late: (node, { request }) => open.heard(node, request, { type: 'operation.late' }),
+    },
+    on: {
+      peerLost: (peer) => open.giveUpOn((node) => node === peer),
+      // A node that has just left the ring is not judged any more, but still answers.
+      healthChanged: () =>
+        open.giveUpOn((node) => ring.healthOf(node) === 'down' && ring.nodes().includes(node)),
+      handOverAsked: (peer, done) =>
+        open.afterAnswers(
+          (key, node) => node === peer || applierOf(key, [], dependencies) === peer,
+          done,
+        ),
     },
     metrics: () => [
+      one(
+        'coterie_operations_held',
+        'Operations on typed keys that wait here, mostly for an owner that does not answer.',
+        open.heldCount,
+      ),
       total(
         'coterie_operations_applied_total',
         'Operations on typed keys that this node has applied as their first owner in reach.',

@@ -6,7 +6,7 @@
  */
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
-import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import type {
@@ -18,20 +18,27 @@ import type {
 import type { Late, RequestId } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
-import { TOO_LATE, siteRefusal, sizeRefusal, stateRefusal } from '../coordinator/refusals.ts';
+import {
+  TOO_LATE,
+  failed,
+  siteRefusal,
+  sizeRefusal,
+  stateRefusal,
+} from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
-import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { NodeState } from '../telemetry/status.ts';
+import { applierOf } from './appliers.ts';
 import { KeyRounds } from './key-rounds.ts';
 import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
+import type { OpenOperations, OpenOperationsDependencies, Origin } from './open-operations.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 import { isQuorumWith, ownHeaderOf } from './sender-copy.ts';
 import type { SenderCopyDependencies } from './sender-copy.ts';
 
 export type OperationsDependencies = KeyRoundsDependencies &
+  OpenOperationsDependencies &
   SenderCopyDependencies & {
-    readonly clocks: Pick<PeerClocks, 'nowMs'>;
     readonly admission: Pick<AdmissionDesk, 'timed'>;
     readonly forwarded: ForwardedRequests;
     readonly state: () => NodeState;
@@ -40,22 +47,18 @@ export type OperationsDependencies = KeyRoundsDependencies &
 
 type Hear = (reply: OperationReply) => void;
 
-/** The last operation of a key that went to another node, which may begin it until `untilMs`. */
-type Sent = {
-  readonly operation: OperationCommand;
-  readonly node: NodeId;
-  readonly untilMs: number;
-};
+const RETURNING = failed('NOT_READY', 'this node is still catching up', { outcome: 'refused' });
 
 export class Operations {
   readonly #dependencies: OperationsDependencies;
   readonly #replies: Replies<OperationReply>;
   readonly #rounds: KeyRounds;
-  readonly #unanswered = new Map<Key, Sent>();
+  readonly #open: OpenOperations;
 
-  constructor(dependencies: OperationsDependencies) {
+  constructor(dependencies: OperationsDependencies, open: OpenOperations) {
     this.#dependencies = dependencies;
-    this.#replies = new Replies(dependencies.nursery);
+    this.#open = open;
+    this.#replies = new Replies(dependencies.nursery, (request) => open.close(request));
     this.#rounds = new KeyRounds(dependencies, (request) => this.#replies.isExpected(request));
   }
 
@@ -68,7 +71,7 @@ export class Operations {
     const tooLarge = sizeRefusal(operation, this.#dependencies.config);
     if (tooLarge !== undefined) return hear(tooLarge);
     if (this.isReadHere(operation)) this.#read(operation, hear);
-    else this.#start(operation, this.#appliersOf(operation.key), this.#ports, hear);
+    else this.#start(operation, 'client', this.#ports, hear);
   }
 
   /** An operation that another node wants applied here. */
@@ -86,19 +89,25 @@ export class Operations {
           : { type: 'operated', request, reply },
       );
     };
-    const refusal =
-      stateRefusal(this.#dependencies.state()) ?? siteRefusal(this.#dependencies.ring);
-    if (refusal !== undefined) return hear(refusal);
-    // One that may be held needs a read of its own afterwards.
-    const ports =
-      !this.#unanswered.has(operation.key) && isQuorumWith(from, operation, this.#dependencies)
-        ? this.#portsWithoutRead
-        : this.#ports;
-    this.#start(operation, [this.#dependencies.self], ports, hear);
+    const { ring, state } = this.#dependencies;
+    const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
+    if (refusal !== undefined) return this.#afterRounds(operation, () => hear(refusal));
+    const isRead = isQuorumWith(from, operation, this.#dependencies);
+    this.#start(operation, 'peer', isRead ? this.#portsWithoutRead : this.#ports, hear);
   }
 
-  answered(node: NodeId, request: RequestId, reply: OperationReply): void {
-    this.#dependencies.nursery.deliver(request, { type: 'operation.answered', node, reply });
+  /** For a sender that has not heard of this node's return, or is of an older release (D3). */
+  #returnRefusal({ key }: OperationCommand): OperationReply | undefined {
+    const { self, phases } = this.#dependencies;
+    if (phases.of(self) !== 'returning') return undefined;
+    const applier = applierOf(key, [], this.#dependencies) ?? self;
+    return phases.of(applier) === 'ready' ? RETURNING : undefined;
+  }
+
+  /** The next owner may get a key only once its rounds here have reached W, or both would order it. */
+  #afterRounds(operation: OperationCommand, refuse: () => void): void {
+    const { self } = this.#dependencies;
+    this.#open.afterAnswers((key, node) => key === operation.key && node === self, refuse);
   }
 
   /** Unless the quorums overlap, only the node that applies the writes is sure to know them. */
@@ -121,24 +130,7 @@ export class Operations {
     });
   }
 
-  /** Owners by rank, slow ones too, so that all nodes choose the same. Then the fallbacks. */
-  #appliersOf(key: Key): readonly NodeId[] {
-    const { ring } = this.#dependencies;
-    const { partition } = ring.placeOf(key);
-    const owners = ring.ownersIn(partition);
-    const inReach = ring.readersIn(partition, 'anyone');
-    return [
-      ...owners.filter((node) => inReach.includes(node)),
-      ...inReach.filter((node) => !owners.includes(node)),
-    ];
-  }
-
-  #start(
-    operation: ForwardedOperation,
-    nodes: readonly NodeId[],
-    ports: OperationPorts,
-    hear: Hear,
-  ): void {
+  #start(operation: ForwardedOperation, origin: Origin, ports: OperationPorts, hear: Hear): void {
     const { admission, clock, deadlines, nursery, router } = this.#dependencies;
     const { key } = operation;
     const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
@@ -146,48 +138,52 @@ export class Operations {
       nursery.refused('put', key, refusal);
       return hear(refusal);
     }
-    const nowMs = clock.monotonicMs();
-    const dueMs = nowMs + operation.timeoutMs;
+    const dueMs = clock.monotonicMs() + operation.timeoutMs;
     const beginByMs = operation.beginByMs ?? deadlines.nowMs() + operation.timeoutMs;
-    const sent = this.#unanswered.get(key);
-    const isPassedOver =
-      sent !== undefined && this.#dependencies.ring.healthOf(sent.node) === 'down';
-    const holdMs = isPassedOver ? Math.ceil(sent.untilMs - nowMs) : 0;
     this.#replies.start({
       logic: operationMachine,
       inputOf: (request): OperationInput => ({
         request,
         key,
         operation,
-        nodes,
+        route: this.#open.open(request, operation, origin),
         dueMs,
         beginByMs,
-        holdMs,
         ports,
       }),
-      hear: admission.timed('write', (reply) => {
-        if (this.#unanswered.get(key)?.operation === operation) this.#unanswered.delete(key);
-        hear(reply);
-      }),
+      hear: admission.timed('write', hear),
       outcome: 'unknown',
     });
   }
 
+  #applyHere(input: OperationInput, read: 'needed' | 'done'): void {
+    const { self, nursery, state } = this.#dependencies;
+    // The node may have begun to stop while the operation was held.
+    const reply = stateRefusal(state());
+    if (reply !== undefined) {
+      const event = { type: 'operation.answered', node: self, reply } as const;
+      return this.#afterRounds(input.operation, () => nursery.deliver(input.request, event));
+    }
+    this.#open.sending(input.request, self, 0);
+    if (read === 'done') this.#rounds.addWithoutRead(input);
+    else this.#rounds.add(input);
+  }
+
   readonly #ports: OperationPorts = {
-    submit: (input, to, windowMs) => {
-      const { self, clock, deadlines, send } = this.#dependencies;
-      if (to === self) return this.#rounds.add(input);
-      const { request, operation } = input;
+    hold: (request, attempts) => this.#open.hold(request, attempts),
+    submit: (input, to, windowMs, stamp) => {
+      const { self, deadlines, send } = this.#dependencies;
+      const { operation } = input;
+      if (to === self) {
+        const stamped = stamp && { ...input, operation: { ...operation, stamp } };
+        return this.#applyHere(stamped ?? input, 'needed');
+      }
       // Clocks differ, so the other node is told how much of the client's time is left.
       const timeoutMs = Math.ceil(input.beginByMs - deadlines.nowMs());
       if (timeoutMs <= 0) return;
       const withinMs = Math.min(windowMs, timeoutMs);
       const beginByMs = deadlines.onClockOf(to, withinMs);
-      this.#unanswered.set(input.key, {
-        operation,
-        node: to,
-        untilMs: clock.monotonicMs() + withinMs,
-      });
+      const request = this.#open.sending(input.request, to, withinMs);
       const { key, commands, stopsAtError, r, w, dw, scope } = operation;
       const type = 'operate';
       const header = ownHeaderOf(key, this.#dependencies);
@@ -204,13 +200,15 @@ export class Operations {
         scope,
         header,
         beginByMs,
+        stamp,
       });
     },
     reply: (request, reply) => this.#replies.answer(request, reply),
   };
 
   readonly #portsWithoutRead: OperationPorts = {
-    submit: (input) => this.#rounds.addWithoutRead(input),
-    reply: this.#ports.reply,
+    ...this.#ports,
+    // One that was held needs a read of its own.
+    submit: (input) => this.#applyHere(input, input.route === undefined ? 'needed' : 'done'),
   };
 }

@@ -18,6 +18,7 @@ const QUESTIONS: ReadonlySet<PeerMessage['type']> = new Set([
   'write',
   'sync',
   'forward',
+  'operate',
   'ping',
 ]);
 
@@ -179,8 +180,13 @@ export class PeerLink {
     return { dropped: 0, bytes };
   }
 
+  /** How long the peer has been silent since a question. */
+  unansweredMs(nowMs: number): number {
+    return msSince(this.#askedAtMs, nowMs);
+  }
+
   signs(nowMs: number, isNeighbour: boolean): PeerSigns {
-    const askedMs = msSince(this.#askedAtMs, nowMs);
+    const askedMs = this.unansweredMs(nowMs);
     // A ping carries the first words, until a pong confirms them.
     const isInUse = this.#isInUse || askedMs > 0 || this.#wordsKnown === undefined;
     return {

@@ -196,6 +196,13 @@ export class Peers {
     if (isFirst) this.#parts.clock.endOfTurn(() => this.#flush(link));
   }
 
+  /** Whether `node` has been silent for too long since a question. The detector's tick comes later. */
+  isOverdue(node: NodeId): boolean {
+    const { clock, config } = this.#parts;
+    const link = this.#links.get(node) ?? this.#idle.get(node);
+    return (link?.unansweredMs(clock.monotonicMs()) ?? 0) >= config.suspicion.unansweredMs;
+  }
+
   /** Signs of life of each of `nodes`, for the failure detector. */
   signsOf(nodes: readonly NodeId[]): readonly PeerSigns[] {
     const nowMs = this.#parts.clock.monotonicMs();

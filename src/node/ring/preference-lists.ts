@@ -58,6 +58,7 @@ export class PreferenceLists {
   readonly #byNodes = new Map<string, Order>();
   #health: HealthTable = new Map();
   #near: ReadonlySet<NodeId> = new Set();
+  #unready: ReadonlySet<NodeId> = new Set();
   /** All members, sorted. */
   #ids: readonly NodeId[] | undefined;
 
@@ -88,6 +89,18 @@ export class PreferenceLists {
     }
   }
 
+  replaceUnready(nodes: ReadonlySet<NodeId>): void {
+    this.#unready = nodes;
+    for (const order of this.#byNodes.values()) order.preference = undefined;
+  }
+
+  listedHealthOf(node: NodeId): Health {
+    const health = this.healthOf(node);
+    return health === 'healthy' && node !== this.#self && this.#unready.has(node)
+      ? 'suspect'
+      : health;
+  }
+
   healthOf(node: NodeId): Health {
     return node === this.#self ? 'healthy' : (this.#health.get(node) ?? 'down');
   }
@@ -110,7 +123,7 @@ export class PreferenceLists {
   #inTurn({ list, readers, writes }: Preference, turn: number): Asked {
     const until = turnsFrom(turn, this.#sortedIds());
     const isNear = (node: NodeId): boolean =>
-      node === this.#self || (this.#near.has(node) && this.healthOf(node) === 'healthy');
+      node === this.#self || (this.#near.has(node) && this.listedHealthOf(node) === 'healthy');
     // Only owners, which stand first in the list, take turns: there may be hundreds of fallbacks.
     const owners = readersIn(list.slice(0, writes.slots.length), this.#self, until).map(nodeOf);
     return {
@@ -141,7 +154,11 @@ export class PreferenceLists {
   }
 
   #preferenceOf({ entries, newcomers }: Order): Preference {
-    const list = entries.map(({ node, role }) => ({ node, role, health: this.healthOf(node) }));
+    const list = entries.map(({ node, role }) => ({
+      node,
+      role,
+      health: this.listedHealthOf(node),
+    }));
     const readers = readersIn(list, this.#self);
     const asked = {
       readers: readers.map(nodeOf),

@@ -97,9 +97,19 @@ export class RingView {
     this.#preferences.replaceHealth(health, near);
   }
 
+  /** Requests ask these peers last, as they do suspects (RULES D3). */
+  replaceUnready(nodes: ReadonlySet<NodeId>): void {
+    this.#preferences.replaceUnready(nodes);
+  }
+
   /** This node itself is always healthy; a peer that was not looked at yet is down. */
   healthOf(node: NodeId): Health {
     return this.#preferences.healthOf(node);
+  }
+
+  /** The health by which requests choose: a peer that is not ready counts as a suspect. */
+  listedHealthOf(node: NodeId): Health {
+    return this.#preferences.listedHealthOf(node);
   }
 
   /** The partition of `key` and its position on the ring (paper § 4.1: MD5, 16 bytes). */

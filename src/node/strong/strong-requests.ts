@@ -136,7 +136,7 @@ export class StrongRequests {
   #readersOf(epoch: Epoch): readonly NodeId[] {
     const { self, ring, shards } = this.#dependencies;
     const rank = (node: NodeId): number =>
-      node === self ? 0 : ring.healthOf(node) === 'healthy' ? 1 : 2;
+      node === self ? 0 : ring.listedHealthOf(node) === 'healthy' ? 1 : 2;
     const nodes = shards.inReach(epoch).toSorted((a, b) => rank(a) - rank(b));
     const majority = majorityOf(epoch.acceptors.length);
     return nodes.length < majority ? NOBODY : nodes.slice(0, majority);

@@ -61,6 +61,8 @@ export const PATHS = [
   'operation refused',
   'operation on a degraded read',
   'typed siblings merged',
+  'stamped SET',
+  'keys taken back',
   'strong read',
   'strong write',
   'strong unmet',
@@ -151,6 +153,12 @@ export class Paths {
 
   #hearMessage(message: PeerMessage): void {
     switch (message.type) {
+      case 'operate':
+        if (message.stamp !== undefined) this.add('stamped SET');
+        return;
+      case 'phase':
+        if (message.phase === 'resuming') this.add('keys taken back');
+        return;
       case 'write':
         if (message.hintFor !== undefined) this.add('fallback asked');
         // Nobody awaits the ack of a repair, so it has no request number.

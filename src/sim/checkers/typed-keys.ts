@@ -1,6 +1,6 @@
 /**
  * Judges typed keys by what their clients were told (RULES T). Every change adds an item that no
- * other change adds, and every operation reads the key before it changes it. So a value tells which
+ * other change adds, and all operations but some SETs read the key first. So a value tells which
  * changes it holds, and a reply tells which of them a remove saw.
  */
 import type { NodeId } from '../../core/base/ids.ts';
@@ -117,7 +117,7 @@ class FinalJudge {
 
   checkRemoved(): void {
     if (this.#hasPlain) return;
-    for (const { id, saw } of this.#certain.filter((it) => this.#mustTake(it))) {
+    for (const { id, saw } of this.#certain.filter((it) => it.saw && this.#mustTake(it))) {
       const back = this.#possible.find((it) => holds(saw!, it.id) && holds(this.#view, it.id));
       this.#demand(back === undefined, 'removed stays removed', `#${id} took #${back?.id} in vain`);
     }
@@ -161,13 +161,15 @@ class FinalJudge {
     return this.#ending.epochMs !== undefined && earlier.beginByMs + slackMs < later.startedMs;
   }
 
-  #mayTake({ kind, isPlain, saw, expiresAt }: Change, add: Change): boolean {
+  #mayTake({ id, kind, isPlain, saw, expiresAt }: Change, add: Change): boolean {
     const { epochMs } = this.#ending;
     if (kind === 'expire') {
       return epochMs === undefined || epochMs + add.startedMs < expiresAt + SLACK_MS;
     }
     // A plain put is refused where an increment shows.
     if (kind !== 'delete' && (kind !== 'set' || isPlain)) return false;
+    // No copy of a SET removes what was added on top of another copy (RULES T7).
+    if (add.saw?.base === id && !this.#hasPlain) return false;
     return saw === undefined || holds(saw, add.id);
   }
 

@@ -169,9 +169,10 @@ export class TypedWorkload implements SideWorkload {
     const dw = isRedis ? scenario.config.defaultDw : this.#pick([1, w]);
     const scope = scenario.layout !== undefined && this.#chance(0.1) ? 'all' : undefined;
     const line = key.dialect.commandOf(change);
-    const request = change.isPlain
-      ? this.#plainWrite(key, change)
-      : operationOf(key, [key.dialect.read, line]);
+    // Only a SET that reads nothing is repeated at another owner (RULES T7).
+    const isBlind = change.kind === 'set' && this.#chance(0.5);
+    const lines = isBlind ? [line] : [key.dialect.read, line];
+    const request = change.isPlain ? this.#plainWrite(key, change) : operationOf(key, lines);
     const host = redisHost ?? this.#anyHost();
     const said = `#${change.id} of ${key.name}`;
     world.say(`${said} goes to ${host.id}: ${change.isPlain ? 'plain ' : ''}${line} (dw=${dw})`);
@@ -194,7 +195,7 @@ export class TypedWorkload implements SideWorkload {
       } else if (reply.type === 'operated') {
         // The reply does not name the disks. Only their number and their site matter.
         change.durable = Array.from({ length: dw }, () => reply.node);
-        judge.check(() => (change.saw = viewOf(key, ...reply.results)));
+        if (!isBlind) judge.check(() => (change.saw = viewOf(key, ...reply.results)));
         if (reply.degraded) count('operation on a degraded read');
         end('applied', `${reply.node} saw ${shown(change.saw)}`);
       }
@@ -203,7 +204,7 @@ export class TypedWorkload implements SideWorkload {
     count('operation through the Redis port');
     // The timeout of a command runs only once the earlier ones of its key are answered.
     change.beginByMs = Infinity;
-    this.#redis.operate(host, key.name, [key.dialect.read, line], hear);
+    this.#redis.operate(host, key.name, lines, hear);
   }
 
   #drawn({ changes, dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): Change {

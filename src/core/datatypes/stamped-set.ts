@@ -1,0 +1,22 @@
+/**
+ * A SET whose sender has chosen the stamp of its string (RULES T7). All its copies write the same
+ * string under that stamp, so it may be repeated at another node.
+ */
+import { optionOf } from './commands/spec.ts';
+import type { Operation } from './operation.ts';
+import { isError } from './results.ts';
+import type { ErrorResult, Result } from './results.ts';
+
+/** The result of a stamped SET that found a later string, and has changed nothing. */
+export const OVERTAKEN: ErrorResult = { type: 'error', text: 'OVERTAKEN' };
+
+export const isOvertaken = ([result]: readonly Result[]): boolean =>
+  result !== undefined && isError(result) && result.text === OVERTAKEN.text;
+
+/** Whether the operation writes one string whatever the key holds, and tells nothing of that. */
+export const isPlainSet = ({ commands }: Operation): boolean => {
+  if (commands.length !== 1) return false;
+  const { name, args } = commands[0]!;
+  if (name !== 'set') return name === 'setex' || name === 'psetex';
+  return args.length === 1 || (args.length === 3 && ['ex', 'px'].includes(optionOf(args[1]!)));
+};

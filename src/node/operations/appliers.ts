@@ -1,0 +1,23 @@
+/** Which node applies the operations of a key (RULES T1). */
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import type { Phases } from '../ring/phases.ts';
+import type { RingView } from '../ring/ring-view.ts';
+
+export type AppliersDependencies = { readonly ring: RingView; readonly phases: Phases };
+
+/** Owners go by rank, slow ones too, so that all nodes choose the same. Then come the fallbacks. */
+export const applierOf = (
+  key: Key,
+  passedOver: readonly NodeId[],
+  { ring, phases }: AppliersDependencies,
+): NodeId | undefined => {
+  const { partition } = ring.placeOf(key);
+  const owners = ring.ownersIn(partition);
+  const isLeft = (node: NodeId): boolean =>
+    ring.healthOf(node) !== 'down' && phases.of(node) !== 'stopping' && !passedOver.includes(node);
+  return (
+    owners.find((node) => isLeft(node) && phases.of(node) !== 'returning') ??
+    owners.find(isLeft) ??
+    ring.readersIn(partition, 'anyone').find(isLeft)
+  );
+};
