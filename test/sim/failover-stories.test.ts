@@ -164,14 +164,13 @@ const lostSet = (reached, skewMs = 0) => {
   const made = typed();
   const { world, first, second } = made;
   const [owner, third] = [world.hosts[first], 3 - first - second];
-  owner.clock.skewMs = skewMs;
-  world.clock.advance(Math.min(skewMs, 3000));
   for (const at of reached === 'none' ? [second, third] : [second]) {
     world.network.cut(owner.name, world.hosts[at].name);
   }
   const set = send(world, second, requestOf('set 10 ex 1000', { timeoutMs: 5000 }));
   world.clock.advance(20);
   assert.ok(owner.node.recordOf(KEY));
+  for (const at of [second, third]) world.hosts[at].clock.skewMs = skewMs;
   const answer = () => {
     world.cutOff([owner]);
     until(world, 'its answer', () => set.reply !== undefined);
@@ -201,8 +200,8 @@ for (const [later, value] of [
     );
   }
 
-  stories(`the first copy of a SET keeps a "${later}" after its repeat, with a fast clock`, () => {
-    const { run, second, answer, finalValue } = lostSet('none', 20_000);
+  stories(`the first copy of a SET keeps a "${later}" after its repeat, on slow clocks`, () => {
+    const { run, second, answer, finalValue } = lostSet('none', -20_000);
     assert.equal(answer(), 'OK');
     run(second, later);
     assert.equal(finalValue(), value);
