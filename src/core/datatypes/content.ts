@@ -1,6 +1,7 @@
 /** What a state shows: its type, its value and its expiry (RULES T2). */
 import { bytesOfString } from '../base/ids.ts';
 import { countedValue, totalOf } from './counter.ts';
+import { SegmentedMap } from './segments/segmented-map.ts';
 import { compareStamps, isLive } from './state.ts';
 import type { Field, FieldValue, State } from './state.ts';
 
@@ -16,9 +17,42 @@ export type Content =
 
 /** Expired or not. Of types that were given at once, a map hides a set, and both hide a string. */
 export const datatypeOf = ({ fields, members, strings, counter }: State): Datatype => {
-  for (const field of fields.values()) if (isLive(field)) return 'map';
-  if (members.size > 0) return 'set';
+  if (hasLiveField(fields)) return 'map';
+  if (members instanceof SegmentedMap ? members.hasLive : members.size > 0) return 'set';
   return strings.length > 0 || counter.runs.length > 0 ? 'string' : 'none';
+};
+
+const hasLiveField = (fields: State['fields']): boolean => {
+  if (fields instanceof SegmentedMap) return fields.hasLive;
+  for (const field of fields.values()) if (isLive(field)) return true;
+  return false;
+};
+
+/** How many members or live fields there are, and their bytes, names included. */
+export type Size = { readonly count: number; readonly bytes: number };
+
+export const sizeOf = ({ members, fields }: State, type: 'set' | 'map'): Size => {
+  const entries = type === 'set' ? members : fields;
+  if (entries instanceof SegmentedMap) {
+    return { count: entries.total('count'), bytes: entries.total('bytes') };
+  }
+  const size = { count: 0, bytes: 0 };
+  for (const name of entries.keys()) {
+    const valueBytes = type === 'set' ? 0 : fieldValueOf(fields.get(name)!)?.length;
+    if (valueBytes === undefined) continue;
+    size.count += 1;
+    size.bytes += name.length + valueBytes;
+  }
+  return size;
+};
+
+/** The names and values of the live fields. */
+export const pairsOf = ({ fields }: State): readonly (readonly [Uint8Array, Uint8Array])[] => {
+  const pairs: [Uint8Array, Uint8Array][] = [];
+  for (const [name, field] of fields.entries()) {
+    if (isLive(field)) pairs.push([bytesOfString(name), fieldValueOf(field)!]);
+  }
+  return pairs;
 };
 
 /** The latest of the expiries that nothing has replaced; Infinity if the key does not expire. */
@@ -49,14 +83,17 @@ export const fieldValueOf = ({ values, counter }: Field): Uint8Array | undefined
   return countedValue(latest?.value, counter);
 };
 
+/** The type of `contentOf`, found without listing members or fields. */
+export const contentTypeOf = (state: State, nowMs: number): Content['type'] => {
+  const type = expiryOf(state) <= nowMs ? 'none' : datatypeOf(state);
+  return type === 'string' ? contentOf(state, nowMs).type : type;
+};
+
 export const contentOf = (state: State, nowMs: number): Content => {
   const type = expiryOf(state) <= nowMs ? 'none' : datatypeOf(state);
   if (type === 'none') return { type };
   if (type === 'set') return { type, members: [...state.members.keys()].map(bytesOfString) };
-  if (type === 'map') {
-    const live = [...state.fields].filter(([, field]) => isLive(field));
-    return { type, fields: live.map(([name, it]) => [bytesOfString(name), fieldValueOf(it)!]) };
-  }
+  if (type === 'map') return { type, fields: pairsOf(state) };
   const base = state.strings.at(-1)?.value;
   const total = totalOf(base, state.counter);
   return total === undefined ? { type, value: base! } : { type: 'counter', value: total };

@@ -2,9 +2,18 @@
  * A typed key while the commands of one write read and change it. The state that it was made from
  * stays as it is. A method that throws a CommandError has changed nothing.
  */
-import { datatypeOf, expiryOf, expiryOfStrings, fieldValueOf, stringOf } from './content.ts';
-import type { Datatype } from './content.ts';
+import {
+  datatypeOf,
+  expiryOf,
+  expiryOfStrings,
+  fieldValueOf,
+  pairsOf,
+  sizeOf,
+  stringOf,
+} from './content.ts';
+import type { Datatype, Size } from './content.ts';
 import { incremented, withoutRuns } from './counter.ts';
+import { FIELDS, MEMBERS, prefixOfHash } from './entry-bytes.ts';
 import { integerIn, isInRange } from './integers.ts';
 import {
   CommandError,
@@ -14,16 +23,29 @@ import {
   TOO_LARGE,
   WRONG_TYPE,
 } from './results.ts';
+import { REMOVED_FIELDS_MAX, SegmentedMap } from './segments/segmented-map.ts';
+import type { EntryKind } from './segments/segmented-map.ts';
 import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
-import type { Dotted, Field, Stamp, State, WriterId } from './state.ts';
+import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
 
 export type DatatypeLimits = {
-  /** Of a string, and of all the members, or fields and values, of one key together. */
+  /** Of a string. Without `large`, also of all the members, or fields and values, of one key. */
   readonly valueBytesMax: number;
   /** Of a set, and fields of a map. */
   readonly membersMax: number;
   /** Once the results of one operation have this size, its other commands fail. */
   readonly resultBytesMax: number;
+  /** Present where a set or map may have segments (RULES L1). */
+  readonly large?: LargeLimits | undefined;
+};
+
+/** Each is a size of all the members, or fields and values, of one key together. */
+type LargeLimits = {
+  readonly bytesMax: number;
+  /** A larger collection lies in segments. */
+  readonly inlineBytesMax: number;
+  /** A larger collection can be listed only in pages. */
+  readonly replyBytesMax: number;
 };
 
 /** The write that will carry the outcome. */
@@ -43,8 +65,14 @@ export type Write = {
   readonly defaultTtlMs?: number | undefined;
 };
 
-/** Deleted fields that remember their removed runs. Beyond it, the first ones are forgotten. */
-const REMOVED_FIELDS_MAX = 1000;
+/** About what a member or field takes in a state besides its name and value. */
+const ENTRY_BYTES = 16;
+/** Up to so many members or fields, HSCAN and SSCAN answer with one page. */
+const ONE_PAGE_MAX = 10_000;
+/** What it costs to decode an entry of a segment, and to rewrite or index a segment. */
+const [ENTRY_STEPS, SEGMENT_STEPS] = [100, 10_000];
+
+type OwnCollection<T> = Map<string, T> | SegmentedMap<T>;
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] };
 
@@ -54,10 +82,10 @@ export class Draft {
   #state: Mutable<State>;
   #hasDot = false;
   /** Copies of the state's maps, made at the first change. */
-  #members: Map<string, readonly Dotted[]> | undefined;
-  #fields: Map<string, Field> | undefined;
+  #members: OwnCollection<readonly Dotted[]> | undefined;
+  #fields: OwnCollection<Field> | undefined;
   /** Of the members or live fields; counted when first needed. */
-  #size: { count: number; bytes: number } | undefined;
+  #size: Size | undefined;
   /** These two are found when first needed, and forgotten at each change. */
   #datatype: Datatype | undefined;
   #names: readonly string[] | undefined;
@@ -128,13 +156,18 @@ export class Draft {
   finish(): State {
     const state = this.#state;
     if (state === this.#before) return state;
+    if (state.members !== NO_ENTRIES) state.members = this.#settled('set', MEMBERS, state.members);
+    if (state.fields !== NO_ENTRIES) state.fields = this.#settled('map', FIELDS, state.fields);
     const { writer, mark } = this.#write;
     const last = state.writers.get(writer);
     if (last !== undefined || this.#hasDot) {
       state.writers = new Map(state.writers).set(writer, { seq: (last?.seq ?? 0) + 1, mark });
     }
-    const removed = [...(this.#fields ?? [])].filter(([, field]) => !isLive(field));
-    for (const [name] of removed.slice(0, -REMOVED_FIELDS_MAX)) this.#fields!.delete(name);
+    const { fields } = state;
+    if (fields !== this.#before.fields && fields instanceof Map) {
+      const removed = [...fields].filter(([, field]) => !isLive(field));
+      for (const [name] of removed.slice(0, -REMOVED_FIELDS_MAX)) fields.delete(name);
+    }
     return state;
   }
 
@@ -214,15 +247,17 @@ export class Draft {
 
   /** As byte strings, here and below. It is the same list until the key changes. */
   members(): readonly string[] {
-    return this.#is('set') ? (this.#names ??= [...this.#state.members.keys()]) : [];
+    if (!this.#is('set')) return [];
+    if (this.#names === undefined) this.#beginListing('set');
+    return (this.#names ??= [...this.#state.members.keys()]);
   }
 
   memberCount(): number {
-    return this.#is('set') ? this.#state.members.size : 0;
+    return this.#is('set') ? this.#sizeOf('set').count : 0;
   }
 
   hasMember(member: string): boolean {
-    return this.#is('set') && this.#state.members.has(member);
+    return this.#is('set') && this.#state.members.get(member) !== undefined;
   }
 
   /** Returns how many were new. The others are added again, which beats a concurrent remove. */
@@ -247,10 +282,28 @@ export class Draft {
   fieldNames(): readonly string[] {
     if (!this.#is('map')) return [];
     if (this.#names !== undefined) return this.#names;
+    this.#beginListing('map');
+    const { fields } = this.#state;
+    if (fields instanceof SegmentedMap) return (this.#names = [...fields.keys()]);
     const names: string[] = [];
-    this.charge(this.#state.fields.size);
-    this.#state.fields.forEach((field, name) => isLive(field) && names.push(name));
+    fields.forEach((field, name) => isLive(field) && names.push(name));
     return (this.#names = names);
+  }
+
+  /** The names and values of all fields. */
+  pairs(): ReturnType<typeof pairsOf> {
+    if (!this.#is('map')) return [];
+    this.#beginListing('map');
+    return pairsOf(this.#state);
+  }
+
+  /** The names in the order of their hashes, from `hash` on; undefined if one page holds them all. */
+  namesFrom(type: 'set' | 'map', hash: number): Iterable<string> | undefined {
+    const entries = this.#entriesOf(type);
+    if (!this.#is(type) || !(entries instanceof SegmentedMap)) return undefined;
+    if (this.#sizeOf(type).count <= ONE_PAGE_MAX && !this.#exceedsReply(type)) return undefined;
+    this.charge(SEGMENT_STEPS);
+    return entries.keys(prefixOfHash(hash));
   }
 
   fieldCount(): number {
@@ -315,13 +368,13 @@ export class Draft {
 
   /** Begins a change of the size, unless it grows past a limit. Merges may have made it larger. */
   #grow(type: 'set' | 'map', count: number, bytes: number): void {
-    const { membersMax, valueBytesMax } = this.#write.limits;
+    const [{ membersMax }, bytesMax] = [this.limits, this.#bytesMax];
     const size = this.#is(type) ? this.#sizeOf(type) : { count: 0, bytes: 0 };
     const after = { count: size.count + count, bytes: size.bytes + bytes };
-    if ((count > 0 && after.count > membersMax) || (bytes > 0 && after.bytes > valueBytesMax)) {
+    if ((count > 0 && after.count > membersMax) || (bytes > 0 && after.bytes > bytesMax)) {
       throw new CommandError(
         `${TOO_LARGE} a ${type} is one record, of at most ${membersMax} ` +
-          `${type === 'set' ? 'members' : 'fields'} and ${valueBytesMax} bytes: ` +
+          `${type === 'set' ? 'members' : 'fields'} and ${bytesMax} bytes: ` +
           'keep more as the rows of a group',
       );
     }
@@ -329,13 +382,43 @@ export class Draft {
     this.#size = after;
   }
 
-  #sizeOf(type: 'set' | 'map'): { count: number; bytes: number } {
-    if (this.#size !== undefined) return this.#size;
-    const names = type === 'set' ? this.members() : this.fieldNames();
-    let bytes = 0;
-    for (const name of names)
-      bytes += name.length + (type === 'set' ? 0 : this.field(name)!.length);
-    return (this.#size = { count: names.length, bytes });
+  #sizeOf(type: 'set' | 'map'): Size {
+    return (this.#size ??= sizeOf(this.#state, type));
+  }
+
+  get #bytesMax(): number {
+    return this.limits.large?.bytesMax ?? this.limits.valueBytesMax;
+  }
+
+  #entriesOf(type: 'set' | 'map'): State['members'] | State['fields'] {
+    return type === 'set' ? this.#state.members : this.#state.fields;
+  }
+
+  /** Merges can take a collection so far past its limit that no message would hold it. */
+  #exceedsReply(type: 'set' | 'map'): boolean {
+    return this.#sizeOf(type).bytes > (this.limits.large?.replyBytesMax ?? Infinity);
+  }
+
+  /** Call before all members or fields are listed. */
+  #beginListing(type: 'set' | 'map'): void {
+    const entries = this.#entriesOf(type);
+    if (!(entries instanceof SegmentedMap)) return this.charge(entries.size);
+    if (this.#exceedsReply(type)) {
+      const scan = type === 'set' ? 'SSCAN' : 'HSCAN';
+      throw new CommandError(`${TOO_LARGE} this ${type} does not fit one reply: use ${scan}`);
+    }
+    this.charge(ENTRY_STEPS * this.#sizeOf(type).count);
+  }
+
+  /** L1: the members or fields as this write stores them, in segments or in the state. */
+  #settled<T>(type: 'set' | 'map', kind: EntryKind<T>, entries: Collection<T>): Collection<T> {
+    const bytesMax = this.limits.large?.inlineBytesMax ?? Infinity;
+    if (entries instanceof SegmentedMap) {
+      const isSmall = inlineBytesOf(sizeOf(this.#state, type)) <= bytesMax / 2;
+      return isSmall ? new Map(entries.entries()) : entries.sealed(this.#dot(), bytesMax);
+    }
+    if (this.type !== type || inlineBytesOf(this.#sizeOf(type)) <= bytesMax) return entries;
+    return SegmentedMap.of(kind, entries).sealed(this.#dot(), bytesMax);
   }
 
   /** Removes all content of the other types. */
@@ -347,11 +430,28 @@ export class Draft {
       state.counter = withoutRuns(state.counter, this.#write.writer);
     }
     if (type !== 'set') [state.members, this.#members] = [NO_ENTRIES, undefined];
-    if (type === 'none') {
-      this.charge(state.fields.size);
-      for (const [name, field] of state.fields) if (isLive(field)) this.#removeField(name);
-      this.#size = undefined;
+    if (type !== 'none') return;
+    const { fields } = state;
+    this.#size = undefined;
+    if (fields instanceof SegmentedMap) state.fields = this.#fields = this.#removedRunsOf(fields);
+    else {
+      this.charge(fields.size);
+      for (const [name, field] of fields) if (isLive(field)) this.#removeField(name);
     }
+  }
+
+  /** T3: what a large map has to remember once all its fields are deleted. */
+  #removedRunsOf(fields: SegmentedMap<Field>): Map<string, Field> {
+    const { writer } = this.#write;
+    const removed = new Map<string, Field>();
+    if ([...this.#state.writers.keys()].every((each) => each === writer)) return removed;
+    for (const [name, field] of fields.entries('counting')) {
+      this.charge(ENTRY_STEPS);
+      const counter = withoutRuns(field.counter, writer);
+      if (counter.removed.length > 0) removed.set(name, { values: [], counter });
+      if (removed.size === REMOVED_FIELDS_MAX) break;
+    }
+    return removed;
   }
 
   #removeField(name: string): void {
@@ -375,8 +475,8 @@ export class Draft {
   }
 
   /** Sets a member or field, or removes it if `entry` is undefined. */
-  #put<T>(entries: Map<string, T>, name: string, entry: T | undefined): void {
-    const before = entries.get(name);
+  #put<T>(entries: OwnCollection<T>, name: string, entry: T | undefined): void {
+    const before = this.#undo && entries.get(name);
     this.#undo?.push(() => setOrDelete(entries, name, before));
     this.#changed();
     setOrDelete(entries, name, entry);
@@ -388,12 +488,12 @@ export class Draft {
     return this.#state;
   }
 
-  #ownMembers(): Map<string, readonly Dotted[]> {
-    return (this.#members ??= this.#changed().members = new Map(this.#state.members));
+  #ownMembers(): OwnCollection<readonly Dotted[]> {
+    return (this.#members ??= this.#changed().members = copyOf(this.#state.members));
   }
 
-  #ownFields(): Map<string, Field> {
-    return (this.#fields ??= this.#changed().fields = new Map(this.#state.fields));
+  #ownFields(): OwnCollection<Field> {
+    return (this.#fields ??= this.#changed().fields = copyOf(this.#state.fields));
   }
 }
 
@@ -405,7 +505,12 @@ export const withoutContent = (state: State): State => {
   return draft.finish();
 };
 
-const setOrDelete = <T>(entries: Map<string, T>, name: string, entry: T | undefined): void => {
+const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
+
+const copyOf = <T>(entries: Collection<T>): OwnCollection<T> =>
+  entries instanceof SegmentedMap ? entries.copy() : new Map(entries);
+
+const setOrDelete = <T>(entries: OwnCollection<T>, name: string, entry: T | undefined): void => {
   if (entry === undefined) entries.delete(name);
   else entries.set(name, entry);
 };

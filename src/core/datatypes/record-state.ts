@@ -9,10 +9,12 @@ import {
   withoutExpired,
 } from '../record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../record/record.ts';
-import { contentOf, datatypeOf, expiryOf } from './content.ts';
+import { contentOf, contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import type { Content } from './content.ts';
 import { withoutContent } from './draft.ts';
 import { bytesOfInteger } from './integers.ts';
+import { NO_SEGMENTS, orMissing } from './segments/segment.ts';
+import type { SegmentSource } from './segments/segment.ts';
 import { decodeState } from './state-bytes.ts';
 import { EMPTY_STATE, mergeStates } from './state.ts';
 import type { State } from './state.ts';
@@ -24,17 +26,23 @@ export type Shown = {
   readonly content?: Exclude<Content, { readonly type: 'none' | 'string' }>;
 };
 
-/** The record must have its values. Throws RangeError if a typed one is malformed. */
-export const stateOf = (record: RecordOfKey, nowMs: number): State => {
+/**
+ * The record must have its values. Throws RangeError if a typed one is malformed. Here and below,
+ * `source` gives the segments of a large collection, and the lack of one throws MissingSegment.
+ */
+export const stateOf = (record: RecordOfKey, nowMs: number, source = NO_SEGMENTS): State => {
   const plain = newestOf(record.siblings.filter((sibling) => !isTyped(sibling)));
-  const state = mergeSiblings([...record.siblings.filter(isTyped), ...plain], nowMs);
+  const state = mergeSiblings([...record.siblings.filter(isTyped), ...plain], nowMs, source);
   // Reaping judges each sibling alone, and must not purge what their merge would still show.
   return record.siblings.length > 1 && isDead(record, nowMs) ? withoutContent(state) : state;
 };
 
 /** The merge of the typed siblings alone. */
-export const typedStateOf = ({ siblings }: RecordOfKey, nowMs: number): State =>
-  mergeSiblings(siblings.filter(isTyped), nowMs);
+export const typedStateOf = (
+  { siblings }: RecordOfKey,
+  nowMs: number,
+  source = NO_SEGMENTS,
+): State => mergeSiblings(siblings.filter(isTyped), nowMs, source);
 
 /** The `writtenAt` of the next typed sibling: when the key was begun. `state` is the record's. */
 export const beginningOf = ({ siblings }: RecordOfKey, state: State, nowMs: number): number =>
@@ -45,11 +53,17 @@ export const beginningOf = ({ siblings }: RecordOfKey, state: State, nowMs: numb
 const isTyped = (sibling: Sibling): boolean => sibling.isTyped === true;
 
 /** In the order of their writing. What had ended before a write goes as if its writer had seen it. */
-const mergeSiblings = (siblings: readonly Sibling[], nowMs: number): State => {
+const mergeSiblings = (
+  siblings: readonly Sibling[],
+  nowMs: number,
+  source: SegmentSource,
+): State => {
   let [state, changedMs] = [EMPTY_STATE, 0];
   for (const sibling of [...siblings].sort((a, b) => a.dot.time - b.dot.time)) {
     const { value, dot, writtenAt } = sibling;
-    const next = isTyped(sibling) ? decodeState(value as Uint8Array) : lifted(sibling, nowMs);
+    const next = isTyped(sibling)
+      ? decodeState(value as Uint8Array, source)
+      : lifted(sibling, nowMs);
     const merged = mergeStates(state, next);
     const writtenMs = Math.min(dot.time, nowMs);
     const begunMs = isTyped(sibling) ? Math.min(writtenAt, nowMs) : writtenMs;
@@ -76,9 +90,14 @@ const lifted = (sibling: Sibling, nowMs: number): State => {
 };
 
 /** What a reader is shown of any record, typed or not (T6). */
-export const shownOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): Shown => {
+export const shownOf = (
+  record: RecordOfKey,
+  mode: Mint['mode'],
+  nowMs: number,
+  source = NO_SEGMENTS,
+): Shown => {
   if (!hasTyped(record)) return { values: shownValues(withoutExpired(record, nowMs), mode) };
-  const state = stateOf(record, nowMs);
+  const state = stateOf(record, nowMs, source);
   const content = contentOf(state, nowMs);
   if (content.type === 'counter') return { values: [bytesOfInteger(content.value)], content };
   if (content.type === 'set' || content.type === 'map') return { values: [], content };
@@ -91,10 +110,19 @@ export const shownOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number):
   return { values: typed === undefined ? values : [typed.value, ...values] };
 };
 
-/** Whether a reader is shown anything. A single typed sibling is not decoded for that. */
-export const showsValue = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): boolean => {
+/**
+ * Whether a reader is shown anything. A single typed sibling is not decoded for that. Where only a
+ * missing segment could tell, the answer is yes.
+ */
+export const showsValue = (
+  record: RecordOfKey,
+  mode: Mint['mode'],
+  nowMs: number,
+  source = NO_SEGMENTS,
+): boolean => {
   if (!hasTyped(record)) return shownSiblings(withoutExpired(record, nowMs), mode).length > 0;
   if (record.siblings.length === 1) return !isDead(record, nowMs);
-  const { values, content } = shownOf(record, mode, nowMs);
-  return values.length > 0 || content !== undefined;
+  const type = orMissing(() => contentTypeOf(stateOf(record, nowMs, source), nowMs));
+  if (type !== 'none' && type !== 'string') return true;
+  return shownOf(record, mode, nowMs, source).values.length > 0;
 };

@@ -3,34 +3,47 @@
  * items, so an empty part takes one byte. A dot names its writer by its index.
  *
  *   format 1 │ writers │ floor │ strings │ counter │ members │ fields │ expiries
+ *
+ * A state with segments begins with their list instead (`record/segment-list.ts`). Its members and
+ * its fields each begin with a directory, and follow as above only if that is empty.
  */
 import { ByteReader } from '../base/byte-reader.ts';
-import { ByteWriter } from '../base/byte-writer.ts';
-import { byteString } from '../base/ids.ts';
-import { NO_COUNTER, NO_ENTRIES, NO_STAMP } from './state.ts';
-import type { Counter, Dotted, Run, Stamp, State, WriterId } from './state.ts';
+import { SEGMENTED_STATE, readSegmentList, writeSegmentList } from '../record/segment-list.ts';
+import type { SegmentId } from '../record/segment-list.ts';
+import { EntryReader, EntryWriter, FIELDS, ID_BYTES, MEMBERS } from './entry-bytes.ts';
+import { NO_SEGMENTS, Segment } from './segments/segment.ts';
+import type { Range, SegmentSource } from './segments/segment.ts';
+import { SegmentedMap } from './segments/segmented-map.ts';
+import type { EntryKind } from './segments/segmented-map.ts';
+import { NO_ENTRIES, NO_STAMP } from './state.ts';
+import type { Collection, Dotted, Stamp, State, WriterId } from './state.ts';
 
 const FORMAT = 1;
-const ID_BYTES = 8;
 
-export const encodeState = (state: State): Uint8Array => new StateWriter(state).bytes();
+/** Takes a new segment, which has to be stored with the state, and returns its id. */
+export type SegmentSink = (bytes: Uint8Array) => SegmentId;
+
+/** With a sink, the state must be what a draft has finished. Without one, it holds all its entries. */
+export const encodeState = (state: State, sink?: SegmentSink): Uint8Array =>
+  new StateWriter().state(state, sink).take();
 
 /** Throws RangeError on anything that `encodeState` did not make. Values are views of `bytes`. */
-export const decodeState = (bytes: Uint8Array): State => new StateReader(bytes).state();
+export const decodeState = (bytes: Uint8Array, source = NO_SEGMENTS): State =>
+  new StateReader(new ByteReader(bytes)).state(source);
 
-class StateWriter {
-  readonly #out = new ByteWriter();
-  readonly #state: State;
+const rangesOf = <T>(entries: Collection<T>): readonly Range[] =>
+  entries instanceof SegmentedMap ? entries.ranges : [];
+
+class StateWriter extends EntryWriter {
   readonly #indexes = new Map<WriterId, number>();
+  #hasSegments = false;
 
-  constructor(state: State) {
-    this.#state = state;
-  }
-
-  bytes(): Uint8Array {
-    const out = this.#out;
-    const { writers, floor, strings, counter, members, fields, expiries } = this.#state;
-    out.byte(FORMAT);
+  state(state: State, sink: SegmentSink | undefined): this {
+    const { out } = this;
+    const { writers, floor, strings, counter, members, fields, expiries } = state;
+    if (sink !== undefined && (members instanceof SegmentedMap || fields instanceof SegmentedMap)) {
+      this.#segmentList([...rangesOf(members), ...rangesOf(fields)], sink);
+    } else out.byte(FORMAT);
     out.varint(writers.size);
     for (const [id, { seq, mark }] of writers) {
       this.#indexes.set(id, this.#indexes.size);
@@ -44,88 +57,93 @@ class StateWriter {
     for (const { stamp, value, expiresAt } of strings) {
       this.#stamp(stamp);
       this.#expiry(expiresAt);
-      this.#value(value);
+      this.value(value);
     }
-    this.#counter(counter);
-    out.varint(members.size);
-    for (const [member, dots] of members) {
-      this.#name(member);
-      out.varint(dots.length);
-      for (const dot of dots) this.#dot(dot);
-    }
-    out.varint(fields.size);
-    for (const [name, field] of fields) {
-      this.#name(name);
-      out.varint(field.values.length);
-      for (const each of field.values) {
-        this.#dot(each);
-        out.varint(each.time);
-        this.#value(each.value);
-      }
-      this.#counter(field.counter);
-    }
+    this.counter(counter);
+    this.#collection(members, (dots) => this.member(dots));
+    this.#collection(fields, (field) => this.field(field));
     out.varint(expiries.length);
     for (const expiry of expiries) {
-      this.#dot(expiry);
+      this.dot(expiry);
       this.#expiry(expiry.at);
       this.#stamp(expiry.over);
     }
-    return out.take();
+    return this;
   }
 
-  #counter({ runs, removed }: Counter): void {
-    for (const list of [runs, removed]) {
-      this.#out.varint(list.length);
-      for (const run of list) {
-        this.#dot(run);
-        this.#out.varint(run.since);
-        // As text, since a sum is not bound to 64 bits: only the total is.
-        this.#out.text(run.sum.toString());
-      }
+  protected override dot({ writer, seq }: Dotted): void {
+    this.out.varint(this.#indexes.get(writer)!);
+    this.out.varint(seq);
+  }
+
+  #segmentList(ranges: readonly Range[], sink: SegmentSink): void {
+    const ids = ranges.map(({ segment }) => segment.id ?? sink(segment.entries.bytes));
+    const bytes = ranges.reduce((sum, { segment }) => sum + segment.totals.length, 0);
+    writeSegmentList(this.out, ids, bytes);
+    this.#hasSegments = true;
+  }
+
+  #collection<T>(entries: Collection<T>, write: (entry: T) => void): void {
+    if (this.#hasSegments) {
+      this.#directory(rangesOf(entries));
+      if (entries instanceof SegmentedMap) return;
+    }
+    const inline = entries instanceof SegmentedMap ? new Map(entries.entries()) : entries;
+    this.out.varint(inline.size);
+    for (const [name, entry] of inline) {
+      this.#name(name);
+      write(entry);
     }
   }
 
-  #dot({ writer, seq }: Dotted): void {
-    this.#out.varint(this.#indexes.get(writer)!);
-    this.#out.varint(seq);
+  #directory(ranges: readonly Range[]): void {
+    const { out } = this;
+    out.varint(ranges.length);
+    for (const { from, dot, segment } of ranges) {
+      const { totals } = segment;
+      this.#name(from);
+      this.dot(dot!);
+      out.varint(totals.count);
+      out.varint(totals.bytes);
+      out.varint(totals.removed);
+      out.varint(totals.counting);
+      out.varint(totals.length);
+    }
   }
 
   #stamp({ time, count, id }: Stamp): void {
     const isNone = time === 0 && count === 0 && id === NO_STAMP.id;
-    this.#out.varint(isNone ? 0 : count + 1);
+    this.out.varint(isNone ? 0 : count + 1);
     if (isNone) return;
-    this.#out.varint(time);
-    this.#out.hex(id);
+    this.out.varint(time);
+    this.out.hex(id);
   }
 
   /** 0 for none given, 1 for never, otherwise two more than the time. */
   #expiry(at: number | undefined): void {
-    this.#out.varint(at === undefined ? 0 : at === Infinity ? 1 : at + 2);
+    this.out.varint(at === undefined ? 0 : at === Infinity ? 1 : at + 2);
   }
 
   #name(name: string): void {
-    this.#out.varint(name.length);
-    this.#out.byteString(name);
-  }
-
-  #value(value: Uint8Array): void {
-    this.#out.varint(value.length);
-    this.#out.raw(value);
+    this.out.varint(name.length);
+    this.out.byteString(name);
   }
 }
 
-class StateReader {
-  readonly #in: ByteReader;
+class StateReader extends EntryReader {
   readonly #writers: WriterId[] = [];
+  /** The segments that no directory has used yet, the next one last. Undefined in format 1. */
+  #ids: SegmentId[] | undefined;
 
-  constructor(bytes: Uint8Array) {
-    this.#in = new ByteReader(bytes);
-  }
-
-  state(): State {
-    const from = this.#in;
+  state(source: SegmentSource): State {
+    const { from } = this;
     const format = from.byte();
-    if (format !== FORMAT) throw new RangeError(`expected state format ${FORMAT}, found ${format}`);
+    if (format === SEGMENTED_STATE) this.#ids = readSegmentList(from).toReversed();
+    else if (format !== FORMAT) {
+      throw new RangeError(
+        `expected state format ${FORMAT} or ${SEGMENTED_STATE}, found ${format}`,
+      );
+    }
     const state: State = {
       writers: this.#map(() => {
         const id = from.hex(ID_BYTES);
@@ -133,30 +151,16 @@ class StateReader {
         return [id, { seq: from.varint(), mark: from.hex(from.varint()) }];
       }),
       floor: this.#stamp(),
-      strings: this.#list(() => ({
+      strings: this.list(() => ({
         stamp: this.#stamp(),
         expiresAt: this.#expiry(),
-        value: this.#value(),
+        value: this.value(),
       })),
-      counter: this.#counter(),
-      members: this.#map(() => [
-        byteString(this.#value()),
-        this.#list(() => ({ writer: this.#writer(), seq: from.varint() })),
-      ]),
-      fields: this.#map(() => [
-        byteString(this.#value()),
-        {
-          values: this.#list(() => ({
-            writer: this.#writer(),
-            seq: from.varint(),
-            time: from.varint(),
-            value: this.#value(),
-          })),
-          counter: this.#counter(),
-        },
-      ]),
-      expiries: this.#list(() => ({
-        writer: this.#writer(),
+      counter: this.counter(),
+      members: this.#directory(MEMBERS, source) ?? this.#map(() => [this.#name(), this.member()]),
+      fields: this.#directory(FIELDS, source) ?? this.#map(() => [this.#name(), this.field()]),
+      expiries: this.list(() => ({
+        writer: this.writer(),
         seq: from.varint(),
         at: this.#expiry() ?? Infinity,
         over: this.#stamp(),
@@ -166,46 +170,54 @@ class StateReader {
     return state;
   }
 
-  #counter(): Counter {
-    const [runs, removed] = [this.#list(() => this.#run()), this.#list(() => this.#run())];
-    return runs.length + removed.length === 0 ? NO_COUNTER : { runs, removed };
-  }
-
-  #run(): Run {
-    const [writer, seq, since] = [this.#writer(), this.#in.varint(), this.#in.varint()];
-    const sum = this.#in.text();
-    if (!/^-?\d+$/.test(sum)) throw new RangeError('a sum that is no integer');
-    return { writer, seq, since, sum: BigInt(sum) };
-  }
-
-  #writer(): WriterId {
-    const writer = this.#writers[this.#in.varint()];
+  protected override writer(): WriterId {
+    const writer = this.#writers[this.from.varint()];
     if (writer === undefined) throw new RangeError('a dot of an unknown writer');
     return writer;
   }
 
+  #directory<T>(kind: EntryKind<T>, source: SegmentSource): SegmentedMap<T> | undefined {
+    if (this.#ids === undefined) return undefined;
+    const ranges = this.list(() => this.#range(source));
+    if (!ranges.every(({ from }, at) => (at === 0 ? from === '' : from > ranges[at - 1]!.from))) {
+      throw new RangeError('ranges out of order');
+    }
+    return ranges.length === 0 ? undefined : new SegmentedMap(kind, ranges);
+  }
+
+  #range(source: SegmentSource): Range {
+    const reader = this.from;
+    const id = this.#ids!.pop();
+    if (id === undefined) throw new RangeError('a range without a segment');
+    const from = this.#name();
+    const dot = { writer: this.writer(), seq: reader.varint() };
+    const totals = {
+      count: reader.varint(),
+      bytes: reader.varint(),
+      removed: reader.varint(),
+      counting: reader.varint(),
+      length: reader.varint(),
+    };
+    return { from, dot, segment: Segment.stored(id, totals, source) };
+  }
+
   #stamp(): Stamp {
-    const count = this.#in.varint() - 1;
-    return count < 0 ? NO_STAMP : { time: this.#in.varint(), count, id: this.#in.hex(ID_BYTES) };
+    const { from } = this;
+    const count = from.varint() - 1;
+    return count < 0 ? NO_STAMP : { time: from.varint(), count, id: from.hex(ID_BYTES) };
   }
 
   #expiry(): number | undefined {
-    const encoded = this.#in.varint();
+    const encoded = this.from.varint();
     return encoded === 0 ? undefined : encoded === 1 ? Infinity : encoded - 2;
   }
 
-  #value(): Uint8Array {
-    return this.#in.raw(this.#in.varint());
-  }
-
-  #list<T>(read: () => T): T[] {
-    const list: T[] = [];
-    for (let left = this.#in.varint(); left > 0; left--) list.push(read());
-    return list;
+  #name(): string {
+    return this.from.byteString(this.from.varint());
   }
 
   #map<T>(read: () => readonly [string, T]): ReadonlyMap<string, T> {
-    const entries = this.#list(read);
+    const entries = this.list(read);
     return entries.length === 0 ? NO_ENTRIES : new Map(entries);
   }
 }

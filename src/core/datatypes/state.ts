@@ -6,6 +6,9 @@
  * them. One that only one side holds was either removed by the other side, which then has seen its
  * dot, or is new to it. Strings need no dots: the later one wins, and `floor` hides those before it.
  */
+import { mergeSegmented } from './segments/merge.ts';
+import type { MergeEntry, Side } from './segments/merge.ts';
+import { SegmentedMap } from './segments/segmented-map.ts';
 
 /** 16 hex digits. It names one unbroken line of writes to one key (T4). */
 export type WriterId = string;
@@ -42,6 +45,9 @@ export type Field = { readonly values: readonly FieldValue[]; readonly counter: 
 /** `at` is Infinity for "never". It replaces the expiries of the strings up to `over`. */
 export type Expiry = Dotted & { readonly at: number; readonly over: Stamp };
 
+/** The members or fields of a key, which lie in segments if there are many (L1). */
+export type Collection<T> = ReadonlyMap<string, T> | SegmentedMap<T>;
+
 /** Members and fields are named by byte strings. Lists are sorted, by dot or by stamp. */
 export type State = {
   readonly writers: ReadonlyMap<WriterId, LastWrite>;
@@ -49,8 +55,8 @@ export type State = {
   /** Strings up to this stamp were overwritten or deleted. */
   readonly floor: Stamp;
   readonly counter: Counter;
-  readonly members: ReadonlyMap<string, readonly Dotted[]>;
-  readonly fields: ReadonlyMap<string, Field>;
+  readonly members: Collection<readonly Dotted[]>;
+  readonly fields: Collection<Field>;
   readonly expiries: readonly Expiry[];
 };
 
@@ -82,15 +88,21 @@ export const isSameRun = (a: Run, b: Run): boolean => a.writer === b.writer && a
 export const mergeStates = (a: State, b: State): State => {
   if (a === EMPTY_STATE) return b;
   if (b === EMPTY_STATE) return a;
-  const dotted = <T extends Dotted>(left: readonly T[], right: readonly T[]): readonly T[] =>
-    [
-      ...left.filter((item) => !hasSeen(b, item) || holds(right, item)),
-      ...right.filter((item) => !hasSeen(a, item)),
-    ].sort(compareDotted);
-  const counter = (left: Counter, right: Counter): Counter => ({
-    runs: dotted(left.runs, right.runs),
-    removed: longestRuns([...left.removed, ...right.removed]),
-  });
+  // Where the result is what one side holds, it is that very object, which need not be encoded again.
+  const dotted = <T extends Dotted>(left: readonly T[], right: readonly T[]): readonly T[] => {
+    const kept = left.filter((item) => !hasSeen(b, item) || holds(right, item));
+    const added = right.filter((item) => !hasSeen(a, item));
+    if (added.length === 0) return kept.length === left.length ? left : kept;
+    if (kept.length === 0) return added.length === right.length ? right : added;
+    return [...kept, ...added].sort(compareDotted);
+  };
+  const counter = (left: Counter, right: Counter): Counter => {
+    if (left === right) return left;
+    const runs = dotted(left.runs, right.runs);
+    if (runs === left.runs && right.removed.length === 0) return left;
+    if (runs === right.runs && left.removed.length === 0) return right;
+    return { runs, removed: longestRuns([...left.removed, ...right.removed]) };
+  };
   const floor = compareStamps(a.floor, b.floor) < 0 ? b.floor : a.floor;
   return {
     writers: mergeMaps(a.writers, b.writers, (left, right) =>
@@ -99,13 +111,15 @@ export const mergeStates = (a: State, b: State): State => {
     strings: stringsAbove(floor, [...a.strings, ...b.strings]),
     floor,
     counter: counter(a.counter, b.counter),
-    members: mergeMaps(a.members, b.members, (left = [], right = []) => {
+    members: mergeCollections(a, b, membersOf, (left = NO_DOTS, right = NO_DOTS) => {
       const dots = dotted(left, right);
       return dots.length === 0 ? undefined : dots;
     }),
-    fields: mergeMaps(a.fields, b.fields, (left = NO_FIELD, right = NO_FIELD) => {
+    fields: mergeCollections(a, b, fieldsOf, (left = NO_FIELD, right = NO_FIELD) => {
       const values = dotted(left.values, right.values);
       const field = { values, counter: counter(left.counter, right.counter) };
+      if (values === left.values && field.counter === left.counter && isLive(left)) return left;
+      if (values === right.values && field.counter === right.counter && isLive(right)) return right;
       return isLive(field) || field.counter.removed.length > 0 ? field : undefined;
     }),
     expiries: dotted(a.expiries, b.expiries),
@@ -137,10 +151,35 @@ const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValu
       return !isRepeat && compareStamps(stamp, floor) > 0;
     });
 
+const NO_DOTS: readonly Dotted[] = [];
+const membersOf = ({ members }: State): State['members'] => members;
+const fieldsOf = ({ fields }: State): State['fields'] => fields;
+
+const mergeCollections = <T>(
+  a: State,
+  b: State,
+  collectionOf: (state: State) => Collection<T>,
+  mergeOne: MergeEntry<T>,
+): Collection<T> => {
+  const [left, right] = [collectionOf(a), collectionOf(b)];
+  if (!(left instanceof SegmentedMap || right instanceof SegmentedMap)) {
+    return mergeMaps(left, right, mergeOne);
+  }
+  // A state without writers, such as a plain value, has neither added nor removed an entry.
+  if (a.writers.size === 0) return right;
+  if (b.writers.size === 0) return left;
+  const { kind } = left instanceof SegmentedMap ? left : (right as SegmentedMap<T>);
+  const sideOf = (state: State, entries: Collection<T>): Side => ({
+    ranges: (entries instanceof SegmentedMap ? entries : SegmentedMap.of(kind, entries)).ranges,
+    hasSeen: (dot) => hasSeen(state, dot),
+  });
+  return mergeSegmented(kind, sideOf(a, left), sideOf(b, right), mergeOne);
+};
+
 const mergeMaps = <T>(
   a: ReadonlyMap<string, T>,
   b: ReadonlyMap<string, T>,
-  mergeOne: (left: T | undefined, right: T | undefined) => T | undefined,
+  mergeOne: MergeEntry<T>,
 ): ReadonlyMap<string, T> => {
   if (a.size + b.size === 0) return NO_ENTRIES;
   const merged = new Map<string, T>();

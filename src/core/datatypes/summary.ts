@@ -1,18 +1,25 @@
 /** What operators are told of a typed key where its content must not be shown. */
 import type { Sibling } from '../record/record.ts';
-import { contentOf } from './content.ts';
+import { contentTypeOf, sizeOf } from './content.ts';
 import type { Content } from './content.ts';
 import { decodeState } from './state-bytes.ts';
 
 /** Such as "set of 3 members". */
+const summaryOf = (type: Content['type'], count: number): string => {
+  if (type === 'none') return 'deleted typed key';
+  if (type !== 'set' && type !== 'map') return type;
+  return `${type} of ${count} ${type === 'set' ? 'member' : 'field'}${count === 1 ? '' : 's'}`;
+};
+
 export const summaryOfContent = (content: Content): string => {
-  if (content.type === 'none') return 'deleted typed key';
-  if (content.type !== 'set' && content.type !== 'map') return content.type;
-  const [{ length }, noun] =
-    content.type === 'set' ? [content.members, 'member'] : [content.fields, 'field'];
-  return `${content.type} of ${length} ${noun}${length === 1 ? '' : 's'}`;
+  if (content.type === 'set') return summaryOf('set', content.members.length);
+  return summaryOf(content.type, content.type === 'map' ? content.fields.length : 0);
 };
 
 /** What a typed sibling holds by itself, expired or not; undefined for a plain one. */
-export const contentOfSibling = ({ isTyped, value }: Sibling): Content | undefined =>
-  isTyped === true && value instanceof Uint8Array ? contentOf(decodeState(value), 0) : undefined;
+export const summaryOfSibling = ({ isTyped, value }: Sibling): string | undefined => {
+  if (isTyped !== true || !(value instanceof Uint8Array)) return undefined;
+  const state = decodeState(value);
+  const type = contentTypeOf(state, 0);
+  return summaryOf(type, type === 'set' || type === 'map' ? sizeOf(state, type).count : 0);
+};

@@ -3,11 +3,13 @@ import type { PutId } from '../base/ids.ts';
 import { knowsPut } from '../record/record.ts';
 import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
 import type { Dot } from '../record/vector.ts';
-import { contentOf, datatypeOf, expiryOf } from './content.ts';
+import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
 import type { DatatypeLimits, Write } from './draft.ts';
 import { stateOf, typedStateOf } from './record-state.ts';
+import type { SegmentSource } from './segments/segment.ts';
 import { encodeState } from './state-bytes.ts';
+import type { SegmentSink } from './state-bytes.ts';
 import type { State } from './state.ts';
 
 export type StateWrite = Pick<Write, 'nowMs' | 'id' | 'writer' | 'mark'>;
@@ -38,9 +40,13 @@ const markOf = ({ actor, n }: OwnDot): string => {
   return actor + (digits.length % 2 === 0 ? digits : `0${digits}`);
 };
 
-export const typedValueOf = (state: State): TypedValue => {
+export const typedValueOf = (state: State, sink?: SegmentSink): TypedValue => {
   const at = datatypeOf(state) === 'none' ? 0 : expiryOf(state);
-  return { value: encodeState(state), expiresAt: at === Infinity ? undefined : at, isTyped: true };
+  return {
+    value: encodeState(state, sink),
+    expiresAt: at === Infinity ? undefined : at,
+    isTyped: true,
+  };
 };
 
 export const isDeleted = ({ isTyped, expiresAt }: TypedValue | Sibling): boolean =>
@@ -67,12 +73,13 @@ export const putOverTyped = (
   context: CausalContext,
   mint: Mint,
   minting: Omit<Minting, 'putId'>,
+  source?: SegmentSource,
 ): PutOverTyped | undefined => {
   const { value, putId } = mint;
   if (knowsPut(record, putId)) return undefined;
-  const state = typedStateOf(record, minting.nowMs);
+  const state = typedStateOf(record, minting.nowMs, source);
   if (value !== 'tombstone') {
-    const { type } = contentOf(stateOf(record, minting.nowMs), minting.nowMs);
+    const type = contentTypeOf(stateOf(record, minting.nowMs, source), minting.nowMs);
     if (type !== 'none' && type !== 'string') return { type: 'wrong type', found: type };
     const isLater = mint.writtenAt >= (state.strings.at(-1)?.stamp.time ?? 0);
     // As in A8, a retry may be overwritten elsewhere already, and must replace nothing.

@@ -7,7 +7,8 @@
  * An answer with only the header has the same form, its values `withheld` and the last part left
  * out. So the second replica of a read sends no values.
  *
- * A record with a typed sibling begins with 2 instead, and has two more kinds.
+ * A record with a typed sibling begins with 2 instead, and has two more kinds. It begins with 3 if
+ * such a sibling has segments (RULES L1).
  */
 import { ByteReader } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
@@ -15,10 +16,12 @@ import type { ActorId, PutId } from '../base/ids.ts';
 import { hasTyped, withoutExpired } from './record.ts';
 import type { RecordOfKey, Sibling } from './record.ts';
 import { readSeen, skipSeen, writeSeen } from './seen-puts.ts';
+import { hasSegments, segmentBytesIn } from './segment-list.ts';
 import type { Dot, VersionVector } from './vector.ts';
 
 const FORMAT = 1;
 const TYPED_FORMAT = 2;
+const SEGMENTED_FORMAT = 3;
 const FORMAT_BYTES = 1;
 export const ACTOR_BYTES = 14;
 const PUT_ID_BYTES = 8;
@@ -26,7 +29,21 @@ const KINDS = { value: 0, tombstone: 1, withheld: 2, expired: 3 } as const;
 const TYPED_KINDS = { value: 4, withheld: 5 } as const;
 
 /** Whether the record in `bytes` has a typed sibling. */
-export const isTypedForm = (bytes: Uint8Array): boolean => bytes[0] === TYPED_FORMAT;
+export const isTypedForm = (bytes: Uint8Array): boolean =>
+  bytes[0] === TYPED_FORMAT || bytes[0] === SEGMENTED_FORMAT;
+
+/** Whether the record that begins at `at` has segments. */
+export const isSegmentedForm = (bytes: Uint8Array, at = 0): boolean =>
+  bytes[at] === SEGMENTED_FORMAT;
+
+/** The size of the record in `bytes` together with its segments. */
+export const fullSizeOf = (bytes: Uint8Array): number =>
+  bytes.length + (isSegmentedForm(bytes) ? segmentBytesIn(decodeRecord(bytes)) : 0);
+
+const formatOf = (record: RecordOfKey): number => {
+  if (!hasTyped(record)) return FORMAT;
+  return record.siblings.some(hasSegments) ? SEGMENTED_FORMAT : TYPED_FORMAT;
+};
 
 /** An encoded record, and where its canonical part ends. */
 export type RecordForm = { readonly bytes: Uint8Array; readonly headerEnd: number };
@@ -44,7 +61,7 @@ export const encodeRecord = (record: RecordOfKey, values: 'with-values' | 'heade
 
 export const encodeForm = (record: RecordOfKey, values: 'with-values' | 'header'): RecordForm => {
   const writer = new ByteWriter();
-  writer.byte(hasTyped(record) ? TYPED_FORMAT : FORMAT);
+  writer.byte(formatOf(record));
   writeHeader(writer, record);
   const headerEnd = writer.length;
   const withheld = values === 'header';
@@ -66,8 +83,10 @@ export const decodeForm = (
 ): { readonly record: RecordOfKey; readonly form: RecordForm } => {
   const reader = new ByteReader(bytes);
   const format = reader.byte();
-  if (format !== FORMAT && format !== TYPED_FORMAT) {
-    throw new RangeError(`expected record format ${FORMAT} or ${TYPED_FORMAT}, found ${format}`);
+  if (format !== FORMAT && !isTypedForm(bytes)) {
+    throw new RangeError(
+      `expected record format ${FORMAT} to ${SEGMENTED_FORMAT}, found ${format}`,
+    );
   }
   const vector = readVector(reader);
   const siblings = readHeads(reader, vector);
@@ -79,7 +98,8 @@ export const decodeForm = (
     if (length !== undefined) sibling.value = reader.raw(length);
   });
   reader.end();
-  if (hasTyped({ siblings }) !== isTypedForm(bytes))
+  const hidesSegments = format === TYPED_FORMAT && siblings.some(hasSegments);
+  if (hidesSegments || hasTyped({ siblings }) !== isTypedForm(bytes))
     throw new RangeError('kinds of another format');
   return { record: { vector, siblings, seen }, form: { bytes, headerEnd } };
 };

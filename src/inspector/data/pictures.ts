@@ -2,7 +2,7 @@
 import { FNV_START, fnv1a } from '../../core/base/fnv.ts';
 import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import { contentOfSibling, summaryOfContent } from '../../core/datatypes/summary.ts';
+import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { Sibling } from '../../core/record/record.ts';
 import type { Node } from '../../node/node.ts';
 import { isMovingIn, nodesIn } from '../../node/ring/rings.ts';
@@ -95,10 +95,10 @@ const picturedSibling = (
   values: 'shown' | 'hidden',
 ): KeyPicture['siblings'][number] => {
   const { dot, value, writtenAt } = sibling;
-  const content = contentOfSibling(sibling);
+  const typed = summaryOfSibling(sibling);
   const bytes = value instanceof Uint8Array ? value.length : 0;
   const text =
-    value instanceof Uint8Array && values === 'shown' && content === undefined
+    value instanceof Uint8Array && values === 'shown' && typed === undefined
       ? `${new TextDecoder().decode(value.subarray(0, TEXT_MAX))}${bytes > TEXT_MAX ? '…' : ''}`
       : undefined;
   return {
@@ -107,6 +107,6 @@ const picturedSibling = (
     bytes,
     writtenAt,
     ...(text === undefined ? {} : { text }),
-    ...(content === undefined ? {} : { typed: summaryOfContent(content) }),
+    ...(typed === undefined ? {} : { typed }),
   };
 };

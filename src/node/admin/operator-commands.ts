@@ -6,7 +6,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
-import { contentOfSibling, summaryOfContent } from '../../core/datatypes/summary.ts';
+import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Watch } from '../../ports/watch.ts';
@@ -157,7 +157,7 @@ const pictured = ({ vector, siblings, seen }: RecordOfKey) => ({
 
 const picturedSibling = (sibling: Sibling) => {
   const { dot, value, putId, writtenAt, expiresAt } = sibling;
-  const content = contentOfSibling(sibling);
+  const typed = summaryOfSibling(sibling);
   return {
     actor: dot.actor,
     n: dot.n,
@@ -166,7 +166,7 @@ const picturedSibling = (sibling: Sibling) => {
     putId,
     writtenAt,
     ...(expiresAt === undefined ? {} : { expiresAt }),
-    ...(content === undefined ? {} : { typed: summaryOfContent(content) }),
+    ...(typed === undefined ? {} : { typed }),
   };
 };
 

@@ -28,19 +28,9 @@ export const MAP_COMMANDS: CommandSpecs = {
   hexists: reading(1, (draft, [name]) => flagOf(fieldOf(draft, name!) !== null)),
   hlen: reading(0, (draft) => BigInt(draft.fieldCount())),
   hkeys: reading(0, (draft) => arrayOf(draft.fieldNames().map(bytesOfString))),
-  hvals: reading(0, (draft) => arrayOf(draft.fieldNames().map((name) => draft.field(name)!))),
-  hgetall: reading(0, (draft) => ({
-    type: 'map',
-    items: draft.fieldNames().flatMap((name) => [bytesOfString(name), draft.field(name)!]),
-  })),
-  hscan: reading({ atLeast: 1 }, (draft, args) =>
-    scanned(
-      draft,
-      args,
-      () => draft.fieldNames(),
-      (name) => draft.field(name)!,
-    ),
-  ),
+  hvals: reading(0, (draft) => arrayOf(draft.pairs().map(([, value]) => value))),
+  hgetall: reading(0, (draft) => ({ type: 'map', items: draft.pairs().flat() })),
+  hscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'map')),
   hset: writing({ atLeast: 2 }, (draft, args) => setFields(draft, args, 'hset')),
   hmset: writing({ atLeast: 2 }, (draft, args) => {
     setFields(draft, args, 'hmset');

@@ -1,6 +1,7 @@
-/** HSCAN and SSCAN. A set or map is one record, so the first page holds all of it. */
+/** HSCAN and SSCAN. A cursor is the hash of a name, so changes between two pages skip nothing. */
 import { byteString, bytesOfString } from '../../base/ids.ts';
 import type { Draft } from '../draft.ts';
+import { hashOfName } from '../entry-bytes.ts';
 import { CommandError, TOO_LARGE } from '../results.ts';
 import type { Result } from '../results.ts';
 import { Glob } from './glob.ts';
@@ -9,31 +10,51 @@ import type { Args } from './spec.ts';
 
 /** It bounds the time of a match. */
 const PATTERN_BYTES_MAX = 1024;
-const LAST_CURSOR = bytesOfString('0');
+/** The names that a page looks at without a COUNT, and with the highest. */
+const [COUNT_DEFAULT, COUNT_MAX] = [10, 10_000];
+const HASH_MAX = 2 ** 32 - 1;
+/** What it costs to take one name of a page from its segment. */
+const NAME_STEPS = 100;
 
-/** `valueOf` gives the value of each name, for a map. */
-export const scanned = (
-  draft: Draft,
-  [cursor, ...options]: Args,
-  namesOf: () => readonly string[],
-  valueOf?: (name: string) => Uint8Array,
-): Result => {
+type Options = { pattern: string; hasValues: boolean; count: number };
+
+/** `next` is the cursor of the next page, or 0 after the last one. */
+type Page = { readonly names: readonly string[]; readonly next: number };
+
+export const scanned = (draft: Draft, [cursor, ...args]: Args, type: 'set' | 'map'): Result => {
   const digits = byteString(cursor!);
   if (!/^\d{1,20}$/.test(digits) || BigInt(digits) >= 2n ** 64n) {
     throw new CommandError('ERR invalid cursor');
   }
-  const names = namesOf();
+  const rest = draft.namesFrom(type, Math.min(Number(digits), HASH_MAX));
   // Redis does not look at the options if there is no key.
-  const { pattern, hasValues } = optionsOf(
-    names.length === 0 ? [] : options,
-    valueOf !== undefined,
-  );
+  const options = optionsOf(draft.type === 'none' ? [] : args, type === 'map');
+  const { names, next } =
+    rest === undefined
+      ? { names: type === 'set' ? draft.members() : draft.fieldNames(), next: 0 }
+      : pageOf(draft, rest, options);
   const items: Result[] = [];
-  for (const name of matching(draft, names, pattern)) {
+  for (const name of matching(draft, names, options.pattern)) {
     items.push(bytesOfString(name));
-    if (hasValues) items.push(valueOf!(name));
+    if (options.hasValues) items.push(draft.field(name)!);
   }
-  return { type: 'array', items: [LAST_CURSOR, { type: 'array', items }] };
+  return { type: 'array', items: [bytesOfString(String(next)), { type: 'array', items }] };
+};
+
+/** A page never ends between two names with the same hash, which no cursor could tell apart. */
+const pageOf = (draft: Draft, rest: Iterable<string>, { count, hasValues }: Options): Page => {
+  const names: string[] = [];
+  let bytes = 0;
+  for (const name of rest) {
+    const isFull = names.length >= count || bytes >= draft.limits.resultBytesMax;
+    if (isFull && hashOfName(name) !== hashOfName(names.at(-1)!)) {
+      return { names, next: hashOfName(name) };
+    }
+    names.push(name);
+    bytes += name.length + (hasValues ? draft.field(name)!.length : 0);
+    draft.charge(NAME_STEPS);
+  }
+  return { names, next: 0 };
 };
 
 /** The last match in each list of names, which a repeated scan of an unchanged key shares. */
@@ -49,8 +70,8 @@ const matching = (draft: Draft, names: readonly string[], pattern: string): read
   return found;
 };
 
-const optionsOf = (args: Args, isMap: boolean): { pattern: string; hasValues: boolean } => {
-  const options = { pattern: '*', hasValues: isMap };
+const optionsOf = (args: Args, isMap: boolean): Options => {
+  const options = { pattern: '*', hasValues: isMap, count: COUNT_DEFAULT };
   for (let at = 0; at < args.length; at++) {
     const name = optionOf(args[at]!);
     if (name === 'novalues' && isMap) {
@@ -61,7 +82,7 @@ const optionsOf = (args: Args, isMap: boolean): { pattern: string; hasValues: bo
     if (value !== undefined && name === 'match') options.pattern = patternOf(value);
     else if (value === undefined || name !== 'count' || integerOf(value) < 1n) {
       throw new CommandError(SYNTAX_ERROR);
-    }
+    } else options.count = Math.min(Number(integerOf(value)), COUNT_MAX);
   }
   return options;
 };

@@ -12,7 +12,7 @@ export const SET_COMMANDS: CommandSpecs = {
     type: 'array',
     items: namesOf(members).map((member) => flagOf(draft.hasMember(member))),
   })),
-  sscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, () => draft.members())),
+  sscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'set')),
   sadd: writing({ atLeast: 1 }, (draft, members) => BigInt(draft.addMembers(namesOf(members)))),
   srem: writing({ atLeast: 1 }, (draft, members) => BigInt(draft.removeMembers(namesOf(members)))),
 };

@@ -1,0 +1,117 @@
+/** One range of a large collection, and how ranges are kept at a good size (RULES L1). */
+import { CoterieError } from '../../base/errors.ts';
+import type { SegmentId } from '../../record/segment-list.ts';
+import type { Dotted } from '../state.ts';
+import { Entries } from './entries.ts';
+import type { Totals } from './entries.ts';
+
+/** Gives the bytes of a segment of one key, if they are at hand. */
+export type SegmentSource = (id: SegmentId) => Uint8Array | undefined;
+
+export const NO_SEGMENTS: SegmentSource = () => undefined;
+
+/** Thrown by whatever reads a segment that its source lacks. Nothing has been written by then. */
+export class MissingSegment extends CoterieError {
+  readonly id: SegmentId;
+
+  constructor(id: SegmentId) {
+    super('NOT_READY', 'a part of this large set or map is not at this node: try again');
+    this.id = id;
+  }
+}
+
+/** What `read` returns, or the segment that it lacks. */
+export const orMissing = <T>(read: () => T): T | MissingSegment => {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof MissingSegment) return error;
+    throw error;
+  }
+};
+
+/** Entries that are loaded or computed when they are first needed. */
+export class Segment {
+  /** Undefined until it is stored. */
+  readonly id: SegmentId | undefined;
+  #entries: Entries | (() => Entries);
+  #totals: Totals | undefined;
+
+  constructor(entries: Entries | (() => Entries), id?: SegmentId, totals?: Totals) {
+    this.#entries = entries;
+    this.id = id;
+    this.#totals = totals;
+  }
+
+  static stored(id: SegmentId, totals: Totals, source: SegmentSource): Segment {
+    const load = (): Entries => {
+      const bytes = source(id);
+      if (bytes === undefined) throw new MissingSegment(id);
+      return new Entries(bytes);
+    };
+    return new Segment(load, id, totals);
+  }
+
+  get entries(): Entries {
+    if (typeof this.#entries === 'function') this.#entries = this.#entries();
+    return this.#entries;
+  }
+
+  get totals(): Totals {
+    return (this.#totals ??= this.entries.totals());
+  }
+
+  /** The number of live entries if that is known without loading them, otherwise 0. */
+  get countAtLeast(): number {
+    return this.#totals?.count ?? 0;
+  }
+}
+
+/** The sort keys from `from` up to that of the next range. The first range begins at ''. */
+export type Range = {
+  readonly from: string;
+  /** A write that had seen all that the state knows of this range, if there is one (L2). */
+  readonly dot: Dotted | undefined;
+  readonly segment: Segment;
+};
+
+export const changedRange = (from: string, entries: Entries | (() => Entries)): Range => ({
+  from,
+  dot: undefined,
+  segment: new Segment(entries),
+});
+
+/** Splits the changed ranges above `lengthMax`, and joins those far below it to a neighbour. */
+export const balanced = (ranges: readonly Range[], lengthMax: number): readonly Range[] => {
+  const isSmall = ({ id, totals }: Segment): boolean =>
+    id === undefined && totals.length < lengthMax / 4;
+  const belongTogether = (a: Segment, b: Segment): boolean =>
+    Math.min(a.totals.length, b.totals.length) === 0 ||
+    ((isSmall(a) || isSmall(b)) && a.totals.length + b.totals.length <= lengthMax);
+  const result: Range[] = [];
+  const add = (range: Range): void => {
+    const { segment } = range;
+    const last = result.at(-1);
+    const isLarge = segment.id === undefined && segment.totals.length > lengthMax;
+    if (isLarge && segment.entries.length > 1) halves(range).forEach(add);
+    else if (last === undefined || !belongTogether(last.segment, segment)) result.push(range);
+    else {
+      const both = Entries.of([last.segment.entries.bytes, segment.entries.bytes]);
+      result[result.length - 1] = changedRange(last.from, both);
+    }
+  };
+  ranges.forEach(add);
+  return result;
+};
+
+/** The second half begins at the shortest bound that separates the two. */
+const halves = ({ from, segment: { entries } }: Range): readonly Range[] => {
+  const middle = entries.middle();
+  const [below, above] = [entries.keyAt(middle - 1), entries.keyAt(middle)];
+  let shared = 0;
+  while (shared < below.length && below[shared] === above[shared]) shared++;
+  return [
+    changedRange(from, Entries.of([entries.slice(0, middle)])),
+    changedRange(above.slice(0, shared + 1), Entries.of([entries.slice(middle)])),
+  ];
+};
