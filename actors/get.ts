@@ -69,6 +69,8 @@ export type GetPorts = {
 export type GetInput = {
   readonly request: RequestId;
   readonly key: Key;
+  /** The reader fetches the segments that it touches, so no answer waits for any (RULES L4). */
+  readonly isPartial?: boolean | undefined;
   /** Made by `startRead` from the preference list. */
   readonly tally: ReadTally;
   readonly ports: GetPorts;

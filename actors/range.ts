@@ -42,6 +42,7 @@ import { valueBytesIn } from '../src/core/record/record-bytes.ts';
 import { showsValue } from '../src/core/datatypes/record-state.ts';
 import { withoutExpired } from '../src/core/record/record.ts';
 import type { RecordLimits, RecordOfKey } from '../src/core/record/record.ts';
+import { segmentBytesIn } from '../src/core/record/segment-list.ts';
 import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../src/wire/client-messages.ts';
 import type { FailedReply, PutCommand, RequestId } from '../src/wire/peer-messages.ts';
 
@@ -269,7 +270,7 @@ const gather = ({ gathered, input, tally }: RangeContext, joined: RowPage): Gath
   while (taken < joined.rows.length && !isFull(size, input)) {
     const record = withoutExpired(joined.rows[taken++]!.record, input.nowMs);
     if (showsValue(record, input.mode, input.nowMs)) size.live += 1;
-    size.bytes += valueBytesIn(record);
+    size.bytes += valueBytesIn(record) + segmentBytesIn(record);
   }
   const last = taken < joined.rows.length ? joined.rows[taken - 1]!.sort : joined.last;
   return {

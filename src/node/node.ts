@@ -11,6 +11,7 @@ import type { NodePorts } from '../../actors/node.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import { hexOf, partitionId, startId } from '../core/base/ids.ts';
 import type { Key, NodeId, PartitionId } from '../core/base/ids.ts';
+import type { SegmentSource } from '../core/datatypes/segments/segment.ts';
 import { knownOf } from '../core/ring/members.ts';
 import type { Announcement, MembershipChange, MembershipEvent } from '../core/ring/members.ts';
 import { DATATYPES } from '../core/ring/features.ts';
@@ -234,6 +235,11 @@ export class Node {
   /** What this replica holds of `key`, for checkers and the inspector. */
   recordOf(key: Key): RecordOfKey | undefined {
     return this.#components.replica.read(key);
+  }
+
+  /** The segments that this node has of `key`, for checkers. */
+  segmentsOf(key: Key): SegmentSource {
+    return this.#components.store.segments.sourceOf(key);
   }
 
   /** Partitions this node owns but is still refilling (C7), for checkers. */

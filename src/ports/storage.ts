@@ -5,8 +5,19 @@
  * Both the LMDB adapter and the simulated disk pass `test/contract/storage.ts`.
  */
 
-/** `records` is sorted by partition, hash and key, `hints` by target, `strong` by shard; the others are small. */
-export const STORAGE_TABLES = ['records', 'hints', 'merkle', 'members', 'meta', 'strong'] as const;
+/**
+ * `records` is sorted by partition, hash and key, `hints` by target, `strong` by shard and
+ * `segments` by record; the others are small.
+ */
+export const STORAGE_TABLES = [
+  'records',
+  'hints',
+  'merkle',
+  'members',
+  'meta',
+  'strong',
+  'segments',
+] as const;
 /** Private to the storage that writes a log first and its rows later (write-log.ts). */
 export const LOG_TABLE = 'log';
 export type StorageTable = (typeof STORAGE_TABLES)[number] | typeof LOG_TABLE;

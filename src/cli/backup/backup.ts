@@ -44,6 +44,9 @@ import { positionOf } from '../../core/ring/position.ts';
 import { FEATURES, STRONG } from '../../core/ring/features.ts';
 import { keyOf } from '../../client/api/inputs.ts';
 import type { KeyInput } from '../../client/api/inputs.ts';
+import { decodeBundle, encodeBundle } from '../../core/backup/bundle.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
+import { readSegments } from './page-segments.ts';
 
 type BackupFlags = ConnectionFlags & { readonly partition?: string; readonly partial?: boolean };
 
@@ -265,9 +268,15 @@ async function* rowsOf(
   let after: Uint8Array | undefined;
   for (;;) {
     let page: Page;
+    const segments = new Map<SegmentId, Uint8Array>();
     try {
       const args = { partition, features: FEATURES, ...(after === undefined ? {} : { after }) };
-      page = await ask<Page>(client, 'backup.read', args);
+      // A large collection may change while it is read. The next try needs only what has changed.
+      for (let again = 0; ; again++) {
+        page = await ask<Page>(client, 'backup.read', args);
+        if (await readSegments(client, page.rows, segments)) break;
+        if (again === AGAIN_MAX) return void readings.set(plan.node, 'silent');
+      }
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
       readings.set(plan.node, 'silent');
@@ -279,7 +288,9 @@ async function* rowsOf(
     const isSame = JSON.stringify(before) === JSON.stringify(page.standing);
     readings.set(plan.node, isSame ? page.standing : 'changed');
     for (const feature of page.features ?? []) features.add(feature);
-    for (const [name, record] of page.rows) yield { key: keyOf(name), record };
+    for (const [name, record] of page.rows) {
+      yield { key: keyOf(name), record: encodeBundle({ record, segments }) };
+    }
     after = page.next;
     if (after === undefined) return;
   }
@@ -312,10 +323,10 @@ async function* merged(
 const mergedRecord = (records: readonly Uint8Array[]): Uint8Array => {
   const [first, ...others] = records;
   if (others.every((other) => compareBytes(other, first!) === 0)) return first!;
-  return encodeRecord(
-    records.map(decodeRecord).reduce((a, b) => merge(a, b)),
-    'with-values',
-  );
+  const bundles = records.map((each) => decodeBundle(each, nodeDigest.md5));
+  const all = bundles.map(({ record }) => decodeRecord(record)).reduce((a, b) => merge(a, b));
+  const segments = new Map(bundles.flatMap((bundle) => [...bundle.segments]));
+  return encodeBundle({ record: encodeRecord(all, 'with-values'), segments });
 };
 
 /** Writes the entries of one file, and sums up what the manifest says of them. */

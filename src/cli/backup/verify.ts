@@ -9,12 +9,11 @@ import { MANIFEST } from '../../core/backup/backup.ts';
 import type { BackupFile } from '../../core/backup/backup.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { partitionId } from '../../core/base/ids.ts';
-import { typedStateOf } from '../../core/datatypes/record-state.ts';
-import { decodeRecord } from '../../core/record/record-bytes.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { DataDirectoryError } from '../../adapters/data-lock.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
+import { decodeBundle } from '../../core/backup/bundle.ts';
 import { recordKey } from '../../node/storage/stored.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../server/offline.ts';
 import type { PartitionSeen, StorageReport } from '../../server/offline.ts';
@@ -195,7 +194,7 @@ const verifyFile = async (dir: string, file: BackupFile, partitions: number): Pr
     if (compareBytes(before, name) >= 0) throw wrong('keys out of order');
     before = name;
     try {
-      typedStateOf(decodeRecord(record), 0);
+      decodeBundle(record, nodeDigest.md5);
     } catch (error) {
       throw wrong(`a record that cannot be read: ${(error as Error).message}`);
     }

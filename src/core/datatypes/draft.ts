@@ -29,7 +29,7 @@ import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
 import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
 
 export type DatatypeLimits = {
-  /** Of a string. Without `large`, also of all the members, or fields and values, of one key. */
+  /** Of a string, a member, or a field with its value. Without `large`, also of a whole key. */
   readonly valueBytesMax: number;
   /** Of a set, and fields of a map. */
   readonly membersMax: number;
@@ -263,6 +263,7 @@ export class Draft {
   /** Returns how many were new. The others are added again, which beats a concurrent remove. */
   addMembers(members: readonly string[]): number {
     const added = [...new Set(members)].filter((member) => !this.hasMember(member));
+    for (const { length } of added) this.#checkEntry('member', length);
     const bytes = added.reduce((sum, member) => sum + member.length, 0);
     this.#grow('set', added.length, bytes);
     const dots = [this.#dot()];
@@ -320,6 +321,7 @@ export class Draft {
     let [added, bytes] = [0, 0];
     for (const [name, value] of fields) {
       const before = this.field(name);
+      this.#checkEntry('field', name.length + value.length);
       if (before === undefined) added += 1;
       bytes += value.length - (before?.length ?? -name.length);
     }
@@ -345,6 +347,7 @@ export class Draft {
   incrementField(name: string, by: bigint): bigint {
     const before = this.field(name);
     const total = sumOf(before, by, FIELD_NO_INTEGER);
+    this.#checkEntry('field', name.length);
     const bytes = total.toString().length - (before?.length ?? -name.length);
     this.#grow('map', before === undefined ? 1 : 0, bytes);
     const { values, counter } = this.#state.fields.get(name) ?? NO_FIELD;
@@ -384,6 +387,13 @@ export class Draft {
 
   #sizeOf(type: 'set' | 'map'): Size {
     return (this.#size ??= sizeOf(this.#state, type));
+  }
+
+  /** No segment can be smaller than its largest entry. */
+  #checkEntry(noun: 'member' | 'field', bytes: number): void {
+    const { valueBytesMax, large } = this.limits;
+    if (large === undefined || bytes <= valueBytesMax) return;
+    throw new CommandError(`${TOO_LARGE} a ${noun} has at most ${valueBytesMax} bytes`);
   }
 
   get #bytesMax(): number {

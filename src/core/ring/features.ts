@@ -19,6 +19,8 @@ export const WATCH = 'watch';
 export const DATATYPES = 'datatypes';
 /** The keys of some prefixes are agreed on by consensus (RULES S). */
 export const STRONG = 'strong';
+/** Large sets and maps keep their entries in segments (RULES L). */
+export const COLLECTIONS = 'collections';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is

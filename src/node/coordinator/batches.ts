@@ -9,7 +9,7 @@
  */
 import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts';
 import type { BatchedInput, BatchedPorts } from '../../../actors/batched.ts';
-import type { GetReply } from '../../../actors/get.ts';
+import type { GetInput, GetReply } from '../../../actors/get.ts';
 import type { MintedWrite } from '../../../actors/put.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -24,7 +24,7 @@ import type { Nursery } from './nursery.ts';
 import type { ResolvedPut } from './prefix-defaults.ts';
 import { crashed, failed, overloaded } from './refusals.ts';
 
-export type GetCommand = Omit<GetRequest, 'type'>;
+export type GetCommand = Omit<GetRequest, 'type'> & Pick<GetInput, 'isPartial'>;
 
 /** The requests that a shared coordinator works for. */
 export type Members = readonly RequestId[];
@@ -238,6 +238,7 @@ const areGetsAlike = (a: GetCommand, b: GetCommand): boolean =>
   a.r === b.r &&
   a.strict === b.strict &&
   a.degraded === b.degraded &&
+  a.isPartial === b.isPartial &&
   areTimeoutsAlike(a.timeoutMs, b.timeoutMs);
 
 const areTimeoutsAlike = (firstMs: number, otherMs: number): boolean =>

@@ -67,6 +67,7 @@ export type NurseryParts = {
 type Life = { send(event: CoordinatorEvent): void; stop(): unknown };
 type Living = {
   readonly request: RequestId;
+  readonly input: unknown;
   readonly life: Life;
   readonly watch: CoordinatorWatch | undefined;
 };
@@ -131,7 +132,7 @@ export class Nursery {
       this.#host === 'light' && inspect === undefined ? chartOf(birth.logic) : undefined;
     if (chart !== undefined) {
       const life = new LightLife(chart, input, this.#timers, ends);
-      this.#alive.set(request, { request, life, watch });
+      this.#alive.set(request, { request, input, life, watch });
       life.start();
       return;
     }
@@ -140,7 +141,7 @@ export class Nursery {
       clock: xstateClock(this.#timers),
       ...(inspect === undefined ? {} : { inspect }),
     });
-    this.#alive.set(request, { request, life: actor as AnyActorRef, watch });
+    this.#alive.set(request, { request, input, life: actor as AnyActorRef, watch });
     actor.subscribe({ complete: ends.done, error: ends.crashed });
     actor.start();
   }
@@ -160,6 +161,11 @@ export class Nursery {
   /** A request on `key` was answered `reply` without a coordinator. */
   refused(machine: 'get' | 'put', key: Key, reply: FailedReply): void {
     this.#watch?.refused(machine, key, reply);
+  }
+
+  /** What the coordinator of `request` was started with, while it is alive. */
+  inputOf(request: RequestId): unknown {
+    return this.#alive.get(request)?.input;
   }
 
   /** Hands an event to the coordinator of `request`, if it is still alive. */

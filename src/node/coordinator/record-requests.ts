@@ -5,6 +5,7 @@ import { showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { shownOf } from '../../core/datatypes/record-state.ts';
+import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, keyStateOf } from '../../core/record/record.ts';
 import type {
@@ -15,10 +16,12 @@ import type {
   ValueReply,
 } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import type { Answer, ServedRequests } from '../capability/client-requests.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { RecordStore } from '../storage/record-store.ts';
 import type { Ranges } from './ranges.ts';
 import { failed } from './refusals.ts';
 import type { Router } from './router.ts';
@@ -28,6 +31,7 @@ export type RecordRequestsDependencies = {
   readonly router: Router;
   readonly ranges: Ranges;
   readonly replica: Replica;
+  readonly store: RecordStore;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
 };
 
@@ -63,14 +67,18 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
 };
 
 const valueReply = (
-  { self, replica, router, clocks }: RecordRequestsDependencies,
+  { self, replica, router, clocks, store }: RecordRequestsDependencies,
   { key, mode = router.readingModeOf(key), typed }: GetRequest,
   reply: GetReply,
 ): ValueReply | FailedReply => {
   if (reply.type === 'failed') return reply;
   const { fastest } = reply;
   const { record } = reply;
-  const { values, content } = shownOf(record, mode, clocks.nowMs());
+  const shown = orMissing(() =>
+    shownOf(record, mode, clocks.nowMs(), store.segments.sourceOf(key)),
+  );
+  if (shown instanceof MissingSegment) return failedReply(shown);
+  const { values, content } = shown;
   if (content !== undefined && content.type !== 'counter' && typed !== true) {
     const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
     return failed('WRONG_TYPE', message, { found: content.type });
@@ -87,7 +95,7 @@ const valueReply = (
 };
 
 const rowsReply = (
-  { self, replica, router, clocks }: RecordRequestsDependencies,
+  { self, replica, router, clocks, store }: RecordRequestsDependencies,
   { group, mode = router.readingModeOf(group) }: RangeRequest,
   page: RangeReply,
 ): RowsReply | FailedReply => {
@@ -95,9 +103,12 @@ const rowsReply = (
   const nowMs = clocks.nowMs();
   const rows: RowsReply['rows'][number][] = [];
   for (const { sort, record } of page.rows) {
-    const { values, content } = shownOf(record, mode, nowMs);
+    const key = rowKey(group, sort);
+    const shown = orMissing(() => shownOf(record, mode, nowMs, store.segments.sourceOf(key)));
+    if (shown instanceof MissingSegment) return failedReply(shown);
+    const { values, content } = shown;
     if (values.length === 0 && content === undefined) continue;
-    const context = replica.readerContext(rowKey(group, sort), record, page.fastest);
+    const context = replica.readerContext(key, record, page.fastest);
     rows.push(
       content === undefined ? { sort, values, context } : { sort, values, content, context },
     );

@@ -461,6 +461,7 @@ export class Router {
     const inputOf = (request: RequestId): GetInput => ({
       request,
       key: get.key,
+      isPartial: get.isPartial,
       tally: startRead(candidates, { r, strict: get.strict }, degradable),
       ports: this.#getPorts,
       limits: config.replica.record,

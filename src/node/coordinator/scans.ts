@@ -136,8 +136,9 @@ export class Scans {
     const keys = entries.map(({ ringKey, record }) => {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
-      const mode = readingModeOf(keyOfRingKey(ringKey));
-      return { ringKey, live: showsValue(record, mode, nowMs) };
+      const key = keyOfRingKey(ringKey);
+      const source = store.segments.sourceOf(key);
+      return { ringKey, live: showsValue(record, readingModeOf(key), nowMs, source) };
     });
     const page = next === undefined ? { keys } : { keys, next };
     return {

@@ -1,8 +1,8 @@
-/** Tells which requests and messages belong to the cluster features `groups` and `datatypes` (RULES B6). */
+/** Tells which requests and messages belong to the cluster features that add records (RULES B6). */
 import type { Key } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
-import { isTypedForm } from '../../core/record/record-bytes.ts';
-import { DATATYPES, GROUPS } from '../../core/ring/features.ts';
+import { isSegmentedForm, isTypedForm } from '../../core/record/record-bytes.ts';
+import { COLLECTIONS, DATATYPES, GROUPS } from '../../core/ring/features.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 
@@ -24,17 +24,21 @@ export const featureAwaitedBy = (
   enabled: readonly string[],
 ): string | undefined => {
   if (!enabled.includes(GROUPS) && needsGroups(message)) return GROUPS;
-  return !enabled.includes(DATATYPES) && needsDatatypes(message) ? DATATYPES : undefined;
+  if (!enabled.includes(DATATYPES) && needsDatatypes(message)) return DATATYPES;
+  return !enabled.includes(COLLECTIONS) && carries(message, isSegmentedForm)
+    ? COLLECTIONS
+    : undefined;
 };
 
-const hasTypedRecord = (holder: object): boolean =>
-  'record' in holder && holder.record instanceof Uint8Array && isTypedForm(holder.record);
+const needsDatatypes = (message: PeerMessage): boolean =>
+  message.type === 'operate' || carries(message, isTypedForm);
 
-const needsDatatypes = (message: PeerMessage): boolean => {
-  if (message.type === 'operate' || hasTypedRecord(message)) return true;
-  if (message.type === 'rows') return message.rows.some(hasTypedRecord);
-  if (message.type === 'site.answer') return hasTypedRecord(message.quorum ?? {});
-  return 'entries' in message && message.entries.some(hasTypedRecord);
+const carries = (message: PeerMessage, isOfKind: (record: Uint8Array) => boolean): boolean => {
+  const hasRecord = (holder: object): boolean =>
+    'record' in holder && holder.record instanceof Uint8Array && isOfKind(holder.record);
+  if (message.type === 'rows') return message.rows.some(hasRecord);
+  if (message.type === 'site.answer') return hasRecord(message.quorum ?? {});
+  return 'entries' in message ? message.entries.some(hasRecord) : hasRecord(message);
 };
 
 const needsGroups = (message: PeerMessage): boolean => {

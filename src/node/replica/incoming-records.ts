@@ -4,6 +4,7 @@ import { valueBytesIn } from '../../core/record/record-bytes.ts';
 import type { RecordForm, decodeForm } from '../../core/record/record-bytes.ts';
 import { merge, sameRecord, withoutExpired } from '../../core/record/record.ts';
 import type { RecordLimits, RecordOfKey } from '../../core/record/record.ts';
+import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import { compareDots } from '../../core/record/vector.ts';
 import type { StoredForm, StoredRecord } from '../storage/stored.ts';
 
@@ -17,8 +18,10 @@ export const addsValue = (before: RecordOfKey, after: RecordOfKey): boolean => {
   );
   if (added.every((it) => typeof it.value === 'string' || isDeleted(it))) return false;
   const hasDelete = added.some((it) => it.value === 'tombstone' || isDeleted(it));
-  return !hasDelete || valueBytesIn(after) > valueBytesIn(before);
+  return !hasDelete || bytesIn(after) > bytesIn(before);
 };
+
+const bytesIn = (record: RecordOfKey): number => valueBytesIn(record) + segmentBytesIn(record);
 
 type Decoded = ReturnType<typeof decodeForm>;
 /** An incoming record; only its form if it simply replaces the one stored here. */

@@ -5,6 +5,7 @@ import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { valueBytesIn } from '../../core/record/record-bytes.ts';
 import { showsValue } from '../../core/datatypes/record-state.ts';
+import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
 import { unseenIn, withoutExpired } from '../../core/record/record.ts';
 import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
@@ -90,13 +91,14 @@ export const conditionRefusal = (
   record: RecordOfKey,
   context: CausalContext,
   clocks: Pick<PeerClocks, 'nowMs'>,
+  source?: SegmentSource,
 ): MintRefusal | undefined => {
   if (onlyIf === undefined) return undefined;
   const there = withoutExpired(record, clocks.nowMs());
   // What no get shows is absent: otherwise its clients could never write the key.
   const isInTheWay =
     onlyIf === 'absent'
-      ? showsValue(there, mode, clocks.nowMs())
+      ? showsValue(there, mode, clocks.nowMs(), source)
       : unseenIn(there, context).length > 0;
   if (!isInTheWay) return undefined;
   const found =

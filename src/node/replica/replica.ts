@@ -29,6 +29,7 @@ import {
 import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
 import { entryOf } from '../../core/record/vector.ts';
 import { beginningOf, stateOf } from '../../core/datatypes/record-state.ts';
+import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import {
   isDeleted,
@@ -69,6 +70,7 @@ import type { RingView } from '../ring/ring-view.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from './reap-rounds.ts';
+import { storeWithHints } from './store-with-hints.ts';
 
 export type ReplicaParts = {
   readonly self: NodeId;
@@ -182,7 +184,10 @@ export class Replica {
     return { outcomes: all, minted: undefined };
   }
 
-  /** T1: the state of a typed key, from all that this node holds and knows, for one write. */
+  /**
+   * T1: the state of a typed key, from all that this node holds and knows, for one write. Using
+   * it may throw MissingSegment, and then nothing is written.
+   */
   openState(key: Key, putId: PutId, known: RecordOfKey): OpenState {
     const { clocks, limits, store } = this.#parts;
     const nowMs = clocks.nowMs();
@@ -190,12 +195,12 @@ export class Replica {
     const slot = this.#open(key);
     const { record: held, me } = slot.held === 'nothing' ? NOTHING : slot.held;
     const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
-    const state = stateOf(before, nowMs);
+    const state = stateOf(before, nowMs, store.segments.sourceOf(key));
     const next = this.#nextDot(me, before);
     const mintNext = (nextState: State): MintReply => {
       const objection = this.#parts.objectionTo?.(key);
       if (objection !== undefined) return refuse('NOT_READY', objection);
-      const typed = typedValueOf(nextState);
+      const typed = typedValueOf(nextState, (segment) => store.segments.keep(key, segment));
       const full = store.refusalOf(isDeleted(typed) ? 'delete' : 'put');
       if (full !== undefined) return refuse(full.code, full.message);
       const { actor } = next;
@@ -216,7 +221,7 @@ export class Replica {
     { record, me }: StoredRecord,
     { isNew, isMadeOfHeld, context }: Keeping,
   ): MintReply {
-    const { clocks, digest, self, ring, store } = this.#parts;
+    const { digest, self, ring, store } = this.#parts;
     const form = encodeForm(record, 'with-values');
     const over = isMadeOfHeld ? store.hashOf(slot) : undefined;
     const hash = isMadeOfHeld ? hashOfForm(digest, key, form) : undefined;
@@ -226,10 +231,8 @@ export class Replica {
       if (!store.hints.hasRoomFor(others, key)) {
         return refuse('OVERLOADED', 'this node does not own the key and its hint store is full');
       }
-      store.change(() => {
-        store.put(slot, { form, me, hash });
-        for (const owner of others) store.hints.keep(owner, key, clocks.nowMs());
-      });
+      const error = storeWithHints(this.#parts, slot, { form, me, hash }, others);
+      if (error !== undefined) return { type: 'refused', error };
     }
     return { type: 'minted', record: form.bytes, over, hash, context };
   }
@@ -260,9 +263,10 @@ export class Replica {
     const isRetry = put.attempt > 1;
     const latestMs = mode === 'causal' ? Infinity : latestDate(clocks, nowMs, limits);
     const mint = { actor, putId, value, writtenAt, expiresAt, nowMs, mode, latestMs, isRetry };
-    const typed = hasTyped(record)
-      ? putOverTyped(record, context, mint, { nowMs: clocks.nowMs(), next, last: this.#ownMe(me) })
-      : undefined;
+    const source = hasTyped(record) ? store.segments.sourceOf(put.key) : undefined;
+    const minting = source && { nowMs: clocks.nowMs(), next, last: this.#ownMe(me) };
+    const typed = minting && orMissing(() => putOverTyped(record, context, mint, minting, source));
+    if (typed instanceof MissingSegment) return { type: 'refused', error: typed };
     if (typed?.type === 'wrong type') return typeRefusal(put.key, typed.found);
     const result = write(record, typed?.context ?? context, typed?.mint ?? mint, limits.record);
     if (result.type === 'reused') {
@@ -272,7 +276,7 @@ export class Replica {
     if (result.type === 'known') return { type: 'written', record, me, context, time };
     if (put.beginByMs !== undefined && this.#parts.deadlines.hasPassed(put.beginByMs)) return LATE;
     const refusal =
-      conditionRefusal(put, record, context, clocks) ??
+      conditionRefusal(put, record, context, clocks, source) ??
       siblingRefusal(put.key, result.record, limits);
     if (refusal !== undefined) return refusal;
     return {
@@ -369,9 +373,15 @@ export class Replica {
       : withoutExpired(held.record, this.#parts.clocks.passedMs());
   }
 
-  /** Reads `key` from disk, where its row was found damaged: this gives the row up. */
+  /** Reads `key` from disk, where its row or a segment was found damaged: this gives the row up. */
   readDamaged(key: Key): RecordOfKey | undefined {
-    this.#parts.store.distrustRows();
+    const { store } = this.#parts;
+    store.distrustRows();
+    const slot = this.#open(key);
+    if (store.segments.isDamaged(slot)) {
+      store.reportDamage(slot);
+      this.#giveUp(slot);
+    }
     return this.read(key);
   }
 
@@ -438,21 +448,20 @@ export class Replica {
       'record' in incoming
         ? mergedWith(stored, incoming, limits.record, endedMs)
         : { form: incoming, me: stored.me, hash };
-    store.change(() => {
-      if (merged !== 'the same') store.put(slot, merged);
-      for (const target of targets) store.hints.keep(target, key, clocks.nowMs());
-    });
-    return undefined;
+    return storeWithHints(this.#parts, slot, merged, targets)?.code;
+  }
+
+  #open(key: Key, how?: Handed): SoundSlot {
+    const slot = this.#parts.store.open(key, how);
+    return isSound(slot) ? slot : this.#giveUp(slot);
   }
 
   /**
    * Deletes a damaged row and, in the same commit, unmarks its partition as complete: the other
    * owners refill it before it is read here again.
    */
-  #open(key: Key, how?: Handed): SoundSlot {
+  #giveUp(slot: Slot): SoundSlot {
     const { store, completeness } = this.#parts;
-    const slot = store.open(key, how);
-    if (isSound(slot)) return slot;
     store.distrustRows();
     store.change(() => {
       store.put(slot, 'removed');

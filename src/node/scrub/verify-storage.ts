@@ -22,7 +22,9 @@ import { decodeMemories } from '../storage/witness.ts';
 import { decodeRound } from '../replica/reap-rounds.ts';
 import { RegisterStore } from '../membership/register-store.ts';
 import { decodeWaits } from '../membership/return-windows.ts';
+import { hasItsSegments } from '../storage/segment-store.ts';
 import {
+  Row,
   decodeHint,
   decodeStored,
   eachEntry,
@@ -127,6 +129,9 @@ export const verifyStorage = (
       const { record, hash } = row;
       if (hashOfRecord(digest, key, record) !== hash) {
         wrong(`${showKey(key)}: its stored hash does not match the record`);
+      }
+      if (!hasItsSegments({ storage, digest }, name, new Row(value, hash))) {
+        wrong(`${showKey(key)}: a segment of it is missing or damaged`);
       }
       counts.siblings += record.siblings.length;
       counts.tombstones += record.siblings.filter((each) => each.value === 'tombstone').length;

@@ -12,6 +12,7 @@ import type { LogCheck } from '../../ports/storage.ts';
 import type { Forest } from './forest.ts';
 import type { RowParts } from './row-cursor.ts';
 import {
+  Row,
   eachEntry,
   hashOfRecord,
   hashOfRow,
@@ -33,6 +34,7 @@ import { isLargeLeaf, rowsOfLeaves } from './leaf-rows.ts';
 import { leafHash } from './forest.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
+import { hasItsSegments } from './segment-store.ts';
 
 type AuditParts = RowParts & { readonly forest: Forest };
 
@@ -45,7 +47,7 @@ export type Findings = {
   readonly rows: number;
   /** The same, but large rows count as several. */
   readonly work: number;
-  /** Keys whose row fails its checksum. */
+  /** Keys whose row fails its checksum, or lacks a segment. */
   readonly damaged: readonly Key[];
   /** Names of rows where no read would find them. */
   readonly misplaced: readonly Uint8Array[];
@@ -107,7 +109,11 @@ export class Audit {
       const key = keyOfRecordKey(name);
       if (key === unfound || memtable.record(key) !== undefined) continue;
       const hash = hashOfRow(digest, value, name);
-      if (hash !== 'corrupt') countOf(at).hash ^= hash;
+      // A read that has missed a key waits for this, and has no use for the segments of others.
+      const isSound =
+        hash !== 'corrupt' &&
+        (unfound !== undefined || hasItsSegments(this.#parts, name, new Row(value, hash)));
+      if (isSound) countOf(at).hash ^= hash;
       else {
         damaged.push(key);
         countOf(at).damaged.add(key);

@@ -4,6 +4,7 @@ import type { Key } from '../../core/base/ids.ts';
 import { rowKey, sortOf } from '../../core/base/row-keys.ts';
 import { endOfPrefix } from '../../core/base/sort-range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
+import { fullSizeOf } from '../../core/record/record-bytes.ts';
 import type { Most } from './record-pages.ts';
 import { RowCursor, byName, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
@@ -63,7 +64,8 @@ export const rowsOfGroup = (
 const cut = (rows: readonly GroupRow[], most: Most, last: string | undefined): GroupRows => {
   let [count, bytes] = [0, 0];
   while (count < rows.length && count < most.records && bytes < most.bytes) {
-    bytes += rows[count++]!.record.length;
+    const { record } = rows[count++]!;
+    if (record !== 'corrupt') bytes += fullSizeOf(record);
   }
   if (count === rows.length) return { rows, last };
   return { rows: rows.slice(0, count), last: rows[count - 1]!.sort };

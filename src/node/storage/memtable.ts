@@ -13,6 +13,7 @@ export type RecordChange = {
   /** Whether it goes straight to its place, and not through the write log. */
   readonly isPlaced: boolean;
 };
+export type SegmentChange = Uint8Array | 'removed';
 export type HintChange = { readonly hint: Hint; readonly state: 'kept' | 'removed' };
 
 /** Changes that are committed as one transaction. */
@@ -21,11 +22,13 @@ export type Layer = {
   readonly hints: Map<string, HintChange>;
   /** Keys for which this layer has a new hint, with or without a change of the record. */
   readonly hinted: Set<Key>;
+  /** Segments that come or go with its records, by their names in storage. */
+  readonly segments: Map<string, SegmentChange>;
   /** Rows of the meta table, by name. */
   readonly meta: Map<string, { readonly name: Uint8Array; readonly value: Uint8Array }>;
   /** Changes that another store holds, and adds to the commit. */
   elsewhere: number;
-  /** Size of its records. */
+  /** Size of its records and segments. */
   bytes: number;
   lastSequence: number;
 };
@@ -109,6 +112,20 @@ export class Memtable {
     return found;
   }
 
+  segment(name: string): SegmentChange | undefined {
+    return this.#layers()
+      .find(({ segments }) => segments.has(name))
+      ?.segments.get(name);
+  }
+
+  /** The change of its record has to follow before the layer is sealed. */
+  putSegment(name: string, change: SegmentChange): void {
+    const earlier = this.#open.segments.get(name);
+    if (earlier instanceof Uint8Array) this.#open.bytes -= earlier.length;
+    if (change !== 'removed') this.#open.bytes += change.length;
+    this.#open.segments.set(name, change);
+  }
+
   putHint(hint: Hint, state: 'kept' | 'removed'): void {
     this.#open.hints.set(hintName(hint.target, hint.key), { hint, state });
     if (state === 'kept') this.#open.hinted.add(hint.key);
@@ -177,6 +194,7 @@ const newLayer = (lastSequence: number): Layer => ({
   records: new Map(),
   hints: new Map(),
   hinted: new Set(),
+  segments: new Map(),
   meta: new Map(),
   elsewhere: 0,
   bytes: 0,

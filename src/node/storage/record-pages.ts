@@ -10,7 +10,7 @@ import { GROUP_LENGTH_BYTES } from '../../core/base/row-keys.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { RowCursor, byName, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
-import { KEY_AT, POSITION_AT, partitionRange, within } from './stored.ts';
+import { KEY_AT, POSITION_AT, fullSizeOfRow, partitionRange, within } from './stored.ts';
 import { isRowPosition } from '../../core/ring/position.ts';
 
 export type RecordPage = {
@@ -85,7 +85,7 @@ export const someOf = (
   const isEnoughWith = ({ key, held }: FoundRow): boolean => {
     if (held === 'corrupt') damaged(key);
     if (held === 'corrupt' || !wanted(key)) return false;
-    bytes += held.bytes.length;
+    bytes += fullSizeOfRow(held.bytes);
     return found.push({ key, hash: held.hash }) === most.records || bytes >= most.bytes;
   };
   const cursor = new RowCursor(parts, partition);

@@ -9,6 +9,7 @@
 import type { BufferEvent, Waiting } from '../../../actors/write-buffer.ts';
 import { kept } from '../../core/base/bytes.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { bytesOfString } from '../../core/base/ids.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
 import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
@@ -53,6 +54,8 @@ import {
 import type { Place, Slot, StoredForm, StoredRecord } from './stored.ts';
 import { rowsOfGroup } from './group-rows.ts';
 import type { GroupRows } from './group-rows.ts';
+import { SegmentStore } from './segment-store.ts';
+import type { SegmentOptions } from './segment-store.ts';
 
 export type RecordStoreParts = {
   readonly storage: Storage;
@@ -64,6 +67,8 @@ export type RecordStoreParts = {
   /** The time that has passed for certain (A7). Without it nothing expires here. */
   readonly passedMs?: () => number;
   readonly limits: ReplicaLimits;
+  /** Not needed by tools that meet no large collection. */
+  readonly segments?: SegmentOptions;
   /** The record of `key` has changed, or is gone. */
   readonly changed: (key: Key, place: Place) => void;
   /** The bytes of expired values of `key` were dropped. */
@@ -91,7 +96,10 @@ type EncodedRecord = {
   readonly bytes: Uint8Array | 'nothing' | 'corrupt';
 };
 
+const WITHOUT_SEGMENTS: SegmentOptions = { cacheBytes: 0, endOfTurn: () => {}, damaged: () => {} };
+
 export class RecordStore {
+  readonly segments: SegmentStore;
   readonly hints: HintStore;
   readonly forest: Forest;
   readonly audit: Audit;
@@ -115,6 +123,11 @@ export class RecordStore {
     this.forest = new Forest(parts.storage);
     this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
     this.#looking = { ...parts, memtable: this.#memtable };
+    this.segments = new SegmentStore({
+      ...this.#looking,
+      ...(parts.segments ?? WITHOUT_SEGMENTS),
+      open: (key) => this.open(key, 'lent'),
+    });
     this.audit = new Audit({ ...this.#looking, forest: this.forest });
     this.#space = new FreeSpace(parts.storage, parts.trace, parts.limits.freeBytesMin);
     this.#space.measure(0);
@@ -184,11 +197,13 @@ export class RecordStore {
       return { key, place, held: new Row(how === 'lent' ? bytes : kept(bytes)) };
     }
     const slot = this.#onDisk(key);
-    if (slot.held !== 'corrupt') return slot;
-    this.#corruptFound += 1;
-    const { trace } = this.#parts;
-    trace.log('error', 'record.corrupt', { key, partition: slot.place.partition });
+    if (slot.held === 'corrupt') this.reportDamage(slot);
     return slot;
+  }
+
+  reportDamage({ key, place }: Slot): void {
+    this.#corruptFound += 1;
+    this.#parts.trace.log('error', 'record.corrupt', { key, partition: place.partition });
   }
 
   /** Whether the record of `key` has a change that is not durable yet. */
@@ -236,6 +251,7 @@ export class RecordStore {
   /**
    * Replaces the record of a slot that was opened since its key last changed; only within `change`.
    * Row, tree and cache change now: by the commit, all this has left the processor's caches.
+   * Throws MissingSegment, and changes nothing, if the record names a segment that is not here (L3).
    */
   put(slot: Slot, stored: StoredRecord | StoredForm | 'removed', how: Written = 'logged'): void {
     const row = this.#replace(slot, stored, how === 'placed');
@@ -277,6 +293,7 @@ export class RecordStore {
         : stored instanceof Row
           ? stored
           : encodeStored(this.#parts.digest, key, stored);
+    this.segments.replace(slot, row);
     const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
     this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes, isPlaced);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
@@ -384,10 +401,13 @@ export class RecordStore {
     return typeof held === 'string' ? NO_HASH : held.hash;
   }
 
-  /** Bytes of records longer than SHARING_BYTES_MAX; undefined where storage does not tell. */
+  /** Bytes of records and segments longer than SHARING_BYTES_MAX; undefined where storage does not tell. */
   get largeBytes(): number | undefined {
     const tables = this.#parts.storage.pages?.();
-    return tables?.find(({ table }) => table === 'records')?.largeBytes;
+    const [records, segments = 0] = ['records', 'segments'].map(
+      (name) => tables?.find(({ table }) => table === name)?.largeBytes,
+    );
+    return records === undefined ? undefined : records + segments;
   }
 
   get isEmpty(): boolean {
@@ -462,6 +482,11 @@ export class RecordStore {
         ops.push({ type: 'remove', table: 'records', key, replacedBytes, isPlaced });
       else
         ops.push({ type: 'put', table: 'records', key, value: row.bytes, replacedBytes, isPlaced });
+    }
+    for (const [name, value] of layer.segments) {
+      const key = bytesOfString(name);
+      if (value === 'removed') ops.push({ type: 'remove', table: 'segments', key });
+      else ops.push({ type: 'put', table: 'segments', key, value });
     }
     ops.push(...this.forest.takeOps());
     for (const { hint, state } of layer.hints.values()) {

@@ -5,7 +5,7 @@ import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
 import { RowCursor } from './row-cursor.ts';
 import type { RowParts } from './row-cursor.ts';
-import { leafRange, successorOf, within } from './stored.ts';
+import { fullSizeOfRow, leafRange, successorOf, within } from './stored.ts';
 import type { Bounds, Slot } from './stored.ts';
 
 /** `after` and `until` are names of rows in storage; `until` is included. */
@@ -29,7 +29,7 @@ const ROW_OVERHEAD_BYTES = 256;
 
 /** The size of a row where pages are cut and paced. */
 export const weightOf = ({ key, value }: StorageEntry): number =>
-  key.length + value.length + ROW_OVERHEAD_BYTES;
+  key.length + fullSizeOfRow(value) + ROW_OVERHEAD_BYTES;
 
 /**
  * Reads until the rows weigh `weightMax`, and one at least. A buffered change replaces the stored

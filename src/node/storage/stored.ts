@@ -29,7 +29,14 @@ import {
 } from '../../core/base/row-keys.ts';
 import { fnv1a, fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { LEAVES, leafOf, leafStart } from '../../core/merkle/merkle.ts';
-import { ACTOR_BYTES, decodeRecord, encodeForm, headerOf } from '../../core/record/record-bytes.ts';
+import {
+  ACTOR_BYTES,
+  decodeRecord,
+  encodeForm,
+  fullSizeOf,
+  headerOf,
+  isSegmentedForm,
+} from '../../core/record/record-bytes.ts';
 import type { RecordForm } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
@@ -201,7 +208,8 @@ export function* eachEntry(
 }
 
 /** As how many small rows a row counts where the work of one turn is limited. */
-export const workOf = (row: Uint8Array): number => 1 + Math.floor(row.length / SMALL_ROW_BYTES);
+export const workOf = (row: Uint8Array): number =>
+  1 + Math.floor(fullSizeOfRow(row) / SMALL_ROW_BYTES);
 
 /** A record's hash in the Merkle tree: it covers the key and all causal facts, not the values. */
 export const hashOfForm = (digest: Digest, key: Key, form: RecordForm): bigint => {
@@ -273,6 +281,18 @@ export class Row implements StoredRecord {
 /** A view of the encoded record in a row whose checksum is known to match. */
 export const recordBytesIn = (row: Uint8Array): Uint8Array =>
   row.subarray(hashAt(row) + HASH_BYTES, row.length - CHECKSUM_BYTES);
+
+export const isSegmentedRow = (row: Uint8Array): boolean =>
+  isSegmentedForm(row, hashAt(row) + HASH_BYTES);
+
+/** The size of a row together with its segments (RULES L3). The row may be damaged. */
+export const fullSizeOfRow = (row: Uint8Array): number => {
+  try {
+    return isSegmentedRow(row) ? fullSizeOf(recordBytesIn(row)) : row.length;
+  } catch {
+    return row.length;
+  }
+};
 
 /** The record's hash in a row; `corrupt` if the checksum does not match. */
 export const hashOfRow = (digest: Digest, row: Uint8Array, name: Uint8Array): bigint | 'corrupt' =>

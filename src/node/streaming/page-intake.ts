@@ -1,7 +1,7 @@
 /** Checks the rows of a page and puts them into the store (RULES C10). */
 import { hasBytesAt } from '../../core/base/bytes.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
-import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
+import { earliestExpiryIn, isSegmentedForm } from '../../core/record/record-bytes.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import type { StorageEntry } from '../../ports/storage.ts';
@@ -52,7 +52,8 @@ export const takeRows = (
     if (row === 'corrupt') return { isTaken: false, damaged };
     const key = keyOfRecordKey(name);
     const record = recordBytesIn(value);
-    if (stored[at] || store.isBuffered(key) || earliestExpiryIn(record) <= passedMs) {
+    const isHeld = stored[at] || store.isBuffered(key);
+    if (isHeld || isSegmentedForm(record) || earliestExpiryIn(record) <= passedMs) {
       entries.push({ key, record });
       continue;
     }

@@ -3,9 +3,11 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { shownOf, stateOf } from '../../core/datatypes/record-state.ts';
+import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
 import { typedValueOf } from '../../core/datatypes/typed-writes.ts';
 import { hasTyped, newestOf } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
+import { hasSegments } from '../../core/record/segment-list.ts';
 import { isRead } from '../../core/strong/commands.ts';
 import type { Outcome, Seen, StrongCommand } from '../../core/strong/commands.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';
@@ -36,11 +38,13 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { timeRefusal, typeRefusal } from '../replica/mint-refusals.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
+import type { RecordStore } from '../storage/record-store.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
 export type ClientsDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock'> & {
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
   readonly replica: Pick<Replica, 'contextOfPut' | 'sealed'>;
+  readonly store: RecordStore;
   readonly prefixDefaults: PrefixDefaults;
   readonly strongKeys: StrongKeys;
   readonly requests: StrongRequests;
@@ -174,9 +178,12 @@ export class StrongClients {
     record: RecordOfKey,
     done: (failure?: FailedReply) => void,
   ): void {
-    const { clocks, config, requests } = this.#dependencies;
-    const value = valueOfRecord(record, clocks.nowMs());
+    const { clocks, config, requests, store } = this.#dependencies;
+    const value = valueOfRecord(record, clocks.nowMs(), store.segments.sourceOf(key));
     if (value === undefined || (value.expiresAt ?? Infinity) <= clocks.nowMs()) return done();
+    if (record.siblings.some(hasSegments) && value.bytes.length > config.replica.recordBytesMax) {
+      return done(failed('VALUE_TOO_LARGE', `${showKey(key)} is too large for a strong prefix`));
+    }
     const asked = requests.firstTry({ shard, key }, { type: 'put', value, seen: ABSENT });
     requests.ask(asked, config.requestTimeoutMs, (reply) => {
       if (reply.type === 'failed') done(reply);
@@ -186,9 +193,13 @@ export class StrongClients {
 }
 
 /** A record from before its prefix was strong may have siblings: then the newest counts (A8). */
-const valueOfRecord = (record: RecordOfKey, nowMs: number): StrongValue | undefined => {
-  if (hasTyped(record) && record.siblings.length > 1) {
-    const { value, expiresAt } = typedValueOf(stateOf(record, nowMs));
+const valueOfRecord = (
+  record: RecordOfKey,
+  nowMs: number,
+  source: SegmentSource,
+): StrongValue | undefined => {
+  if ((hasTyped(record) && record.siblings.length > 1) || record.siblings.some(hasSegments)) {
+    const { value, expiresAt } = typedValueOf(stateOf(record, nowMs, source));
     return { bytes: value as Uint8Array, isTyped: true, expiresAt };
   }
   const [newest] = newestOf(record.siblings);

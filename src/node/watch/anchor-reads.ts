@@ -6,7 +6,7 @@ import type { Key } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { boundAfter, narrowed } from '../../core/base/sort-range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
-import { encodeRecord } from '../../core/record/record-bytes.ts';
+import { encodeRecord, fullSizeOf } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, merge, sameRecord } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../../wire/client-messages.ts';
@@ -111,7 +111,7 @@ export class AnchorReads {
       if (held === 'not-ready' || held.role !== 'owner') return this.#notServed();
       const { record = NO_RECORD } = held;
       entries.push({ key, record });
-      bytes += record.length;
+      bytes += fullSizeOf(record);
     }
     return { type: 'records', entries, degraded };
   }

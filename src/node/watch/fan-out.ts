@@ -7,7 +7,9 @@ import { shownOf } from '../../core/datatypes/record-state.ts';
 import type { Shown } from '../../core/datatypes/record-state.ts';
 import { expired, hasTyped, sameRecord } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey } from '../../core/record/record.ts';
+import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { SegmentStore } from '../storage/segment-store.ts';
 
 const TURN_BYTES_MAX = 8 << 20;
 /** Handling a row, or a member or field, takes about as long as sending so many bytes. */
@@ -17,16 +19,18 @@ type Decoded = { readonly record: RecordOfKey; readonly shown: Shown };
 
 export class FanOut {
   readonly #clock: Clock;
+  readonly #segments: SegmentStore;
   readonly #decoded = new Map<string, Decoded>();
   /** How each watcher that waits for a later turn goes on; oldest first. */
   readonly #waiting = new Set<() => void>();
   #bytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, segments: SegmentStore) {
+    this.#segments = segments;
     this.#clock = clock;
   }
 
-  /** What a reader is shown of `record`. It counts against this turn. */
+  /** What a reader is shown of `record`. It counts against this turn. May throw MissingSegment. */
   show(key: Key, record: RecordOfKey, mode: Mint['mode'], nowMs: number): Shown {
     if (this.#bytes === 0) this.#clock.endOfTurn(() => this.#nextTurn());
     this.#bytes += ROW_BYTES;
@@ -36,9 +40,10 @@ export class FanOut {
     const name = `${mode} ${record.siblings.filter((it) => expired(it, nowMs)).length} ${key}`;
     let decoded = this.#decoded.get(name);
     if (decoded === undefined || !sameRecord(decoded.record, record)) {
-      this.#decoded.set(name, (decoded = { record, shown: shownOf(record, mode, nowMs) }));
+      const shown = shownOf(record, mode, nowMs, this.#segments.sourceOf(key));
+      this.#decoded.set(name, (decoded = { record, shown }));
     }
-    this.#bytes += MEMBER_BYTES * membersIn(decoded.shown);
+    this.#bytes += segmentBytesIn(record) + MEMBER_BYTES * membersIn(decoded.shown);
     return decoded.shown;
   }
 

@@ -5,6 +5,7 @@
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
+import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { hasTyped, keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
@@ -172,7 +173,10 @@ export class Watcher implements Listener, WatcherPorts {
     const nowMs = this.#dependencies.clocks.nowMs();
     if (nowMs < this.#expiredUpToMs) return this.#stopForClock();
     const isListing = read.type !== 'held';
-    const rows = result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []);
+    const rows = orMissing(() =>
+      result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []),
+    );
+    if (rows instanceof MissingSegment) return this.loseAnchor(rows.message);
     if (isListing) this.#watched.listed(result);
     else if (rows.length === 0) return this.#send({ type: 'batch.none' });
     this.#deliver(rows, result, isListing);

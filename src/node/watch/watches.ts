@@ -75,7 +75,7 @@ export class Watches {
       config,
       clocks,
       subscriptions: this.subscriptions,
-      fanOut: new FanOut(clock),
+      fanOut: new FanOut(clock, dependencies.store.segments),
       actorOf: (input, crashed) => this.#actorOf(input, crashed),
       sent: (rows) => (this.#sent += rows),
       ended: (watcher, why) => {

@@ -1,0 +1,156 @@
+/**
+ * The segments of large collections. They are stored exactly while a stored record names them, and
+ * change in the same commit as that record (RULES L3).
+ *
+ *   segments   MD5 of the record's name (16) │ id (16)   →  entries
+ */
+import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
+import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
+import { SEGMENT_ID_BYTES, segmentIdOf, segmentIdsIn } from '../../core/record/segment-list.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { Storage } from '../../ports/storage.ts';
+import type { RowParts } from './row-cursor.ts';
+import { SegmentCache } from './segment-cache.ts';
+import { eachEntry, isSegmentedRow, recordKey } from './stored.ts';
+import type { Row, Slot } from './stored.ts';
+
+export type SegmentOptions = {
+  readonly cacheBytes: number;
+  readonly endOfTurn: (task: () => void) => void;
+  /** The record of `key` names a segment that cannot be read. Called at the end of the turn. */
+  readonly damaged: (key: Key) => void;
+};
+
+type Dependencies = RowParts & SegmentOptions & { readonly open: (key: Key) => Slot };
+
+type Disk = { readonly storage: Pick<Storage, 'get'>; readonly digest: Digest };
+
+const NO_IDS: ReadonlySet<SegmentId> = new Set();
+
+export class SegmentStore {
+  readonly #dependencies: Dependencies;
+  readonly #cache: SegmentCache;
+  #lastAdded: { readonly key: Key; readonly ids: readonly SegmentId[] } | undefined;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+    this.#cache = new SegmentCache(dependencies.cacheBytes, dependencies.endOfTurn);
+  }
+
+  get cacheBytes(): number {
+    return this.#cache.bytes;
+  }
+
+  sourceOf(key: Key): SegmentSource {
+    return (id) => this.read(key, [id], Infinity)[0];
+  }
+
+  /** Those of the segments that this node has, up to the one that reaches `bytesMax`. */
+  read(key: Key, ids: readonly SegmentId[], bytesMax: number): readonly Uint8Array[] {
+    const { open, endOfTurn, damaged } = this.#dependencies;
+    const found: Uint8Array[] = [];
+    const missing: SegmentId[] = [];
+    let bytes = 0;
+    for (const id of ids) {
+      const segment = this.#load(key, id);
+      if (segment === undefined) missing.push(id);
+      else found.push(segment);
+      bytes += segment?.length ?? 0;
+      if (bytes >= bytesMax) break;
+    }
+    const named = missing.length === 0 ? NO_IDS : idsOf(open(key).held);
+    // The caller may have the record open, so it is given up later.
+    if (missing.some((id) => named.has(id))) endOfTurn(() => damaged(key));
+    return found;
+  }
+
+  /** Keeps a segment in memory, at least for this turn, and returns its id. */
+  keep(key: Key, segment: Uint8Array, knownId?: SegmentId): SegmentId {
+    const id = knownId ?? segmentIdOf(this.#dependencies.digest.md5, segment);
+    this.#cache.set(key, id, segment);
+    return id;
+  }
+
+  /** Those of `ids` that are neither stored nor in memory. */
+  lacking(key: Key, ids: ReadonlySet<SegmentId>): readonly SegmentId[] {
+    const stored = ids.size === 0 ? NO_IDS : idsOf(this.#dependencies.open(key).held);
+    return [...ids].filter((id) => !stored.has(id) && this.#cache.get(key, id) === undefined);
+  }
+
+  /** The segments that the last change of any large collection added, if that was one of `key`. */
+  lastAddedTo(key: Key): readonly SegmentId[] {
+    return this.#lastAdded?.key === key ? this.#lastAdded.ids : [];
+  }
+
+  /**
+   * Buffers what has to change when `row` takes the place of the record in a slot. Throws
+   * MissingSegment, and changes nothing, unless all new segments are in memory.
+   */
+  replace({ key, place, held }: Slot, row: Row | undefined): void {
+    const before = held === 'corrupt' ? this.#storedUnder(place.name) : idsOf(held);
+    const after = idsOf(row ?? 'nothing');
+    if (before.size + after.size === 0) return;
+    const { digest, memtable } = this.#dependencies;
+    const added = [...after].filter((id) => !before.has(id));
+    const missing = added.find((id) => this.#cache.get(key, id) === undefined);
+    if (missing !== undefined) throw new MissingSegment(missing);
+    const removed = [...before].filter((id) => !after.has(id));
+    // Reads and messages that are under way may still name them.
+    if (row !== undefined) for (const id of removed) this.#load(key, id);
+    const prefix = prefixOf(digest, place.name);
+    for (const id of added) memtable.putSegment(prefix + id, this.#cache.get(key, id)!);
+    for (const id of removed) memtable.putSegment(prefix + id, 'removed');
+    this.#lastAdded = { key, ids: added };
+  }
+
+  /** Whether a segment of the record in a slot is neither buffered nor sound on disk. */
+  isDamaged({ place, held }: Slot): boolean {
+    return [...idsOf(held)].some((id) => this.#stored(place.name, id) === undefined);
+  }
+
+  #load(key: Key, id: SegmentId): Uint8Array | undefined {
+    const cached = this.#cache.get(key, id);
+    if (cached !== undefined) return cached;
+    const { partition, position } = this.#dependencies.ring.placeOf(key);
+    const stored = this.#stored(recordKey(partition, position, key), id);
+    if (stored !== undefined) this.#cache.set(key, id, stored);
+    return stored;
+  }
+
+  #stored(recordName: Uint8Array, id: SegmentId): Uint8Array | undefined {
+    const { digest, memtable } = this.#dependencies;
+    const buffered = memtable.segment(prefixOf(digest, recordName) + id);
+    return buffered instanceof Uint8Array ? buffered : onDisk(this.#dependencies, recordName, id);
+  }
+
+  /** A damaged record does not tell its segments, so the table is asked. */
+  #storedUnder(recordName: Uint8Array): ReadonlySet<SegmentId> {
+    const { digest, storage } = this.#dependencies;
+    const prefix = prefixOf(digest, recordName);
+    const to = bytesOfString(prefix + '\xff'.repeat(SEGMENT_ID_BYTES + 1));
+    const entries = eachEntry(storage, 'segments', { from: bytesOfString(prefix), to });
+    return new Set(Array.from(entries, ({ key }) => byteString(key, prefix.length)));
+  }
+}
+
+/** Whether all segments of a committed row are sound on disk. */
+export const hasItsSegments = (disk: Disk, recordName: Uint8Array, row: Row): boolean =>
+  [...idsOf(row)].every((id) => onDisk(disk, recordName, id) !== undefined);
+
+const idsOf = (held: Slot['held']): ReadonlySet<SegmentId> =>
+  typeof held !== 'string' && isSegmentedRow(held.bytes) ? segmentIdsIn(held.record) : NO_IDS;
+
+const prefixOf = (digest: Digest, recordName: Uint8Array): string =>
+  byteString(digest.md5(recordName));
+
+const onDisk = (
+  { storage, digest }: Disk,
+  recordName: Uint8Array,
+  id: SegmentId,
+): Uint8Array | undefined => {
+  const segment = storage.get('segments', bytesOfString(prefixOf(digest, recordName) + id));
+  return segment !== undefined && segmentIdOf(digest.md5, segment) === id ? segment : undefined;
+};
