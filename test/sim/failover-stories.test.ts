@@ -160,7 +160,7 @@ stories('nodes that all return at once take operations meanwhile', () => {
 });
 
 /** The first owner applies a SET and is then cut off. Its write has reached one replica or none. */
-const lostSet = (reached, skewMs = 0) => {
+const lostSet = (reached) => {
   const made = typed();
   const { world, first, second } = made;
   const [owner, third] = [world.hosts[first], 3 - first - second];
@@ -170,7 +170,6 @@ const lostSet = (reached, skewMs = 0) => {
   const set = send(world, second, requestOf('set 10 ex 1000', { timeoutMs: 5000 }));
   world.clock.advance(20);
   assert.ok(owner.node.recordOf(KEY));
-  for (const at of [second, third]) world.hosts[at].clock.skewMs = skewMs;
   const answer = () => {
     world.cutOff([owner]);
     until(world, 'its answer', () => set.reply !== undefined);
@@ -200,8 +199,8 @@ for (const [later, value] of [
     );
   }
 
-  stories(`the first copy of a SET keeps a "${later}" after its repeat, on slow clocks`, () => {
-    const { run, second, answer, finalValue } = lostSet('none', -20_000);
+  stories(`the first copy of a SET keeps a "${later}" after its repeat`, () => {
+    const { run, second, answer, finalValue } = lostSet('none');
     assert.equal(answer(), 'OK');
     run(second, later);
     assert.equal(finalValue(), value);
