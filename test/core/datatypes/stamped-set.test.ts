@@ -1,5 +1,5 @@
 import * as assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { contentOf, expiryOf } from '../../../src/core/datatypes/content.ts';
 import { applyOperations } from '../../../src/core/datatypes/operation.ts';
 import { EMPTY_STATE, mergeStates } from '../../../src/core/datatypes/state.ts';
