@@ -1,4 +1,5 @@
 /** Debian's Chromium as tests and benchmarks run it: no window, no calls home. */
+import { existsSync } from 'node:fs';
 import { chromium } from 'playwright-core';
 import type { Browser, BrowserContext } from 'playwright-core';
 
@@ -15,7 +16,13 @@ const OPTIONS = {
   ],
 };
 
-export const launchChromium = (): Promise<Browser> => chromium.launch(OPTIONS);
+/** The same engine without the browser's own interface, which takes most of a new page's CPU time. */
+const HEADLESS_SHELL = '/usr/bin/chromium-headless-shell';
+
+export const launchChromium = (): Promise<Browser> =>
+  chromium.launch(
+    existsSync(HEADLESS_SHELL) ? { ...OPTIONS, executablePath: HEADLESS_SHELL } : OPTIONS,
+  );
 
 /** With a profile of its own in `directory`, as a person's browser has. */
 export const launchProfile = (directory: string): Promise<BrowserContext> =>

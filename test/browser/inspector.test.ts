@@ -65,7 +65,8 @@ inspector.after.each(async () => {
 });
 
 const open = async (viewport: { width: number; height: number }): Promise<Page> => {
-  const context = await browser.newContext({ viewport });
+  // Without a GPU, the tour's spinner is costly to draw. tour.test.ts leaves it on.
+  const context = await browser.newContext({ viewport, reducedMotion: 'reduce' });
   const opened = await context.newPage();
   opened.setDefaultTimeout(DEADLINE_MS);
   opened.on('pageerror', (error) => complaints.push(error.message));
@@ -360,7 +361,11 @@ inspector('the log is in the order of time, whichever node tells first', async (
   await page.getByRole('button', { name: 'idle ticks' }).click();
   const rows = panel('log').locator('tbody tr');
   for (const id of ['n1', 'n2', 'n3']) await rows.filter({ hasText: id }).nth(5).waitFor();
-  const times = await rows.locator('td:first-child').allInnerTexts();
+  // A locator finds cells and reads them in two steps, and the page may reuse a row in between.
+  const times = await page.evaluate<string[]>(
+    "[...document.querySelectorAll('[data-panel=log] td:first-child')].map((td) => td.innerText)",
+  );
+  assert.ok(times.length > 5);
   assert.deepEqual(times, [...times].sort().reverse());
 });
 
