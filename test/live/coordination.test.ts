@@ -5,6 +5,7 @@ import type { Client } from '../../src/client/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
 import { eventually } from '../eventually.ts';
+import { yieldToStartingNodes } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster } from './harness.ts';
 
@@ -151,6 +152,7 @@ coordination(
         const [client, key] = [clients[at]!, `${ways[at]}:${lane}`];
         let rounds = 0;
         for (; state === 'changing'; rounds++) {
+          await yieldToStartingNodes();
           const { context } = await timed(at, client.get(key));
           await timed(at, client.put(key, `${rounds}`, { context }));
         }

@@ -3,6 +3,8 @@ import * as assert from 'node:assert/strict';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import type { Status } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { yieldToStartingNodes } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { LiveCluster, cli, untilStatus } from './harness.ts';
 import { greet, helloAs } from './stranger.ts';
@@ -23,6 +25,7 @@ type Load = {
 /** Puts of fresh keys and gets of earlier ones, until `signal`; each failure is kept in words. */
 const work = async (client: Client, load: Load, worker: number, signal: AbortSignal) => {
   for (let i = 0; !signal.aborted; i++) {
+    await yieldToStartingNodes();
     const key = `w${worker}:${i}`;
     const value = `value ${i} of ${worker}`;
     try {
@@ -62,10 +65,10 @@ const roll = async (versions: readonly ('this-version' | 'next-minor')[]): Promi
         assert.ok(load.operations > before, 'clients went on meanwhile');
       }
     }
+    await eventually('over 100 keys are written', () => load.written.size > 100);
     end.abort();
     await Promise.all(workers);
     assert.deepEqual(load.failures, []);
-    assert.ok(load.written.size > 100, `only ${load.written.size} keys were written`);
     const lost: string[] = [];
     await Promise.all(
       [...load.written].map(async ([key, value]) => {

@@ -7,6 +7,7 @@ import * as assert from 'node:assert/strict';
 import { appendFileSync, cpSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
+import { yieldToStartingNodes } from '../launch.ts';
 import { RELEASES, ROOT, buildAt, isSettled } from '../release/build.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
@@ -37,6 +38,7 @@ const loadOn = (db, name) => {
   };
   const work = async (worker) => {
     for (let count = 0; !load.isStopped; count++) {
+      await yieldToStartingNodes();
       const key = `${name}:${worker}:${count}`;
       try {
         await db.put(key, `value of ${key}`, { timeoutMs: 20_000 });
@@ -49,9 +51,14 @@ const loadOn = (db, name) => {
   };
   const workers = [0, 1].map(work);
   return async () => {
-    load.isStopped = true;
+    const isEnough = () => load.written.length > 100 || load.failures.length > 0;
+    await eventually('over 100 keys are written', isEnough).finally(() => (load.isStopped = true));
     await Promise.all(workers);
-    for (const key of load.written) await check(key);
+    const keys = load.written.values();
+    const readBack = async () => {
+      for (const key of keys) await check(key);
+    };
+    await Promise.all(Array.from({ length: 16 }, readBack));
     await db.close();
     return load;
   };
@@ -134,10 +141,7 @@ upgrade(`${commit}: an upgrade, a rollback, an upgrade and a second site fail no
     } finally {
       ends = await Promise.all(loads.map((stop) => stop()));
     }
-    for (const { written, failures } of ends) {
-      assert.deepEqual(failures, []);
-      assert.ok(written.length > 100, `only ${written.length} keys were written`);
-    }
+    for (const { failures } of ends) assert.deepEqual(failures, []);
     await using last = current.connect(urls);
     await checkSample(last, current);
     assert.equal((await first.status()).cluster, cluster);
