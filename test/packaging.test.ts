@@ -145,7 +145,14 @@ for (const [entry, { types }] of Object.entries(json<Entries>('package.json').ex
   packaging(`a strict project compiles without Node, checking all types: ${name}`, async () => {
     const project =
       '--strict --exactOptionalPropertyTypes --lib es2022,dom --target es2022 --module esnext --moduleResolution bundler';
-    const args = ['--ignoreConfig', '--noEmit', '--types', '', ...project.split(' ')];
+    const args = [
+      '--ignoreConfig',
+      '--noEmit',
+      '--skipDefaultLibCheck',
+      '--types',
+      '',
+      ...project.split(' '),
+    ];
     const tsc = promisify(execFile)(join(ROOT, 'node_modules/.bin/tsc'), [
       ...args,
       join(ROOT, types),

@@ -5,6 +5,7 @@ export type Group = {
   readonly paths: readonly string[];
   /** How long one file may take before it counts as hung. */
   readonly fileSecondsMax: number;
+  readonly installsPackages?: boolean;
 };
 
 /** Run by `npm run test:long`: files that start many processes or take over 15 s of CPU time. */
@@ -50,8 +51,8 @@ const LONG: readonly string[] = [
 /** A file belongs to the first group that names it, so a new file is part of `npm test`. */
 export const GROUPS: Readonly<Record<string, Group>> = {
   browser: { paths: ['browser/'], fileSecondsMax: 600 },
-  interop: { paths: ['interop/'], fileSecondsMax: 400 },
-  upgrade: { paths: ['upgrade/'], fileSecondsMax: 500 },
+  interop: { paths: ['interop/'], fileSecondsMax: 400, installsPackages: true },
+  upgrade: { paths: ['upgrade/'], fileSecondsMax: 500, installsPackages: true },
   long: { paths: LONG, fileSecondsMax: 500 },
   quick: { paths: [''], fileSecondsMax: 180 },
 };
@@ -64,8 +65,14 @@ const SLOWEST_FIRST: readonly string[] = [
   'browser/',
   'sim/swarm',
   'endurance/',
+  'release/release',
+  'core/strong/model',
   'live/',
+  'sim/merger',
+  'packaging',
   'sim/',
+  'release/',
+  'bench/',
   'contract/',
   'node/',
   '',

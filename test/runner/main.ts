@@ -8,6 +8,7 @@ import { join, resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { GROUPS, groupOf, inStartingOrder } from './groups.ts';
+import { settingsFor } from './node-settings.ts';
 import { runFile } from './run-file.ts';
 import type { FileResult } from './run-file.ts';
 
@@ -63,8 +64,9 @@ const reminder = setInterval(
 const runAndPrint = async (name: string): Promise<void> => {
   const startMs = performance.now();
   running.add(name);
-  const secondsMax = options.timeout ?? GROUPS[groupOf(name)]!.fileSecondsMax;
-  const result = await runFile(join(dir, name + SUFFIX), secondsMax);
+  const group = GROUPS[groupOf(name)]!;
+  const secondsMax = options.timeout ?? group.fileSecondsMax;
+  const result = await runFile(join(dir, name + SUFFIX), secondsMax, settingsFor(group));
   running.delete(name);
   results.set(name, result);
   reminder.refresh();

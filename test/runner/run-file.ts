@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
+import type { NodeSettings } from './node-settings.ts';
 
 const UVU = fileURLToPath(new URL('../bin.js', import.meta.resolve('uvu')));
 
@@ -45,9 +46,14 @@ const judge = (output: string, badEnd: string | undefined): FileResult => {
   return { passed, failed, skipped, problem, output };
 };
 
-export const runFile = async (path: string, secondsMax: number): Promise<FileResult> => {
+export const runFile = async (
+  path: string,
+  secondsMax: number,
+  { flags, env }: NodeSettings,
+): Promise<FileResult> => {
   const pattern = `^${basename(path).replaceAll(/\W/g, '\\$&')}$`;
-  const child = spawn(process.execPath, [UVU, dirname(path), pattern], {
+  const child = spawn(process.execPath, [...flags, UVU, dirname(path), pattern], {
+    env,
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: process.platform !== 'win32',
   });
