@@ -28,6 +28,8 @@ export type Setup = {
   readonly deadlineMs: number;
   /** Another checkout to run instead of this one. */
   readonly checkout?: string | undefined;
+  /** The shortest pause between two questions about a move. */
+  readonly pollMs?: number;
   readonly nodeOptions?: Pick<NodeOptions, 'redisPorts' | 'settings'>;
 };
 
@@ -121,6 +123,7 @@ export class FilledCluster {
   async join(spare: number, signal?: AbortSignal): Promise<Move> {
     const node = idOf(spare);
     const beganMs = await this.#change({ type: 'join', node, zone: 'default', weight: 1 });
+    await sleep(this.#setup.pollMs ?? 0);
     await this.#until(`${node} to join`, () => this.#ownsAll(spare), signal);
     return this.#moved(beganMs, this.#owners, spare);
   }
@@ -277,6 +280,7 @@ export class FilledCluster {
 
   async #until(what: string, isMet: () => Promise<boolean>, signal?: AbortSignal): Promise<void> {
     const beganMs = performance.now();
+    const { pollMs = PAUSE.msMin } = this.#setup;
     while (!(await isMet().catch(() => false))) {
       const nowMs = performance.now();
       if (nowMs > this.#setup.deadlineMs) {
@@ -285,7 +289,7 @@ export class FilledCluster {
           `time is up after ${seconds} s of waiting for ${what}\n${await this.#states()}`,
         );
       }
-      const pauseMs = Math.min(PAUSE.msMax, Math.max(PAUSE.msMin, (nowMs - beganMs) * PAUSE.share));
+      const pauseMs = Math.min(PAUSE.msMax, Math.max(pollMs, (nowMs - beganMs) * PAUSE.share));
       await sleep(pauseMs, undefined, { signal });
     }
   }

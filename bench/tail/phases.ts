@@ -54,6 +54,8 @@ type Target = {
 const CLI = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 /** The clients talk to the first server, and the third has the faults. */
 const VICTIM = 2;
+/** A status takes a node several milliseconds, which clients would feel. */
+const POLL_MS = 500;
 const RUN_MS_MAX = 30 * 60_000;
 
 class Timeline {
@@ -160,7 +162,12 @@ const runBackgroundWork = async (timeline: Timeline, cluster: FilledCluster): Pr
 export const runCoterie = async (plan: Plan): Promise<Run> => {
   const settings = { COTERIE_STREAMS_BYTES_PER_SECOND_MIN: '0' };
   const nodeOptions = { redisPorts: await freePorts(1), settings };
-  const setup = { ...plan, nodeOptions, deadlineMs: performance.now() + RUN_MS_MAX };
+  const setup = {
+    ...plan,
+    nodeOptions,
+    pollMs: POLL_MS,
+    deadlineMs: performance.now() + RUN_MS_MAX,
+  };
   console.error(`filling three nodes with ${plan.keys} keys`);
   return FilledCluster.with(3, setup, async (cluster) => {
     const { nodes } = cluster;
@@ -183,7 +190,9 @@ export const runEtcd = async (plan: Plan): Promise<Run> => {
   const { servers, clientUrls: addresses } = cluster;
   try {
     await makeLeader(cluster, VICTIM);
-    const run = await underLoad({ ...plan, system: 'etcd', addresses }, (timeline) =>
+    // Only the client has code to compile.
+    const warm = plan.warm / 4;
+    const run = await underLoad({ ...plan, system: 'etcd', addresses, warm }, (timeline) =>
       runFaults(timeline, {
         servers,
         beforeFault: () => makeLeader(cluster, VICTIM).then(() => timeline.pause(0.2)),
