@@ -15,6 +15,7 @@ import { plainView } from '../core/base/bytes.ts';
 import { isErrorCode } from '../core/base/errors.ts';
 import type { ErrorDetails } from '../core/base/errors.ts';
 import { isPutId } from '../core/base/ids.ts';
+import type { PeerLoad } from '../core/load/admission.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { ListedKey } from '../core/quorum/key-page.ts';
 import type { Announcement } from '../core/ring/members.ts';
@@ -151,6 +152,9 @@ const message = variants<PeerMessage>({
     wallMs: optional(finite),
     askedAtMs: optional(finite),
     clockMs: optional(finite),
+    load: optional(
+      object<PeerLoad>({ pressure: oneOf('alone', 'easy', 'close', 'pressed'), isWorking: flag }),
+    ),
   },
   write: { form: write },
   sync: { request: uint, key, cause, putId: optional(putId) },

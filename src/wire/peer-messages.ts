@@ -6,6 +6,7 @@ import type { StrongMessage } from './strong-messages.ts';
 import type { OperationMessage } from './operation-messages.ts';
 import type { Announced, ReadinessMessage } from './readiness-messages.ts';
 import type { SiteMessage } from './site-messages.ts';
+import type { PeerLoad } from '../core/load/admission.ts';
 import type { GossipMessage } from '../core/ring/gossip.ts';
 import type { Key, NodeId, PutId, StartId } from '../core/base/ids.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
@@ -471,6 +472,7 @@ export type Heartbeat =
       readonly askedAtMs?: number;
       /** The clock by which the sender judges begin-by times (RULES A17). */
       readonly clockMs?: number;
+      readonly load?: PeerLoad | undefined;
     };
 
 /** An offer to close a link that the sender does not need; `agreed`: its last message on the link. */

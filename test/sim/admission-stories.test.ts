@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { hexOf, keyOfText, nodeId, putId } from '../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import type { Host, World } from '../../src/sim/world/world.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { cluster, olderCluster } from './cluster.ts';
 
@@ -280,6 +281,70 @@ stories('owners rest, too, when a node that leaves gives them what it holds', ()
     const { steps, restedMs } = tasks.find(({ task }) => task === 'transfer')!;
     assert.ok(steps > 0 && restedMs > 0, `${id}: ${steps} steps, ${restedMs} ms`);
   }
+});
+
+/** A cluster of three and a spare node, in which the clients of n1 wait far above the threshold. */
+const withSlowClients = () => {
+  const c = cluster(4, 1, { admission: { ...DEFAULT_CONFIG.admission, thresholdMs: 5 } }, 3);
+  const { world } = c;
+  world.network.faults.delayMs = [5, 6];
+  const heard = [];
+  world.observe((event) => event.type === 'frame' && heard.push(...decodePeerFrame(event.frame)));
+  const serve = (ms) => {
+    for (let left = ms; left > 0; left -= 200) c.get(0, 2, 'k', 200);
+  };
+  const fill = (count, bytes) => {
+    const keys = Array.from({ length: 5000 }, (_, i) => `k${i}`);
+    for (const key of keys.filter((each) => world.partitionOf(each) === 0).slice(0, count)) {
+      c.put(0, 'x'.repeat(bytes), { key: keyOfText(key) }, 100);
+    }
+  };
+  return { ...c, serve, fill, sent: (type) => heard.filter((each) => each.type === type) };
+};
+
+stories('a join begins with a rest and small pages, and nodes without clients yield too', () => {
+  const { world, serve, sent } = withSlowClients();
+  for (let i = 0; i < 100; i++) ask(world, i);
+  serve(6000);
+  world.hosts[0].node.changeMembership({ type: 'join', node: 'n4', zone: 'default', weight: 1 });
+  serve(800);
+  assert.ok(sent('compare').length > 0);
+  assert.deepEqual(sent('page.ask'), []);
+  serve(3000);
+  assert.deepEqual(new Set(sent('page.ask').map(({ bytesMax }) => bytesMax)), new Set([65_536]));
+  for (const { id, node } of world.hosts) {
+    const { pressure, slices: shared } = node.status().admission;
+    assert.deepEqual([id, pressure, shared], [id, 'pressed', 4]);
+  }
+});
+
+stories('a backup gets small pages with rests among clients, and whole ones without', () => {
+  const { world, serve, fill } = withSlowClients();
+  fill(20, 10_000);
+  const pages = [];
+  const read = { type: 'admin', command: 'backup.read', args: { partition: 0 }, timeoutMs: 3000 };
+  const readPage = () => {
+    world.ask(world.hosts[1], read, ({ result }) => pages.push(result.rows.length));
+    world.clock.advance(20);
+  };
+  readPage();
+  readPage();
+  assert.deepEqual(pages, [7]);
+  serve(1000);
+  world.clock.advance(15_000);
+  readPage();
+  assert.deepEqual(pages, [7, 7, 20]);
+});
+
+stories('hints are delivered in small batches among clients', () => {
+  const { world, serve, fill, sent } = withSlowClients();
+  world.crash(world.hosts[2]);
+  serve(1000);
+  fill(80, 1);
+  world.start(world.hosts[2]);
+  serve(6000);
+  assert.equal(kept(world), 0);
+  assert.equal(Math.max(...sent('deliver').map(({ entries }) => entries.length)), 32);
 });
 
 stories.run();

@@ -65,7 +65,8 @@ backups('a partition of many pages is read whole, each record once', () => {
     c.world.ask(c.world.hosts[0]!, put, (reply) => assert.equal(codeOf(reply), 'applied'));
     c.world.clock.advance(5);
   }
-  c.world.clock.advance(3000);
+  // Pages have their full size once the clients are gone.
+  c.world.clock.advance(12_000);
   const read: string[] = [];
   const sizes: number[] = [];
   let after: unknown;

@@ -4,8 +4,8 @@
  * requests took in the last seconds. When the trailing 99th percentile is near the paper's
  * threshold or above it, less strain is tolerated; when too few requests came to measure strain,
  * the threshold alone decides. Slices grow by steps while clients do not notice, and are halved
- * when they do. Unused slices shrink again, so every burst begins near the floor. Pure; the
- * admission actor drives it.
+ * when they do. Unused slices shrink again, so every burst begins near the floor. A node yields
+ * to the clients of its peers as to its own. Pure; the admission actor drives it.
  *
  *   p99 12 ms of 50, strain 1.2   easy      60 → 65 slices, if they are used; 55 if not
  *   strain 1.4; of 80 ms 1.2      close     65 stay
@@ -13,7 +13,14 @@
  *   no requests                   alone     all of them; the floor again at the next request
  */
 
-export const BACKGROUND_TASKS = ['handoff', 'anti-entropy', 'transfer', 'reap', 'scrub'] as const;
+export const BACKGROUND_TASKS = [
+  'handoff',
+  'anti-entropy',
+  'transfer',
+  'reap',
+  'scrub',
+  'backup',
+] as const;
 export type BackgroundTask = (typeof BACKGROUND_TASKS)[number];
 
 /** All slices together; one is a hundredth of the time. */
@@ -30,6 +37,8 @@ export type ForegroundLoad = {
   readonly used: number;
   /** Whether a request is under way or ended within the last seconds. */
   readonly busy: boolean;
+  /** The pressure on the clients of peers. */
+  readonly ofPeers?: Pressure;
 };
 
 export type AdmissionLimits = {
@@ -44,6 +53,16 @@ export type AdmissionLimits = {
 };
 
 export type Pressure = 'alone' | 'easy' | 'close' | 'pressed';
+/** From the lowest to the highest. */
+export const PRESSURES: readonly Pressure[] = ['alone', 'easy', 'close', 'pressed'];
+
+/** What a node tells its peers. */
+export type PeerLoad = {
+  /** The pressure on its own clients only, so that no node hears its own report back. */
+  readonly pressure: Pressure;
+  /** Whether its background work takes more than the floor. */
+  readonly isWorking: boolean;
+};
 
 /** A 99th percentile above this share of the threshold counts as slow. */
 const CLOSE = 0.8;
@@ -57,7 +76,18 @@ const STRAIN_WHEN_SLOW = { close: 1.1, pressed: 1.3 };
 /** Slices grow only if at least this share of them is used. */
 const USED = 0.25;
 
-export const pressureOf = (
+/**
+ * The higher of the pressures on this node's clients and on those of its peers. A node that cannot
+ * measure strain follows its peers, or a single slow request would hold it back for a minute.
+ */
+export const pressureOf = (load: ForegroundLoad, limits: AdmissionLimits): Pressure => {
+  const { strain, ofPeers = 'alone' } = load;
+  if (strain === undefined && ofPeers !== 'alone') return ofPeers;
+  const own = ownPressureOf(load, limits);
+  return PRESSURES.findLast((each) => each === own || each === ofPeers)!;
+};
+
+export const ownPressureOf = (
   { readP99Ms, writeP99Ms, strain, busy }: ForegroundLoad,
   { thresholdMs }: AdmissionLimits,
 ): Pressure => {
@@ -102,6 +132,8 @@ export type Carried = {
   /** Sent or received, as are the bytes. */
   readonly records: number;
   readonly bytes: number;
+  /** How long the step held the event loop, where that was measured. */
+  readonly heldMs?: number;
 };
 
 export const NOTHING_CARRIED: Carried = { looked: 0, records: 0, bytes: 0 };
@@ -119,15 +151,32 @@ export const travelMs = (bytes: number): number => bytes / 125;
 /**
  * What a step costs, ms of one core: generous estimates, since the other end works as much, perhaps
  * on the same machine. Elapsed time would be wrong: a step mostly waits for another node and its
- * disk, and the slowest steps often do the least work.
+ * disk, and the slowest steps often do the least work. On a slow or crowded machine, or in cold
+ * code, a step holds the event loop for longer than the estimate, and then that time counts.
  */
 const STEP_MS = 1;
 const LOOK_MS = 0.05;
 const RECORD_MS = 0.25;
 const BYTES_PER_MS = 64 * 1024;
 
-export const workOf = ({ looked, records, bytes }: Carried): number =>
-  STEP_MS + looked * LOOK_MS + records * RECORD_MS + bytes / BYTES_PER_MS;
+export const workOf = ({ looked, records, bytes, heldMs = 0 }: Carried): number =>
+  STEP_MS + Math.max(heldMs, looked * LOOK_MS + records * RECORD_MS + bytes / BYTES_PER_MS);
+
+const STEP_BYTES = { min: 64 * 1024, max: 256 * 1024, perSlice: 4 * 1024 };
+/** A record that is decoded or merged counts as this many bytes of a step, however small it is. */
+const RECORD_BYTES_MIN = 2048;
+
+/**
+ * The most that one step may carry. A request waits for a whole step, however long the rest after
+ * it is, so steps are small until clients have borne a larger share.
+ */
+export const stepBytesOf = (slices: number, pressure: Pressure): number =>
+  pressure === 'alone'
+    ? Infinity
+    : Math.min(STEP_BYTES.max, Math.max(STEP_BYTES.min, slices * STEP_BYTES.perSlice));
+
+export const fillsStep = (records: number, bytes: number, stepBytes: number): boolean =>
+  Math.max(records * RECORD_BYTES_MIN, bytes) >= stepBytes;
 
 /** The share of one of `active` tasks: at least one slice, and all of them without requests. */
 export const sliceOf = (slices: number, pressure: Pressure, active: number): number =>

@@ -43,7 +43,9 @@ export const antiEntropy = (dependencies: Dependencies): Capability => {
       delivered: (from, { batch }) => exchanges.delivered(from, batch),
     },
     on: {
-      ringChanged: () => tell('antiEntropy', { type: 'exchange.wanted' }),
+      ringChanged: () => {
+        if (!dependencies.rebuild.sparesExchanges) tell('antiEntropy', { type: 'exchange.wanted' });
+      },
       peerLost: (node) => exchanges.lost(node),
       peerRecovered: (node) => {
         if (ring.otherSiteOf(node) === undefined) exchanges.want([node]);

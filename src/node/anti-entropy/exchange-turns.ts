@@ -16,7 +16,7 @@ import type { Rebuild } from '../streaming/rebuild.ts';
 import type { ExchangeLog } from './exchange-log.ts';
 
 type ExchangeTurnsParts = Pick<DeskParts, 'self' | 'ring' | 'clock' | 'config'> & {
-  readonly rebuild: Pick<Rebuild, 'wants'>;
+  readonly rebuild: Pick<Rebuild, 'wants' | 'sparesExchanges'>;
   readonly random: Random;
 };
 
@@ -98,7 +98,8 @@ export class ExchangeTurns {
   }
 
   #isUrgent(peer: NodeId): boolean {
-    return this.#wanted.has(peer) || this.#parts.rebuild.wants(peer);
+    const { rebuild } = this.#parts;
+    return this.#wanted.has(peer) || (!rebuild.sparesExchanges && rebuild.wants(peer));
   }
 
   #hasLooks(peer: NodeId): boolean {

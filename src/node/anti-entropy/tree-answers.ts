@@ -4,7 +4,7 @@
  */
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { partitionId } from '../../core/base/ids.ts';
-import { carriedOf } from '../../core/load/admission.ts';
+import { carriedOf, fillsStep } from '../../core/load/admission.ts';
 import type { Carried } from '../../core/load/admission.ts';
 import { KEYS_PER_ANSWER } from '../../core/merkle/exchange.ts';
 import type { Root } from '../../core/merkle/exchange.ts';
@@ -162,7 +162,7 @@ const carriedBy = (answer: TreeAnswer): Carried =>
 
 /** The `wanted` records of the first of `keys`, as many as fit a message; `looked`: of how many keys. */
 export const recordsOf = (
-  { replica, config }: DeskParts,
+  { admission, replica, config }: DeskParts,
   keys: readonly Key[],
   wanted: (key: Key, held: RecordOfKey) => boolean = () => true,
 ): { readonly entries: readonly KeyedRecord[]; readonly looked: number } => {
@@ -171,6 +171,7 @@ export const recordsOf = (
   let bytes = 0;
   for (const key of keys) {
     if (bytes >= config.hintBatchBytesMax) break;
+    if (fillsStep(entries.length, bytes, admission.stepBytes)) break;
     looked += 1;
     const held = replica.read(key);
     if (held === undefined || !wanted(key, held)) continue;

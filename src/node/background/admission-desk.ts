@@ -6,23 +6,36 @@
  * own, but the nodes it asks do.
  */
 import type { AdmissionPorts } from '../../../actors/admission.ts';
-import { BACKGROUND_TASKS, SLICES, paidAfter, sliceOf, workOf } from '../../core/load/admission.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import {
+  BACKGROUND_TASKS,
+  SLICES,
+  ownPressureOf,
+  paidAfter,
+  sliceOf,
+  stepBytesOf,
+  workOf,
+} from '../../core/load/admission.ts';
 import type {
   AdmissionLimits,
   BackgroundTask,
   Carried,
   ForegroundLoad,
+  PeerLoad,
   Pressure,
 } from '../../core/load/admission.ts';
 import { LatencyWindow } from '../../core/collections/latency-window.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { AdmissionReport } from '../telemetry/status.ts';
+import { PeerLoads } from './peer-loads.ts';
 import { Strain } from './strain.ts';
 
 /** The part that background tasks see. */
 export type Admission = {
-  /** Whether no client has needed this node of late. */
+  /** Whether no client has needed this node or its peers of late. */
   readonly isAlone: boolean;
+  /** The most that one step may carry now. */
+  readonly stepBytes: number;
   /** Enters a step that took `tookMs` and may overlap others; returns how long to rest, ms. */
   charge(task: BackgroundTask, carried: Carried, tookMs: number): number;
   begin(task: BackgroundTask): void;
@@ -31,11 +44,15 @@ export type Admission = {
    * the whole step counts as work; with it only that work does, since the rest was waiting.
    */
   grant(task: BackgroundTask, carried?: Carried): number;
-  /** Begins a step for another node. The returned function answers it once this node has rested. */
+  /**
+   * Begins a step for another node. The returned function answers it once this node has rested.
+   * The time since `begunAtMs`, by default now, counts as rest.
+   */
   paced<A>(
     task: BackgroundTask,
     carried: (answer: A) => Carried,
     reply: (answer: A) => void,
+    begunAtMs?: number,
   ): (answer: A) => void;
 };
 
@@ -66,6 +83,8 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
   readonly #reads = new LatencyWindow();
   readonly #writes = new LatencyWindow();
   readonly #strain = new Strain();
+  readonly #peers = new PeerLoads();
+  #told: PeerLoad | undefined;
   /** Timers of answers that wait until this node has rested. */
   readonly #resting = new Set<Timer>();
   #lookedAtMs = 0;
@@ -106,19 +125,35 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     this.#hasServed = true;
   }
 
+  /** What this node says in its pongs; nothing while it has neither clients nor work. */
+  get told(): PeerLoad | undefined {
+    return this.#told;
+  }
+
+  heard(from: NodeId, load: PeerLoad | undefined): void {
+    this.#peers.heard(from, load, this.#parts.clock.monotonicMs());
+    if (load !== undefined && load.pressure !== 'alone') this.served();
+  }
+
   load(): ForegroundLoad {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const { clock, limits, inFlight } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const hasClients = this.#asked > 0;
     this.#every = Math.max(1, Math.floor(this.#asked / TIMED_MAX));
     this.#asked = 0;
     const lately = this.#reads.lately(nowMs) + this.#writes.lately(nowMs);
     const used = this.#usedSinceLook(nowMs);
+    const peers = this.#peers.summary(nowMs);
     // While background work is at its floor, it is not what clients wait for.
-    const { slicesMin } = this.#parts.limits;
-    const isHeld = this.#pressure !== 'alone' && this.#slices <= slicesMin;
-    const strain = this.#strain.look(nowMs, isHeld || used <= slicesMin);
-    const busy = lately > 0 || this.#hasServed || this.#parts.inFlight() > 0;
+    const isHeld = this.#pressure !== 'alone' && this.#slices <= limits.slicesMin;
+    const isWorking = !isHeld && used > limits.slicesMin;
+    const strain = this.#strain.look(nowMs, !isWorking && !peers.isWorking);
+    const busy = lately > 0 || this.#hasServed || inFlight() > 0;
     this.#hasServed = false;
-    return { ...this.#percentiles(nowMs), strain, used, busy };
+    const load = { ...this.#percentiles(nowMs), strain, used, busy, ofPeers: peers.pressure };
+    const pressure = hasClients ? ownPressureOf(load, limits) : 'alone';
+    this.#told = hasClients || isWorking ? { pressure, isWorking } : undefined;
+    return load;
   }
 
   publish(slices: number, pressure: Pressure): void {
@@ -134,6 +169,10 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
 
   get isAlone(): boolean {
     return this.#pressureNow() === 'alone';
+  }
+
+  get stepBytes(): number {
+    return stepBytesOf(this.#slices, this.#pressureNow());
   }
 
   charge(task: BackgroundTask, carried: Carried, tookMs: number): number {
@@ -162,9 +201,9 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     task: BackgroundTask,
     carried: (answer: A) => Carried,
     reply: (answer: A) => void,
+    begunAtMs: number = this.#parts.clock.monotonicMs(),
   ): (answer: A) => void {
     const { clock } = this.#parts;
-    const begunAtMs = clock.monotonicMs();
     return (answer) => {
       const restMs = this.charge(task, carried(answer), clock.monotonicMs() - begunAtMs);
       if (restMs === 0) return reply(answer);

@@ -1,15 +1,24 @@
 /** Decides how much of the node's time background work may take (paper § 6.5). */
 import type { Metric } from '../../ports/metric.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { RingView } from '../ring/ring-view.ts';
 import { counter, gauge, one } from '../telemetry/metric-kinds.ts';
 import type { AdmissionReport } from '../telemetry/status.ts';
 import type { AdmissionDesk } from './admission-desk.ts';
 
-type Dependencies = Pick<NodeBasics, 'config'> & { readonly admission: AdmissionDesk };
+type Dependencies = Pick<NodeBasics, 'config'> & {
+  readonly admission: AdmissionDesk;
+  readonly ring: RingView;
+};
 
-export const background = ({ config, admission }: Dependencies): Capability => ({
+export const background = ({ config, admission, ring }: Dependencies): Capability => ({
   actors: {
     admission: { ports: admission, tickMs: config.admissionTickMs, limits: config.admission },
+  },
+  messages: {
+    pong: (from, { load }) => {
+      if (ring.otherSiteOf(from) === undefined) admission.heard(from, load);
+    },
   },
   status: () => ({ admission: admission.report() }),
   metrics: () => metricsOf(admission.report()),

@@ -12,8 +12,8 @@ const COUNT_MIN = 50;
 const SHARE = 0.95;
 /** Looks in quiet after which the window has forgotten what was before. */
 const QUIET_LOOKS = 3;
-/** Weight of one look in the usual time. */
-const LEARNED = 1 / 8;
+/** The usual time is the median of so many looks, so that a stall or a short fault leaves no trace. */
+const USUAL_LOOKS = 21;
 /** Below this nobody feels a difference, ms. */
 const FELT_MS = 2;
 
@@ -21,7 +21,7 @@ type Kind = 'read' | 'write';
 
 export class Strain {
   readonly #windows = { read: new LatencyWindow(SLOT_MS), write: new LatencyWindow(SLOT_MS) };
-  readonly #usualMs = new Map<Kind, number>();
+  readonly #quietMs: Record<Kind, readonly number[]> = { read: [], write: [] };
   #quietLooks = 0;
 
   record(kind: Kind, latencyMs: number, nowMs: number): void {
@@ -35,9 +35,10 @@ export class Strain {
       const window = this.#windows[kind];
       if (window.count(nowMs) < COUNT_MIN) return [];
       const tookMs = Math.max(FELT_MS, window.percentile(SHARE, nowMs) ?? 0);
-      const usualMs = this.#usualMs.get(kind);
+      const quietMs = this.#quietMs[kind];
+      const usualMs = quietMs.toSorted((a, b) => a - b)[quietMs.length >> 1];
       if (this.#quietLooks >= QUIET_LOOKS) {
-        this.#usualMs.set(kind, (usualMs ?? tookMs) * (1 - LEARNED) + tookMs * LEARNED);
+        this.#quietMs[kind] = [...quietMs, tookMs].slice(-USUAL_LOOKS);
       }
       return usualMs === undefined ? [] : [tookMs / usualMs];
     });

@@ -8,10 +8,12 @@ import { partitionId, showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
 import { typedStateOf } from '../../core/datatypes/record-state.ts';
+import { NOTHING_CARRIED } from '../../core/load/admission.ts';
 import { decodeRecord, encodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { DATATYPES, GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
 import { isDead } from '../../core/record/reap.ts';
 import { versionIn } from '../../core/strong/register.ts';
+import type { Admission } from '../background/admission-desk.ts';
 import type { NodeEvents } from '../capability/capability.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -44,6 +46,7 @@ export type BackupParts = {
   readonly rounds: ReapRounds;
   readonly config: Config;
   readonly clock: Clock;
+  readonly admission: Admission;
   readonly state: () => NodeState;
   readonly strongKeys: StrongKeys;
   readonly events: Pick<NodeEvents, 'strongKeyRestored'>;
@@ -52,11 +55,15 @@ export type BackupParts = {
 /** What a page holds at most; a larger record travels alone. */
 const PAGE_ROWS = 500;
 const PAGE_BYTES = 1024 * 1024;
+/** Rows that are read beyond the end of a page are read in vain. */
+const READ_ROWS_MAX = 32;
 
 export const backupCommands = (parts: BackupParts): AdminCommands => {
-  const { self, ring, store, completeness, config } = parts;
+  const { self, ring, store, completeness, config, admission, clock } = parts;
   // Room for what surrounds it in a frame between nodes.
   const uploads = new RecordUploads(parts.clock, config.links.peerFrameBytesMax - 64 * 1024);
+  // The command asks the owners in turn, and each of them rests while it waits for the others.
+  let answeredAtMs = 0;
   return {
     /** What this node holds, and of what it may lack nothing. */
     'backup.plan': (_, answer) => {
@@ -83,6 +90,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       if (partition === undefined) throw badArgument('the argument partition', 'a partition', null);
       const after = args['after'] == null ? undefined : placeArgument(args['after']);
       const id = partitionId(partition);
+      const begunAtMs = clock.monotonicMs();
       const page = pageOf(parts, partition, after);
       // After the page: a damaged row in it is left out, and the partition complete no more.
       const standing = {
@@ -92,7 +100,14 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       };
       const features = featuresOf(parts, page.rows);
       checkReader(args, features);
-      answer({ node: self, standing, features, ...page });
+      const bytes = page.rows.reduce((sum, [, record]) => sum + record.length, 0);
+      const carried = { ...NOTHING_CARRIED, bytes, heldMs: clock.monotonicMs() - begunAtMs };
+      const reply: typeof answer = (result) => {
+        answeredAtMs = clock.monotonicMs();
+        answer(result);
+      };
+      const rested = admission.paced('backup', () => carried, reply, answeredAtMs);
+      rested({ node: self, standing, features, ...page });
     },
     /** A piece of a record that no frame of a client can hold. */
     'restore.part': (args, answer) => {
@@ -134,15 +149,16 @@ const checkReader = ({ features }: AdminArguments, needed: readonly string[]): v
 type PageRow = readonly [key: KeyItem, record: Uint8Array];
 
 const pageOf = (
-  { store, replica }: BackupParts,
+  { admission, store, replica }: BackupParts,
   partition: number,
   after: Uint8Array | undefined,
 ) => {
   const rows: PageRow[] = [];
   let bytes = 0;
   let from = after;
+  const stepBytes = Math.min(PAGE_BYTES, admission.stepBytes);
   // A few at first: values may be large.
-  for (let many = 8; rows.length < PAGE_ROWS; many *= 2) {
+  for (let many = 8; rows.length < PAGE_ROWS; many = Math.min(2 * many, READ_ROWS_MAX)) {
     const { entries, next } = store.recordsFrom(partitionId(partition), from, many);
     for (const { ringKey, record: held } of entries) {
       const key = keyOfRingKey(ringKey);
@@ -153,7 +169,7 @@ const pageOf = (
       const encoded = encodeRecord(record, 'with-values');
       bytes += encoded.length;
       rows.push([itemOfKey(key), encoded]);
-      if (bytes >= PAGE_BYTES) return { rows, next: ringKey };
+      if (bytes >= stepBytes) return { rows, next: ringKey };
     }
     if (next === undefined) return { rows };
     from = next;

@@ -228,7 +228,7 @@ export const LIMITS = {
   hintBatchMax: live.count(
     256,
     [1, 65_536],
-    'Most hints in one batch. Higher values mean fewer round trips but longer pauses at the receiver.',
+    'Most hints in one batch; at most 32 to 128 while clients are active. Higher values mean fewer round trips but longer pauses at the receiver.',
   ),
   hintBatchBytesMax: live.bytes(
     MiB / 2,
@@ -316,7 +316,7 @@ export const LIMITS = {
     pageBytes: live.bytes(
       MiB,
       [1, 16 * MiB],
-      'Largest page of records in a stream that fills a partition. Pages are a quarter of this while clients are active, and smaller on a slow link.',
+      'Largest page of records in a stream that fills a partition. Pages are at most a quarter of this while clients are active, and smaller on a slow link.',
     ),
     windowPages: live.count(
       4,
@@ -353,7 +353,7 @@ export const LIMITS = {
     slicesMin: live.count(
       4,
       [1, 100],
-      'Percentage of time that background work (handoff, repair, transfers, purging, scrubs) may always use. Higher values repair faster but slow clients more.',
+      'Percentage of time that background work (handoff, repair, transfers, purging, scrubs, backups) may always use. Higher values repair faster but slow clients more.',
     ),
     slicesStep: live.count(
       5,

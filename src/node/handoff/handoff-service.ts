@@ -3,7 +3,7 @@
  * hints once their target has made the records durable. The actor holds the open batch.
  */
 import type { HandoffBatch, HandoffEvent, HandoffPorts } from '../../../actors/handoff.ts';
-import { carriedOf } from '../../core/load/admission.ts';
+import { carriedOf, fillsStep } from '../../core/load/admission.ts';
 import type { Carried } from '../../core/load/admission.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
@@ -106,7 +106,7 @@ export class HandoffService implements HandoffPorts {
   }
 
   #recordsFor(target: NodeId): readonly HintedRecord[] {
-    const { replica, store, config } = this.#dependencies;
+    const { admission, replica, store, config } = this.#dependencies;
     const entries: HintedRecord[] = [];
     let bytes = 0;
     for (const hint of store.hints.next(target, config.hintBatchMax)) {
@@ -123,6 +123,7 @@ export class HandoffService implements HandoffPorts {
         bytes += hint.key.length + record.length;
       }
       if (bytes >= config.hintBatchBytesMax) break;
+      if (fillsStep(entries.length, bytes, admission.stepBytes)) break;
     }
     return entries;
   }

@@ -1,6 +1,7 @@
 /** Links to other nodes, and what they tell of the time. */
 import { ageText } from '../../core/base/age-text.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import type { PeerLoad } from '../../core/load/admission.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { counter, gauge, total } from '../telemetry/metric-kinds.ts';
 import type { Deadlines } from './deadlines.ts';
@@ -12,6 +13,7 @@ type Dependencies = Pick<NodeBasics, 'self' | 'meters'> & {
   readonly peers: Peers;
   readonly clocks: PeerClocks;
   readonly deadlines: Deadlines;
+  readonly admission: { readonly told: PeerLoad | undefined };
 };
 
 export const peerLinks = ({
@@ -20,9 +22,11 @@ export const peerLinks = ({
   peers,
   clocks,
   deadlines,
+  admission,
 }: Dependencies): Capability => ({
   messages: {
-    ping: (_, message, reply) => reply({ ...clocks.answerTo(message), clockMs: deadlines.nowMs() }),
+    ping: (_, message, reply) =>
+      reply({ ...clocks.answerTo(message), clockMs: deadlines.nowMs(), load: admission.told }),
     pong: (from, message) => {
       clocks.heard(from, message);
       if (message.clockMs !== undefined) deadlines.heard(from, message.clockMs);

@@ -66,6 +66,14 @@ export class Rebuild {
     return streamsAreEnabled() && store.refusal !== 'INSUFFICIENT_STORAGE';
   }
 
+  /**
+   * Whether exchanges keep their usual interval during a move. Hurried ones complete equal
+   * partitions sooner than streams do, but each looks at all partitions in one step.
+   */
+  get sparesExchanges(): boolean {
+    return this.usesStreams && !this.#dependencies.admission.isAlone;
+  }
+
   /** The partitions that need more snapshots. */
   unfilled(): readonly PartitionId[] {
     const { completeness, ring } = this.#dependencies;

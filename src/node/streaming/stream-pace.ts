@@ -13,6 +13,8 @@ type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config'>;
 export type PagePaced = PageSize & {
   readonly source: NodeId;
   readonly askedAtMs: number;
+  /** How long it took to check and buffer the rows. */
+  readonly heldMs: number;
   /** The rest that the source asks for. */
   readonly sourceRestMs: number;
   readonly isShortOfCopy: boolean;
@@ -46,21 +48,43 @@ export class StreamPace {
   #floorAtMs = -Infinity;
   #allowedAtMs = -Infinity;
   #isHeldBack = false;
+  #needsRests = false;
+  #isFilling = false;
 
   constructor(parts: PaceParts) {
     this.#parts = parts;
   }
 
+  /** Among clients a move begins with a rest, since every node has just computed a new ring. */
+  filling(isFilling: boolean): void {
+    const { admission, clock, config } = this.#parts;
+    if (isFilling && !this.#isFilling && !admission.isAlone) {
+      this.#restedAtMs = clock.monotonicMs() + config.admission.restMaxMs;
+      this.#needsRests = true;
+    }
+    this.#isFilling = isFilling;
+  }
+
   /** By the monotonic clock. */
   nextPageAtMs(source: NodeId, isShortOfCopy: boolean): number {
     const restedAtMs = Math.max(this.#restedAtMs, this.#sourceRestedAtMs.get(source) ?? -Infinity);
-    const hasFloor = isShortOfCopy && this.#parts.config.streams.bytesPerSecondMin > 0;
-    return Math.max(this.#allowedAtMs, Math.min(restedAtMs, hasFloor ? this.#floorAtMs : Infinity));
+    const floorAtMs = this.#hasFloor(isShortOfCopy) ? this.#floorAtMs : Infinity;
+    return Math.max(this.#allowedAtMs, Math.min(restedAtMs, floorAtMs));
   }
 
-  /** Whether pages are followed by rests. Then each source is asked for one at a time. */
-  get isHeldBack(): boolean {
-    return this.#isHeldBack || this.#parts.config.repairPaceMs > 0;
+  /** The size of the next page. Small steps would not reach the floor rate. */
+  pageBytes(isShortOfCopy: boolean): number {
+    const stepBytes = this.#hasFloor(isShortOfCopy) ? Infinity : this.#parts.admission.stepBytes;
+    return Math.min(pageBytesNow(this.#parts), stepBytes);
+  }
+
+  /**
+   * Whether `source` is not asked while pages of `paging` are under way. When pages are followed by
+   * rests, each source sends one at a time. When this node needs the rests, all of them together do.
+   */
+  waitsFor(paging: readonly NodeId[], source: NodeId, isShortOfCopy: boolean): boolean {
+    if (this.#needsRests && !this.#hasFloor(isShortOfCopy)) return paging.length > 0;
+    return (this.#isHeldBack || this.#parts.config.repairPaceMs > 0) && paging.includes(source);
   }
 
   charge(page: PagePaced): void {
@@ -68,8 +92,9 @@ export class StreamPace {
     const { admission, clock, config } = this.#parts;
     const { bytesPerSecondMin, bytesPerSecondMax } = config.streams;
     const nowMs = clock.monotonicMs();
-    const carried = { ...NOTHING_CARRIED, bytes: weight };
+    const carried = { ...NOTHING_CARRIED, bytes: weight, heldMs: page.heldMs };
     this.#restedAtMs = nowMs + admission.charge('transfer', carried, nowMs - askedAtMs);
+    this.#needsRests = this.#restedAtMs > nowMs;
     const sourceRestMs = Math.min(page.sourceRestMs, config.admission.restMaxMs);
     this.#sourceRestedAtMs.set(source, nowMs + sourceRestMs);
     const atFloorMs = msFor(bytes, bytesPerSecondMin);
@@ -83,6 +108,10 @@ export class StreamPace {
     this.#allowedAtMs =
       Math.max(this.#allowedAtMs, askedAtMs) + Math.max(msFor(bytes, bytesPerSecondMax), pausesMs);
     this.#isHeldBack = this.nextPageAtMs(source, page.isShortOfCopy) > nowMs;
+  }
+
+  #hasFloor(isShortOfCopy: boolean): boolean {
+    return isShortOfCopy && this.#parts.config.streams.bytesPerSecondMin > 0;
   }
 }
 

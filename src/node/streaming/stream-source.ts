@@ -57,11 +57,12 @@ const answerComparison = (parts: DeskParts, question: Question<'compare'>, reply
 };
 
 const pageFor = (parts: SourceParts, question: Question<'page.ask'>): StreamAnswer => {
-  const { admission, completeness, events, replica, rounds, store } = parts;
+  const { admission, clock, completeness, events, replica, rounds, store } = parts;
   const { request, runs, after, until } = question;
   const refusal = { type: 'stream.refused', request } as const;
   if (question.generation !== completeness.generation || !areRuns(runs)) return refusal;
   const range = { partition: partitionId(question.partition), runs, after, until };
+  const begunAtMs = clock.monotonicMs();
   const weightMax = Math.min(question.bytesMax, pageBytesNow(parts));
   const { slots, weight, last } = store.sortedRows(range, weightMax);
   const known = new Set(decodeHashes(question.known));
@@ -76,13 +77,15 @@ const pageFor = (parts: SourceParts, question: Question<'page.ask'>): StreamAnsw
   if (unaccounted.length > 0) events.leavesSuspected(range.partition, unaccounted);
   // Rows were damaged or lost, so this node is no longer the source that was compared with.
   if (question.generation !== completeness.generation) return refusal;
+  const heldMs = clock.monotonicMs() - begunAtMs;
+  const carried = { ...NOTHING_CARRIED, bytes: weight * READING_SHARE, heldMs };
   return {
     type: 'page',
     request,
     round: rounds.current,
     rows: encodePage(rows),
     next: last ?? until,
-    restMs: admission.charge('transfer', { ...NOTHING_CARRIED, bytes: weight * READING_SHARE }, 0),
+    restMs: admission.charge('transfer', carried, heldMs),
   };
 };
 

@@ -16,7 +16,7 @@ import type { Cursors } from './cursors.ts';
 import type { Pull, Pulls, StreamTally } from './pulls.ts';
 import type { Rebuild } from './rebuild.ts';
 import { SourceLink } from './source-link.ts';
-import { StreamPace, pageBytesNow } from './stream-pace.ts';
+import { StreamPace } from './stream-pace.ts';
 import { StreamProgress } from './stream-progress.ts';
 import { StreamQueue } from './stream-queue.ts';
 import { Stream } from './stream.ts';
@@ -82,6 +82,7 @@ export class Streams implements StreamsPorts {
     if (!rebuild.usesStreams) return;
     const unfilled = rebuild.unfilled();
     cursors.keepOnly(new Set(unfilled));
+    this.#pace.filling(unfilled.length > 0);
     if (unfilled.length === 0) return this.#progress.ended();
     this.#queue.renew(when);
     tell({ type: 'streams.wanted' });
@@ -161,7 +162,8 @@ export class Streams implements StreamsPorts {
     const { admission, clock, rebuild, ring, store, tell } = this.#parts;
     const { partition, source, after } = stream;
     const { askedAtMs } = phase;
-    const tookMs = clock.monotonicMs() - askedAtMs;
+    const heardAtMs = clock.monotonicMs();
+    const tookMs = heardAtMs - askedAtMs;
     if (phase.name === 'comparing' && answer.type === 'compared') {
       this.#linkTo(source).compared(tookMs);
       stream.compared(answer);
@@ -174,7 +176,8 @@ export class Streams implements StreamsPorts {
     tally.rows += size.rows;
     if (size.rows === 0) tally.emptyPages += 1;
     const isShortOfCopy = this.#isShortOfCopy(open);
-    this.#pace.charge({ ...size, source, askedAtMs, sourceRestMs: answer.restMs, isShortOfCopy });
+    const [heldMs, sourceRestMs] = [clock.monotonicMs() - heardAtMs, answer.restMs];
+    this.#pace.charge({ ...size, source, askedAtMs, heldMs, sourceRestMs, isShortOfCopy });
     const { partitions } = ring.inForce;
     const from = after === undefined ? 0 : reachOf(after, partitions);
     const to = answer.next === undefined ? 1 : reachOf(answer.next, partitions);
@@ -251,15 +254,16 @@ export class Streams implements StreamsPorts {
       if (paging.length + this.#storing >= config.streams.windowPages) return;
       const { source } = open.stream;
       if (open.phase.name !== 'ready') continue;
-      if (this.#pace.isHeldBack && paging.includes(source)) continue;
-      const atMs = this.#pace.nextPageAtMs(source, this.#isShortOfCopy(open));
+      const isShortOfCopy = this.#isShortOfCopy(open);
+      if (this.#pace.waitsFor(paging, source, isShortOfCopy)) continue;
+      const atMs = this.#pace.nextPageAtMs(source, isShortOfCopy);
       if (atMs > nowMs) {
         this.#nextPageAtMs = Math.min(this.#nextPageAtMs, atMs);
         continue;
       }
       paging.push(source);
       const bytesMax = Math.ceil(
-        Math.min(pageBytesNow(this.#parts), this.#linkTo(source).pageBytes),
+        Math.min(this.#pace.pageBytes(isShortOfCopy), this.#linkTo(source).pageBytes),
       );
       const request = nextNumber();
       open.phase = { name: 'paging', ...this.#questionTo(source, request, bytesMax, nowMs) };

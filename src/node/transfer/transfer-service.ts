@@ -214,9 +214,12 @@ export class TransferService implements TransferPorts {
   #deleteEqualLeaves(partition: PartitionId): boolean {
     const comparison = this.#confirmedFor(partition);
     if (comparison === undefined || comparison.isSpent) return false;
-    const { rows, weight } = comparison.deleteSome(pageBytesNow(this.#dependencies));
+    const { admission, clock } = this.#dependencies;
+    const begunAtMs = clock.monotonicMs();
+    const weightMax = Math.min(pageBytesNow(this.#dependencies), admission.stepBytes);
+    const { rows, weight } = comparison.deleteSome(weightMax);
     this.#given += rows;
-    const carried = { ...NOTHING_CARRIED, bytes: weight };
+    const carried = { ...NOTHING_CARRIED, bytes: weight, heldMs: clock.monotonicMs() - begunAtMs };
     this.#dependencies.tell({ type: 'leaves.deleted', carried });
     return true;
   }

@@ -1,6 +1,6 @@
 /** How long background work rests, and when a node learns what its clients usually wait. */
 import * as assert from 'node:assert/strict';
-import { NOTHING_CARRIED } from '../../../src/core/load/admission.ts';
+import { NOTHING_CARRIED, pressureOf } from '../../../src/core/load/admission.ts';
 import { AdmissionDesk } from '../../../src/node/background/admission-desk.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
@@ -101,6 +101,41 @@ desks('work has all the time only until a client waits, here or for this replica
   assert.deepEqual(seen(), ['easy', true], 'one that was answered');
   world.advance(60_000);
   assert.deepEqual(seen(), ['alone', false]);
+});
+
+desks('a step that held the event loop for longer than its estimate rests for that time', () => {
+  const { desk } = busyDesk();
+  assert.equal(desk.charge('transfer', { ...carried(4), heldMs: 9 }, 0), 1000 / limits.slicesMin);
+});
+
+desks('a node without clients follows most of its peers, and forgets silent ones', () => {
+  const world = new WorldClock();
+  const desk = new AdmissionDesk({ clock: new LifeClock(world), limits, inFlight: () => 0 });
+  const hearing = (...pressures) => {
+    pressures.forEach((pressure, i) => desk.heard(`n${i}`, { pressure, isWorking: false }));
+    return pressureOf(desk.load(), limits);
+  };
+  assert.equal(hearing('pressed', 'alone', 'alone'), 'pressed');
+  assert.equal(hearing('pressed', 'easy', 'easy'), 'easy');
+  assert.equal(hearing('pressed', 'easy', 'pressed'), 'pressed');
+  assert.equal(desk.told, undefined, 'it does not repeat what it has heard');
+  world.advance(5000);
+  assert.equal(hearing(), 'alone');
+});
+
+desks('what the work of a peer does to clients does not become usual', () => {
+  const { world, desk } = busyDesk();
+  const second = (waitMs, isWorking) => {
+    const replies = Array.from({ length: 60 }, () => desk.timed('read', () => undefined));
+    world.advance(waitMs);
+    for (const reply of replies) reply(undefined);
+    desk.heard('n2', { pressure: 'alone', isWorking });
+    world.advance(1000 - waitMs);
+    desk.load();
+  };
+  for (let i = 0; i < 10; i++) second(5, false);
+  for (let i = 0; i < 60; i++) second(15, true);
+  assert.equal(desk.told.pressure, 'pressed');
 });
 
 desks.run();

@@ -63,4 +63,11 @@ strain('is not known of a handful of requests, and nobody feels a millisecond', 
   assert.equal(live(10, 500, 500, 'at work', 5), undefined);
 });
 
+strain('does not take a stall of a few seconds for usual', () => {
+  const live = lived();
+  live(20, 5, 10, 'in quiet');
+  live(3, 500, 500, 'in quiet');
+  near(live(3, 10, 20, 'at work'), 2);
+});
+
 strain.run();
