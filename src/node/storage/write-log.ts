@@ -41,7 +41,7 @@ export type WriteLogLimits = {
   /**
    * A pass begins when this many bytes were logged since the last: the more, the more records are
    * neighbours. Overwritten ones count, for they take memory, too; half as much comes during a pass.
-   * It also begins when logged deletes would free an eighth of this …
+   * It also begins when logged deletes would free an eighth of this, or less in a small file …
    */
   readonly logBytes: number;
   /** … or when this many records are held, which are small ones then … */
@@ -70,8 +70,8 @@ const WRITE_LOG_LIMITS: WriteLogLimits = {
 
 /** Held records that a pass writes for each new one; above 1, so that it ends. */
 const PASS_PACE = 2;
-/** The share of `logBytes` that logged deletes may keep from being freed. */
-const HELD_BACK_SHARE = 1 / 8;
+/** Logged deletes may keep this share of the file from being freed, within shares of `logBytes`. */
+const HELD_BACK = { ofFile: 1 / 32, least: 1 / 128, most: 1 / 8 };
 /** Pages of a table may be half empty, so records take up to twice their size in their places. */
 const PLACED_SIZE_FACTOR = 2;
 /** Obsolete log rows that a commit removes, besides four for each new one. */
@@ -146,6 +146,8 @@ class WriteLog {
   #loggedBytes = 0;
   /** What the records logged since then will free once they are in their places. */
   #heldBackBytes = 0;
+  /** The size of the file when the last pass began. */
+  #fileBytes = 0;
   /** Defined while space is short: how much a pass may take before it frees the log. */
   #spareBytes: number | undefined;
   /** Whether a commit that the log made by itself is under way, or none may follow any more. */
@@ -395,9 +397,10 @@ class WriteLog {
     const rows = this.#durable - this.#placed;
     if (this.#spareBytes !== undefined && (this.#held.size > 0 || rows >= TRIMMED_ROWS))
       return true;
+    const heldBackMax = Math.max(logBytes * HELD_BACK.least, this.#fileBytes * HELD_BACK.ofFile);
     return (
       this.#loggedBytes >= logBytes ||
-      this.#heldBackBytes >= logBytes * HELD_BACK_SHARE ||
+      this.#heldBackBytes >= Math.min(heldBackMax, logBytes * HELD_BACK.most) ||
       this.#held.size >= heldRows ||
       rows >= logRows
     );
@@ -406,6 +409,7 @@ class WriteLog {
   #nextPass(): Pass | undefined {
     if (!this.#isPassDue()) return undefined;
     this.#owed = this.#loggedBytes = this.#heldBackBytes = 0;
+    this.#fileBytes = this.#base.usage().fileBytes;
     return { upTo: this.#durable, groups: this.#held.groups(), rows: [] };
   }
 
