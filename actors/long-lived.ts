@@ -5,6 +5,7 @@ import { antiEntropyMachine } from './anti-entropy.ts';
 import { declarationsMachine } from './declarations.ts';
 import { epochChangesMachine } from './epoch-changes.ts';
 import type { ExchangeEvent } from './exchange.ts';
+import { expiryMachine } from './expiry.ts';
 import { failureDetectorMachine } from './failure-detector.ts';
 import { firstEpochsMachine } from './first-epochs.ts';
 import { handoffMachine } from './handoff.ts';
@@ -30,6 +31,7 @@ export const LONG_LIVED = {
   transfer: transferMachine,
   scrub: scrubMachine,
   reap: reapMachine,
+  expiry: expiryMachine,
   declarations: declarationsMachine,
   firstEpochs: firstEpochsMachine,
   epochChanges: epochChangesMachine,

@@ -1,14 +1,12 @@
 /**
- * Reap and prune (RULES A9), in three regions. One walks slowly over this node's partitions and notes
- * what could be forgotten. Another leads rounds for the partitions of which this node is the
+ * Reap and prune (RULES A9), in two regions. One walks slowly over this node's partitions and notes
+ * what could be forgotten. The other leads rounds for the partitions of which this node is the
  * first owner: every member enters the round, and old messages get time to arrive. Then, batch by
  * batch, all members put up a fence and confirm what they hold, and the owners purge what all have
- * confirmed. The third drops the bytes of expired values (A15), for which it needs no other node.
+ * confirmed. If the walk had to stop at a full queue, the round waits in `refilling` for more.
  *
  * The open reap round and its batch exist only in the context, so a restarted actor purges nothing
  * of them. The fences are not the actor's, and stay up.
- *
- *   expiry  resting ──rest──▶ sweeping ──pace──▶ sweeping … ──through──▶ resting
  *
  *   walk    resting ──rest──▶ walking ──pace──▶ walking … ──through, or enough──▶ resting
  *
@@ -56,6 +54,8 @@ export type ReapEvent =
       readonly checked: CheckedKeys;
     }
   | { readonly type: 'batch.none' }
+  /** The queue is used up, and the walk that it held up can go on. */
+  | { readonly type: 'candidates.wanted' }
   /** A member has put up its fence, and confirms the keys of the batch at the indexes `agreed`. */
   | {
       readonly type: 'member.answered';
@@ -69,14 +69,11 @@ export type ReapPorts = {
   /** Takes a step of the walk; false if that was the last, or enough was found for now. */
   walkOn(): boolean;
   walkRestMs(): number;
-  /** Takes a step of the sweep for expired values; false if that was the last. */
-  sweepOn(): boolean;
-  sweepRestMs(): number;
   /** Whether this node leads anything that is old enough. */
   hasWork(): boolean;
   /** Asks all members into a reap round above `highestRound`; answers `round.opened` or `round.refused`. */
   openRound(highestRound: number): void;
-  /** Asks all members about keys not checked yet; answers `batch.fenced` or `batch.none`. */
+  /** Asks all members about unchecked keys; answers `batch.fenced`, `batch.none` or `candidates.wanted`. */
   fenceBatch(round: number, checked: CheckedKeys): void;
   /** Has the owners purge the agreed keys of a batch that every member has answered. */
   purgeBatch(batch: ReapBatch): void;
@@ -106,7 +103,6 @@ type ReapContext = ReapInput & {
   /** A member objects to the entire reap round, which ends once all have answered. */
   readonly isRefused: boolean;
   readonly isThrough: boolean;
-  readonly isSwept: boolean;
 };
 
 const NO_ROUND = {
@@ -125,7 +121,6 @@ export const reapMachine = setup({
   },
   delays: {
     walkRest: ({ context }) => context.ports.walkRestMs(),
-    sweepRest: ({ context }) => context.ports.sweepRestMs(),
     interval: ({ context }) => context.intervalMs,
     fenceDelay: ({ context }) => context.fenceDelayMs,
     answerTimeout: ({ context }) => context.answerTimeoutMs,
@@ -133,7 +128,6 @@ export const reapMachine = setup({
   },
   guards: {
     isThrough: ({ context }) => context.isThrough,
-    isSwept: ({ context }) => context.isSwept,
     hasWork: ({ context }) => context.ports.hasWork(),
     isAhead: ({ context, event }) =>
       event.type === 'member.entered' && event.round > context.highestRound,
@@ -149,7 +143,6 @@ export const reapMachine = setup({
   },
   actions: {
     walkOn: assign(({ context }) => ({ isThrough: !context.ports.walkOn() })),
-    sweepOn: assign(({ context }) => ({ isSwept: !context.ports.sweepOn() })),
     openRound: ({ context }) => context.ports.openRound(context.highestRound),
     fenceBatch: ({ context: { ports, round, checked } }) => {
       if (round !== undefined) ports.fenceBatch(round, checked);
@@ -209,28 +202,19 @@ export const reapMachine = setup({
     ...NO_ROUND,
     highestRound: 0,
     isThrough: false,
-    isSwept: false,
   }),
   states: {
     walk: {
       initial: 'resting',
       states: {
-        resting: { on: { 'reap.wanted': 'walking' }, after: { walkRest: 'walking' } },
+        resting: {
+          on: { 'reap.wanted': 'walking', 'candidates.wanted': 'walking' },
+          after: { walkRest: 'walking' },
+        },
         walking: {
           entry: 'walkOn',
           always: { guard: 'isThrough', target: 'resting' },
           after: { pace: { target: 'walking', reenter: true } },
-        },
-      },
-    },
-    expiry: {
-      initial: 'resting',
-      states: {
-        resting: { after: { sweepRest: 'sweeping' } },
-        sweeping: {
-          entry: 'sweepOn',
-          always: { guard: 'isSwept', target: 'resting' },
-          after: { pace: { target: 'sweeping', reenter: true } },
         },
       },
     },
@@ -278,8 +262,10 @@ export const reapMachine = setup({
           on: {
             'batch.fenced': { target: 'confirming', actions: 'recordBatch' },
             'batch.none': 'resting',
+            'candidates.wanted': 'refilling',
           },
         },
+        refilling: { always: { guard: 'isThrough', target: 'pausing' } },
         confirming: {
           always: [
             { guard: 'roundRefused', target: 'resting' },

@@ -12,7 +12,8 @@ import { positiveInteger } from '../support/flags.ts';
 import { temporaryFolder } from '../support/folder.ts';
 import { writeJson } from '../support/table.ts';
 
-type Flags = Readonly<Record<'rate' | 'seconds' | 'ttlMs' | 'horizonMs', number>> & {
+type Flags = Readonly<Record<'rate' | 'seconds' | 'samples' | 'ttlMs' | 'horizonMs', number>> & {
+  readonly keys?: number;
   readonly bytes?: number;
   readonly room?: number;
   readonly down?: true;
@@ -21,13 +22,18 @@ type Flags = Readonly<Record<'rate' | 'seconds' | 'ttlMs' | 'horizonMs', number>
 };
 
 const IN_FLIGHT_MAX = 256;
-const SAMPLES = 12;
 const TICK_MS = 20;
 
 const flags = wakefulCommand('npm run bench -- churn')
   .description('Short-lived keys on three nodes: half by SET PX, half by INCR and PEXPIRE.')
   .option('--rate <count>', 'new keys a second, if the nodes keep up', positiveInteger, 300)
   .option('--seconds <count>', 'of the run', positiveInteger, 360)
+  .option('--samples <count>', 'rows of the table', positiveInteger, 12)
+  .option(
+    '--keys <count>',
+    'write only so many, which all expire --ttl-ms after the start',
+    positiveInteger,
+  )
   .option('--ttl-ms <ms>', 'of each key', positiveInteger, 5000)
   .option('--horizon-ms <ms>', 'the retry horizon and the scan interval', positiveInteger, 10_000)
   .option('--bytes <count>', 'write only by SET, with values of this size', positiveInteger)
@@ -56,10 +62,10 @@ const settingsOf = ({ room, down, horizonMs }: Flags): Record<string, string> =>
 
 const value = 'v'.repeat(flags.bytes ?? 100);
 
-const write = (redis: Redis, at: number): Promise<unknown> => {
+const write = (redis: Redis, at: number, ttlMs: number): Promise<unknown> => {
   const key = `churn:${String(at).padStart(14, '0')}`;
-  if (flags.bytes !== undefined || at % 2 === 0) return redis.set(key, value, 'PX', flags.ttlMs);
-  return redis.incr(key).then(() => redis.pexpire(key, flags.ttlMs));
+  if (flags.bytes !== undefined || at % 2 === 0) return redis.set(key, value, 'PX', ttlMs);
+  return redis.incr(key).then(() => redis.pexpire(key, ttlMs));
 };
 
 const megabytesIn = (dir: string): number => {
@@ -79,13 +85,16 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
     await redis.del('churn');
     if (flags.down) await nodes.end(2, 'SIGKILL');
     const begunMs = performance.now();
-    for (let sample = 1; sample <= SAMPLES; sample++) {
-      const until = (sample * flags.seconds) / SAMPLES;
+    let before = { atMs: begunMs, stored: 0, reaped: 0 };
+    for (let sample = 1; sample <= flags.samples; sample++) {
+      const until = (sample * flags.seconds) / flags.samples;
       for (let seconds = 0; seconds < until;) {
         await sleep(TICK_MS);
         seconds = Math.min(until, (performance.now() - begunMs) / 1000);
-        while (sent < seconds * flags.rate && open.size < IN_FLIGHT_MAX) {
-          const written: Promise<unknown> = write(redis, sent++)
+        const due = Math.min(seconds * flags.rate, flags.keys ?? Infinity);
+        const ttlMs = Math.max(1, flags.ttlMs - (flags.keys ? Math.round(1000 * seconds) : 0));
+        while (sent < due && open.size < IN_FLIGHT_MAX) {
+          const written: Promise<unknown> = write(redis, sent++, ttlMs)
             .then(
               () => stored++,
               () => failed++,
@@ -97,7 +106,18 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
       await Promise.all(open);
       const { reaped } = ((await db.status()) as unknown as Status).reaping;
       const fileMB = megabytesIn(join(folder.path, 'n1'));
-      rows.push({ second: Math.round(until), stored, failed, held: stored - reaped, fileMB });
+      const atMs = performance.now();
+      const perSecond = (count: number): number =>
+        Math.round((1000 * count) / (atMs - before.atMs));
+      rows.push({
+        second: Math.round((atMs - begunMs) / 1000),
+        'stored/s': perSecond(stored - before.stored),
+        'reaped/s': perSecond(reaped - before.reaped),
+        failed,
+        held: stored - reaped,
+        fileMB,
+      });
+      before = { atMs, stored, reaped };
       console.error(`${Math.round(until)} of ${flags.seconds} s`);
     }
     return rows;

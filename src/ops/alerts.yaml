@@ -189,6 +189,15 @@ groups:
         annotations:
           summary: 'the clock of {{ $labels.peer }} is off'
           description: 'Under last-write-wins the clock that is ahead wins, and it makes values with a time-to-live expire early and permanently.'
+      - alert: CoterieDeadKeysGrow
+        # A node counts its dead keys only while reaping is blocked, and with much data once an hour.
+        expr: deriv(coterie_dead_keys[2h]) * 3600 > 1000 and coterie_dead_keys
+        for: 1h
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'reaping is blocked, and the dead keys on {{ $labels.node }} grow by {{ $value | humanize }} an hour'
+          description: 'coterie status names the node that reaping waits for. Bring it back, on an empty disk if need be, or remove it. A removal blocks reaping for removedReturnMs, seven days by default, so keep room on the disks for that long.'
       - alert: CoterieNotCompared
         expr: max by (node, peer) (coterie_exchange_equal_age_seconds) > 3600 unless on (node, peer) coterie_peer_up == 0
         for: 10m

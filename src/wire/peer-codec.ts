@@ -43,6 +43,7 @@ import { decodeCbor, encodeCbor } from './cbor.ts';
 import { event, features, siteName, start } from './event-form.ts';
 import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from './peer-messages.ts';
 import { announced, readinessShapes } from './readiness-messages.ts';
+import type { ExpiredEntry } from './expiry-messages.ts';
 import { operationShapes } from './operation-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SITE_SHAPES } from './site-messages.ts';
@@ -115,6 +116,7 @@ const site = optional(textOf('a site id', isSiteId));
 
 const record = object<KeyedRecord>({ key, record: bytes });
 const hashed = object<KeyedHash>({ key, hash: bytes });
+const expiredEntry = object<ExpiredEntry>({ key, header: bytes, expiredAt: finite });
 const listedKey = object<ListedKey>({ ringKey: bytes, live: flag });
 
 /** Any plain data, to be checked by its reader: for the inspector and operators' commands. */
@@ -291,6 +293,8 @@ const message = variants<PeerMessage>({
   ...strongShapes(failed),
   late: { request: uint, clockMs: finite },
   ...readinessShapes,
+  'expiry.ask': { request: uint, history: bytes, asOwner: flag, entries: list(expiredEntry) },
+  'expiry.answer': { request: uint, confirmed: list(key), objected: list(key) },
 });
 
 /**

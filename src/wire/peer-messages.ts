@@ -13,6 +13,7 @@ import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
+import type { ExpiryMessage } from './expiry-messages.ts';
 import type { Watching } from './watch-messages.ts';
 
 /** The number of a request, unique in the life of the asking node. */
@@ -522,6 +523,7 @@ export type PeerMessage =
   | RowsQuestion
   | RowsAnswer
   | Reaping
+  | ExpiryMessage
   | LinkIdle
   | PeerDown
   | SiteMessage

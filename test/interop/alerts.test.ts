@@ -107,6 +107,16 @@ rule('votes that do not return are told, and a change of disk is not', {
   fires: ['node="n2"'],
 });
 
+rule('dead keys that keep growing are told, and those of a short absence are not', {
+  alert: 'CoterieDeadKeysGrow',
+  series: {
+    'coterie_dead_keys{node="n1"}': '0+500x120',
+    'coterie_dead_keys{node="n2"}': '0+500x20 stale',
+    'coterie_dead_keys{node="n3"}': '90000x120',
+  },
+  fires: ['node="n1"'],
+});
+
 rule('damage that only the scrubber sees is told', {
   alert: 'CoterieDamagedRows',
   series: {

@@ -263,6 +263,20 @@ stories('learns from the sweep of expiries for which it had no room', () => {
   assert.deepEqual([...new Set(room.seen)], ['a=-', 'b=-', 'c=-']);
 });
 
+stories('hears of every typed row that expires, although its clock is behind the anchor', () => {
+  const config = { reap: REAPING.reap, ...limits({ changedRowsMax: 2 }) };
+  const { world, ask, watchRoom, strangerTo, pass } = setUp({ nodes: 4, config });
+  const at = strangerTo(['a']);
+  world.hosts[at].clock.skewMs = -1500;
+  const room = watchRoom(at);
+  for (const [sort, ttlMs] of Object.entries({ a: 60_000, b: 60_000, c: 2000, d: 4000 })) {
+    ask(at, requestOf(`incr; pexpire ${ttlMs}`, { key: keyOf([sort]) }), 100);
+  }
+  room.take();
+  pass(9000);
+  assert.deepEqual([...new Set(room.seen.filter((it) => !it.endsWith('=1')))], ['c=-', 'd=-']);
+});
+
 stories('ends rather than show an expired value again when the clock is put back', () => {
   const { world, write, watch, pass } = setUp({ nodes: 1 });
   const watcher = watch(0, 'k');

@@ -173,6 +173,14 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
     entries: [{ key, hash: bytes }],
   },
   { type: 'fence.up', batch: 6, agreed: [0], reason: 'the partition is moving' },
+  {
+    type: 'expiry.ask',
+    request: 6,
+    history: bytes,
+    asOwner: true,
+    entries: [{ key, header: bytes, expiredAt: 9 }],
+  },
+  { type: 'expiry.answer', request: 6, confirmed: [key], objected: [] },
   { type: 'forget', batch: 6, agreed: [0] },
   { type: 'read', request: 7, key, want: 'with-values', cause: 'n1.7' },
   ...[

@@ -172,8 +172,12 @@ export const asAnswer = (
  * The earliest expiry among the siblings of the record in `bytes`; Infinity if none has one, or if
  * it is typed and so keeps its bytes.
  */
-export const earliestExpiryIn = (bytes: Uint8Array): number => {
-  if (isTypedForm(bytes)) return Infinity;
+export const earliestExpiryIn = (bytes: Uint8Array): number =>
+  isTypedForm(bytes) ? Infinity : nextExpiryIn(bytes);
+
+/** The same for typed records too, where an expiry of 0 marks a delete and does not count. */
+export const nextExpiryIn = (bytes: Uint8Array): number => {
+  const leastMs = isTypedForm(bytes) ? 1 : 0;
   const reader = new ByteReader(bytes);
   reader.skip(FORMAT_BYTES);
   skipVector(reader);
@@ -182,7 +186,7 @@ export const earliestExpiryIn = (bytes: Uint8Array): number => {
     reader.varint();
     reader.varint();
     const expiry = skipTail(reader);
-    if (expiry !== 0) earliestMs = Math.min(earliestMs, expiry - 1);
+    if (expiry > leastMs) earliestMs = Math.min(earliestMs, expiry - 1);
   }
   return earliestMs;
 };

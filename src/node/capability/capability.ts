@@ -72,7 +72,7 @@ export type NodeEvents = {
   healthChanged(): void;
   /** The record of `key` has changed here, or is gone. This runs for every write. */
   recordChanged(key: Key, place: RecordPlace): void;
-  /** The bytes of expired values of `key` were dropped here, which leaves its hash as it is. */
+  /** The sweep has found that a value of `key` has expired, which leaves its hash as it is. */
   valuesExpired(key: Key): void;
   /** Records of these partitions are lost here, and will be refilled (RULES C7). */
   recordsLost(partitions: readonly PartitionId[]): void;

@@ -279,7 +279,7 @@ export const LIMITS = {
     intervalMs: ms(
       60_000,
       [1000, 24 * HOUR_MS],
-      'Interval between the rounds in which nodes agree to purge tombstones. Also the shortest interval between sweeps for expired values.',
+      'Interval between the rounds in which nodes agree to purge tombstones. Also the shortest interval between sweeps for expired values, unless the disk is running out of room.',
     ),
     fenceDelayMs: ms(
       30_000,
@@ -295,6 +295,11 @@ export const LIMITS = {
       20_000,
       [1, 10_000_000],
       'Most records queued for purging, at about 100 bytes of memory each. The scan pauses while the queue is full.',
+    ),
+    expiredBytesMin: bytes(
+      128,
+      [0, 2 ** 30],
+      'An expired typed key whose stored state has this size is deleted by the next sweep. Smaller ones wait to be purged, since a delete takes about as much room.',
     ),
     pruneAtLeast: count(
       16,

@@ -59,7 +59,7 @@ lasts until the process ends, and \`coterie config running\` shows it.
 
 \`coterie config set logLevel.handoff debug\` sets the log level of one actor
 (\`membership\`, \`failureDetector\`, \`writeBuffer\`, \`handoff\`, \`antiEntropy\`, \`exchange\`, \`streams\`, \`transfer\`,
-\`scrub\`, \`reap\`, \`admission\`, \`node\`) or of the events that begin with a word (\`peer\`, \`request\`, \`hint\`). The value \`inherited\` undoes that.
+\`scrub\`, \`reap\`, \`expiry\`, \`admission\`, \`node\`) or of the events that begin with a word (\`peer\`, \`request\`, \`hint\`). The value \`inherited\` undoes that.
 
 ## In a program
 

@@ -1,17 +1,15 @@
-/** Purges tombstones once every member agrees (RULES A9), and drops the bytes of expired values. */
-import type { DeskParts } from '../background/desk-parts.ts';
+/** Purges tombstones once every member agrees (RULES A9), and frees expired values (A15, A18). */
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
-import type { ClusterMap } from '../membership/cluster-map.ts';
-import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { gauge, total } from '../telemetry/metric-kinds.ts';
+import { DeadKeys } from './dead-keys.ts';
+import { ExpiredKeys } from './expired-keys.ts';
+import type { ExpiredKeysDependencies } from './expired-keys.ts';
+import { ExpiryService } from './expiry-service.ts';
 import { ReapService } from './reap-service.ts';
 import { ReapWatch } from './reap-watch.ts';
 
-type Dependencies = DeskParts &
-  Pick<NodeBasics, 'trace' | 'send' | 'tell' | 'state'> & {
-    readonly map: ClusterMap;
-    readonly clocks: PeerClocks;
-  };
+type Dependencies = ExpiredKeysDependencies & Pick<NodeBasics, 'tell'>;
 
 export const reap = (dependencies: Dependencies): Capability => {
   const { config, store, tell, state } = dependencies;
@@ -22,8 +20,12 @@ export const reap = (dependencies: Dependencies): Capability => {
     restMs: config.replica.retryHorizonMs + config.replica.writtenAtAheadMs,
   });
   const service = new ReapService({ ...dependencies, watch, tell: (event) => tell('reap', event) });
+  const keys = new ExpiredKeys(dependencies);
+  const deadKeys = new DeadKeys({ ...dependencies, blockedBy: () => service.report().blockedBy });
+  const expiry = new ExpiryService({ ...dependencies, keys, deadKeys });
   return {
     actors: {
+      expiry: { ports: expiry, answerTimeoutMs: config.suspicion.downAfterMs },
       reap: {
         ports: service,
         intervalMs: config.reap.intervalMs,
@@ -39,8 +41,42 @@ export const reap = (dependencies: Dependencies): Capability => {
       ...handling(['round.entered', 'fence.up'], (from, message) =>
         service.answered(from, message),
       ),
+      'expiry.ask': (_, question, reply) => {
+        if (state() !== 'removed') reply(keys.answerTo(question));
+      },
+      'expiry.answer': (from, answer) => {
+        if (keys.answered(from, answer)) tell('expiry', { type: 'node.answered', from });
+      },
     },
-    on: { recordChanged: (key, place) => watch.changed(key, place) },
-    status: () => ({ reaping: service.report() }),
+    on: {
+      recordChanged: (key, place) => watch.changed(key, place),
+      housekeeping: () => {
+        if (expiry.hurryIfShort()) tell('expiry', { type: 'room.short' });
+      },
+    },
+    status: () => ({
+      reaping: { ...service.report(), expired: keys.removed, deadKeys: deadKeys.report() },
+    }),
+    notes: () => [deadKeys.note()],
+    metrics: () => {
+      const dead = deadKeys.report();
+      return [
+        total(
+          'coterie_reaped_keys_total',
+          'Deleted or expired keys purged from this node.',
+          service.report().reaped,
+        ),
+        total(
+          'coterie_expired_keys_removed_total',
+          'Expired typed keys that this node has deleted for all owners, to free their bytes.',
+          keys.removed,
+        ),
+        gauge(
+          'coterie_dead_keys',
+          'Deleted or expired keys on this node. They are counted only while reaping is blocked.',
+          dead === undefined ? [] : [{ labels: {}, value: dead.count }],
+        ),
+      ];
+    },
   };
 };

@@ -39,6 +39,8 @@ export class ReapMember {
   readonly #dependencies: ReapMemberDependencies;
   /** The newest confirmation given to each leader. */
   readonly #confirmations = new Map<NodeId, Confirmation>();
+  /** When this node reached each leader's round. A long round outlasts the memory of `rounds`. */
+  readonly #adopted = new Map<NodeId, { readonly round: number; readonly atMs: number }>();
   #reaped = 0;
   #pruned = 0;
 
@@ -77,10 +79,13 @@ export class ReapMember {
     const { ring, rounds, watch, map } = this.#dependencies;
     this.#confirmations.delete(from);
     const partition = partitionId(message.partition);
-    const sinceMs = rounds.adoptedAtMs(message.round);
+    const { batch, round } = message;
+    const atMs = rounds.adoptedAtMs(round);
     if (!sameBytes(message.history, map.historyDigest()))
       return none('it knows another membership');
-    if (sinceMs === undefined) return none('it has just started');
+    if (atMs === undefined) return none('it has just started');
+    if (this.#adopted.get(from)?.round !== round) this.#adopted.set(from, { round, atMs });
+    const sinceMs = this.#adopted.get(from)!.atMs;
     if (ring.versionInAllSites(partition) !== message.version) return none(OBJECTIONS.owners);
     if (ring.isMovingInAnySite(partition)) return none(OBJECTIONS.moving);
     if (map.mayReturn().length > 0) return none('a removed node may still return');
@@ -96,7 +101,6 @@ export class ReapMember {
       const isSame = rested?.hash === decodeHashes(hash)[0];
       return isSame && rested?.slot.place.partition === partition ? rested : undefined;
     });
-    const { batch, round } = message;
     this.#confirmations.set(from, { batch, round, entries: held });
     return { agreed: held.flatMap((rested, index) => (rested === undefined ? [] : [index])) };
   }

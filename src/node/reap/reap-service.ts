@@ -16,6 +16,7 @@ import { encodeHashes } from '../../core/merkle/merkle.ts';
 import type { Reaping } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { ReapReport } from '../telemetry/status.ts';
+import { absenceIn } from './dead-keys.ts';
 import { PARTITION_OBJECTIONS, ReapMember } from './reap-member.ts';
 import type { ReapMemberDependencies } from './reap-member.ts';
 
@@ -32,14 +33,12 @@ type Selection = {
   readonly checked: CheckedKeys;
 };
 
-/** A sweep for expired values rests this many times as long as it took, within limits. */
-const SWEEP_REST_FACTOR = 20;
-
 export class ReapService implements ReapPorts {
   readonly #dependencies: ReapDependencies;
   readonly #member: ReapMember;
-  #sweepBegunMs: number | undefined;
-  #sweepTookMs = 0;
+  #stepBegunMs = 0;
+  /** Since when this node has been purging without getting through its candidates. */
+  #busySinceMs = Infinity;
   #blocked: { readonly reason: string; readonly sinceMs: number } | undefined;
 
   constructor(dependencies: ReapDependencies) {
@@ -47,7 +46,7 @@ export class ReapService implements ReapPorts {
     this.#member = new ReapMember(dependencies);
   }
 
-  report(): ReapReport {
+  report(): Omit<ReapReport, 'expired' | 'deadKeys'> {
     const { rounds, watch, clock } = this.#dependencies;
     return {
       round: rounds.current,
@@ -60,9 +59,8 @@ export class ReapService implements ReapPorts {
   }
 
   walkOn(): boolean {
-    const { admission, watch } = this.#dependencies;
-    admission.begin('reap');
-    return watch.step();
+    this.#beginStep();
+    return this.#dependencies.watch.step();
   }
 
   /** Pause before the next walk, or before the rest of one that had found enough. */
@@ -71,24 +69,12 @@ export class ReapService implements ReapPorts {
     return watch.isHeldUp ? config.reap.intervalMs : config.reap.scanIntervalMs;
   }
 
-  sweepOn(): boolean {
-    const { admission, clock, store } = this.#dependencies;
-    admission.begin('reap');
-    this.#sweepBegunMs ??= clock.monotonicMs();
-    if (store.sweepExpired() === 'more') return true;
-    this.#sweepTookMs = clock.monotonicMs() - this.#sweepBegunMs;
-    this.#sweepBegunMs = undefined;
-    return false;
-  }
-
-  /** The longer a sweep takes, the rarer it is, so that a large store is not read all the time. */
-  sweepRestMs(): number {
-    const { intervalMs, scanIntervalMs } = this.#dependencies.config.reap;
-    return Math.min(scanIntervalMs, Math.max(intervalMs, SWEEP_REST_FACTOR * this.#sweepTookMs));
-  }
-
+  /** A backlog that has lasted for a whole scan interval may take half of the time. */
   paceMs(): number {
-    return this.#dependencies.admission.grant('reap');
+    const { admission, clock, config } = this.#dependencies;
+    const restMs = admission.grant('reap');
+    const isBehind = this.#stepBegunMs - this.#busySinceMs > config.reap.scanIntervalMs;
+    return isBehind ? Math.min(restMs, clock.monotonicMs() - this.#stepBegunMs) : restMs;
   }
 
   hasWork(): boolean {
@@ -97,20 +83,17 @@ export class ReapService implements ReapPorts {
       if (ring.leads(partition)) return true;
     }
     this.#blocked = undefined;
+    this.#busySinceMs = Infinity;
     return false;
   }
 
   openRound(highestRound: number): void {
-    const { self, ring, rounds, map, send, tell } = this.#dependencies;
-    const [returning] = map.mayReturn();
-    if (returning !== undefined) {
-      this.reportBlocked(`${returning} was removed and may still return`);
-      return tell({ type: 'round.refused' });
-    }
+    const { self, rounds, send, tell } = this.#dependencies;
     // A round costs every member a link and a commit, and cannot end without all of them.
-    const down = ring.nodes().filter((id) => ring.healthOf(id) === 'down' && !ring.isRemoved(id));
-    if (down.length > 0) {
-      this.reportBlocked(`no answer from ${down.join(', ')}`);
+    const absence = absenceIn(this.#dependencies);
+    if (absence !== undefined) {
+      this.#busySinceMs = Infinity;
+      this.reportBlocked(absence);
       return tell({ type: 'round.refused' });
     }
     const round = Math.max(rounds.current, highestRound) + 1;
@@ -123,10 +106,16 @@ export class ReapService implements ReapPorts {
   }
 
   fenceBatch(round: number, checkedBefore: CheckedKeys): void {
-    const { self, ring, admission, rounds, tell, send, map, nextNumber } = this.#dependencies;
-    admission.begin('reap');
+    const { self, ring, rounds, tell, send, map, nextNumber, watch } = this.#dependencies;
+    this.#beginStep();
     const selection = this.#select(round, checkedBefore);
-    if (selection === undefined) return tell({ type: 'batch.none' });
+    if (selection === undefined) {
+      // A round also ends with a backlog, once it is older than the memory of recent changes.
+      const hasBacklog = watch.canRefill || watch.queued >= this.#dependencies.config.reap.batchMax;
+      if (!hasBacklog) this.#busySinceMs = Infinity;
+      return tell({ type: watch.canRefill ? 'candidates.wanted' : 'batch.none' });
+    }
+    this.#busySinceMs = Math.min(this.#busySinceMs, this.#stepBegunMs);
     const { partition, entries, checked } = selection;
     const number = nextNumber();
     const members = this.#members();
@@ -183,6 +172,12 @@ export class ReapService implements ReapPorts {
     this.#member.asked(from, message, reply);
   }
 
+  #beginStep(): void {
+    const { admission, clock } = this.#dependencies;
+    admission.begin('reap');
+    this.#stepBegunMs = clock.monotonicMs();
+  }
+
   /** All nodes that may hold a copy, those that are leaving included. */
   #members(): readonly NodeId[] {
     const { self, ring } = this.#dependencies;
@@ -193,15 +188,19 @@ export class ReapService implements ReapPorts {
     const { ring, rounds, watch, config } = this.#dependencies;
     const sinceMs = rounds.adoptedAtMs(round) ?? -Infinity;
     const entries: { readonly key: Key; readonly hash: Uint8Array }[] = [];
-    // Only the sets of the partitions that this batch looks at are copied.
-    const grown = new Map<PartitionId, Set<Key>>();
+    // Keys that have left the queue are not carried along, since a round may purge millions.
+    const checked = new Map<PartitionId, Set<Key>>();
+    for (const [its, keys] of before) {
+      const left = [...keys].filter((key) => watch.isCandidate(key));
+      if (left.length > 0) checked.set(its, new Set(left));
+    }
     let partition: PartitionId | undefined;
     let bytes = 0;
     for (const [key, its] of watch.candidates()) {
       if (entries.length >= config.reap.batchMax || bytes >= config.hintBatchBytesMax) break;
       if (its !== (partition ?? its) || before.get(its)?.has(key) === true) continue;
       if (!ring.leads(its) || ring.isMovingInAnySite(its)) continue;
-      grown.set(its, (grown.get(its) ?? new Set(before.get(its))).add(key));
+      checked.set(its, (checked.get(its) ?? new Set<Key>()).add(key));
       const rested = watch.rested(key, sinceMs);
       if (rested === undefined) continue;
       partition = its;
@@ -209,7 +208,7 @@ export class ReapService implements ReapPorts {
       bytes += key.length + 12;
     }
     if (partition === undefined) return undefined;
-    return { partition, entries, checked: new Map([...before, ...grown]) };
+    return { partition, entries, checked };
   }
 }
 

@@ -30,6 +30,12 @@ export type ReapWatchParts = {
 /** A record that can be forgotten, or a living one that can be pruned. */
 export type Rested = { readonly slot: Slot; readonly excess: Excess; readonly hash: bigint };
 
+type Walk = {
+  readonly partitions: PartitionId[];
+  after: Uint8Array | undefined;
+  hasFilledQueue?: true;
+};
+
 /** Rows looked at in one step of the walk. */
 const STEP_ROWS = 256;
 /** Shared, since nobody keeps it. */
@@ -43,7 +49,7 @@ export class ReapWatch {
   /** Records that changed too recently, in the walk under way and in the last one. */
   #young = 0;
   #youngBefore = 0;
-  #walk: { readonly partitions: PartitionId[]; after: Uint8Array | undefined } | undefined;
+  #walk: Walk | undefined;
 
   constructor(parts: ReapWatchParts) {
     this.#parts = parts;
@@ -100,7 +106,10 @@ export class ReapWatch {
   step(): boolean {
     const { candidatesMax } = this.#parts.limits;
     if (this.#candidates.size >= candidatesMax) this.#dropForeign();
-    if (this.#candidates.size >= candidatesMax) return false;
+    if (this.#candidates.size >= candidatesMax) {
+      if (this.#walk !== undefined) this.#walk.hasFilledQueue = true;
+      return false;
+    }
     this.#walk ??= this.#newWalk();
     const partition = this.#walk.partitions[0];
     if (partition === undefined) {
@@ -128,6 +137,20 @@ export class ReapWatch {
   /** Whether the walk stopped in the middle because it had found enough. */
   get isHeldUp(): boolean {
     return this.#walk !== undefined;
+  }
+
+  /** Whether a full queue has held the walk up, and has room again. */
+  get canRefill(): boolean {
+    const { candidatesMax } = this.#parts.limits;
+    return this.#walk?.hasFilledQueue === true && this.#candidates.size < candidatesMax;
+  }
+
+  get queued(): number {
+    return this.#candidates.size;
+  }
+
+  isCandidate(key: Key): boolean {
+    return this.#candidates.has(key);
   }
 
   /** Bytes with a hash of the key at POSITION_AT. The rows of a group all have one position. */

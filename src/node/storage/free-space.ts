@@ -40,6 +40,11 @@ export class FreeSpace {
     this.#reserveBytes = Math.min(RESERVE_BYTES_MAX, floorBytes / 4);
   }
 
+  /** The room above the floor, as last measured. */
+  get roomBytes(): number {
+    return this.#level === 'enough' ? this.#diskBytes + this.#reusableBytes - this.#floorBytes : 0;
+  }
+
   /** The level once `bufferedBytes` more are written. It asks the disk only if space is short. */
   level(bufferedBytes: number): SpaceLevel {
     const isEnough = this.#level === 'enough' && this.#levelAfter(bufferedBytes) === 'enough';

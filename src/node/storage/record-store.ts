@@ -12,7 +12,7 @@ import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
-import { earliestExpiryIn } from '../../core/record/record-bytes.ts';
+import { nextExpiryIn } from '../../core/record/record-bytes.ts';
 import { withoutExpired } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
@@ -44,6 +44,7 @@ import {
   eachEntry,
   encodeHint,
   encodeStored,
+  fullSizeOfRow,
   hashOfRow,
   hintKey,
   partitionRange,
@@ -71,7 +72,7 @@ export type RecordStoreParts = {
   readonly segments?: SegmentOptions;
   /** The record of `key` has changed, or is gone. */
   readonly changed: (key: Key, place: Place) => void;
-  /** The bytes of expired values of `key` were dropped. */
+  /** The sweep has found that a value of `key` has expired. */
   readonly expired?: (key: Key) => void;
   /** Called only while no commit is under way: after one the write buffer looks by itself. */
   readonly tellBuffer: (event: BufferEvent) => void;
@@ -98,12 +99,15 @@ type EncodedRecord = {
 
 const WITHOUT_SEGMENTS: SegmentOptions = { cacheBytes: 0, endOfTurn: () => {}, damaged: () => {} };
 
+const sizeOf = (row: Slot['held'] | undefined): number =>
+  typeof row === 'object' ? fullSizeOfRow(row.bytes) : 0;
+
 export class RecordStore {
   readonly segments: SegmentStore;
   readonly hints: HintStore;
   readonly forest: Forest;
   readonly audit: Audit;
-  readonly #expiry = new ExpirySweep(this);
+  readonly sweep: ExpirySweep = new ExpirySweep(this, (key) => this.#parts.expired?.(key));
   readonly #parts: RecordStoreParts;
   readonly #memtable = new Memtable();
   readonly #rows: RowCache;
@@ -116,6 +120,7 @@ export class RecordStore {
   #wanted = false;
   #isChanging = false;
   #corruptFound = 0;
+  #grownBytes = 0;
 
   constructor(parts: RecordStoreParts) {
     this.#parts = parts;
@@ -168,6 +173,16 @@ export class RecordStore {
     const level = this.#space.level(bytes);
     if (level === 'exhausted' || (level === 'low' && write === 'put')) return DISK_REFUSALS[level];
     return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_REFUSALS.behind : undefined;
+  }
+
+  /** At least this much can be written before puts are refused, as last measured. */
+  get roomBytes(): number {
+    return this.#space.roomBytes;
+  }
+
+  /** The bytes by which writes have made records larger since the start. */
+  get grownBytes(): number {
+    return this.#grownBytes;
   }
 
   /** Reads that found a row with a wrong checksum. */
@@ -256,14 +271,9 @@ export class RecordStore {
   put(slot: Slot, stored: StoredRecord | StoredForm | 'removed', how: Written = 'logged'): void {
     const row = this.#replace(slot, stored, how === 'placed');
     if (row !== undefined) {
-      this.#expiry.expires(slot.place.partition, earliestExpiryIn(recordBytesIn(row.bytes)));
+      this.sweep.expires(slot.place.partition, nextExpiryIn(recordBytesIn(row.bytes)));
     }
     this.#parts.changed(slot.key, slot.place);
-  }
-
-  /** Takes a step of the sweep for expired values (expiry-sweep.ts). */
-  sweepExpired(): 'more' | 'rest' {
-    return this.#expiry.step(this.#passedMs());
   }
 
   /**
@@ -277,7 +287,6 @@ export class RecordStore {
     const record = withoutExpired(held, passedMs);
     if (record === held) return;
     this.change(() => this.#replace(slot, { record, me }, false));
-    this.#parts.expired?.(key);
   }
 
   #replace(
@@ -295,6 +304,7 @@ export class RecordStore {
           : encodeStored(this.#parts.digest, key, stored);
     this.segments.replace(slot, row);
     const heldBytes = typeof held === 'string' ? 0 : held.bytes.length;
+    this.#grownBytes += Math.max(0, sizeOf(row) - sizeOf(held));
     this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes, isPlaced);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
     this.audit.counts.replaced(slot, row?.hash ?? NO_HASH);

@@ -236,6 +236,10 @@ export type ReapReport = {
   /** Why the last round came to nothing, in words, and for how long that has been so. */
   readonly blockedBy: string | undefined;
   readonly blockedForMs: number;
+  /** Expired typed keys that this node has deleted since the start. An older node does not say. */
+  readonly expired?: number;
+  /** Deleted and expired keys here, and their growth. They are counted while reaping is blocked. */
+  readonly deadKeys?: { readonly count: number; readonly perHour: number } | undefined;
 };
 
 export type AdmissionReport = {

@@ -29,11 +29,16 @@ export class Expiries {
     return this.#hasOverflowed;
   }
 
+  /** Makes room for a key that has expired by the anchor's clock, which may be ahead of this one. */
+  reserve(key: Key): void {
+    if (!this.#atMs.has(key)) this.#atMs.set(key, Infinity);
+  }
+
   /** Replaces the next expiry of `key`; Infinity if it has none. */
   set(key: Key, atMs: number): void {
-    this.#atMs.delete(key);
+    const hasPlace = this.#atMs.delete(key);
     if (atMs === Infinity) return;
-    if (this.#atMs.size >= this.#options.keysMax()) {
+    if (!hasPlace && this.#atMs.size >= this.#options.keysMax()) {
       this.#hasOverflowed = true;
       return;
     }

@@ -13,7 +13,7 @@ import { Topics } from './topics.ts';
 
 export type PublisherDependencies = AnchorDependencies & Pick<NodeBasics, 'clock' | 'state'>;
 
-/** `expired`: only the bytes of expired values were dropped (A15). */
+/** `expired`: a value has expired, and the record's hash is the same (A15). */
 type Change = 'written' | 'expired';
 
 type Subscriber = {

@@ -94,7 +94,9 @@ export class Watcher implements Listener, WatcherPorts {
 
   note(key: Key, change: 'written' | 'dropped'): void {
     if (change === 'dropped' && this.#expiries?.hasOverflowed !== true) return;
-    if (this.#watched.includes(key)) this.#changed.add(key);
+    if (!this.#watched.includes(key)) return;
+    this.#changed.add(key);
+    if (change === 'dropped') this.#expiries?.reserve(key);
   }
 
   wake(): void {

@@ -50,6 +50,7 @@ export const PATHS = [
   'condition not met',
   'expired value read',
   'expired value forgotten',
+  'expired key removed',
   'scan',
   'scan of many pages',
   'row put',

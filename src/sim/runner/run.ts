@@ -26,7 +26,7 @@ import { RowWorkload, hasRows } from './row-workload.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideWorkload } from './side-workload.ts';
 import { StrongWorkload, hasStrongKeys } from './strong-workload.ts';
-import { TypedWorkload, hasTypedKeys } from './typed-workload.ts';
+import { TypedWorkload, hasTypedKeys, withEagerSweeps } from './typed-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
 
@@ -75,6 +75,7 @@ const run = (options: RunOptions): RunResult => {
   const { founders, spares, zones, layout, n, config, network } = scenario;
   const nodes = founders + spares;
   const prefix = { prefix: keyOfText(STRONG_PREFIX), home: layout?.sites[0] ?? DEFAULT_SITE };
+  const Side = SIDE_WORKLOADS.find(([isIn]) => basket === undefined && isIn(scenario))?.[1];
   const world = new World({
     ...layout,
     seed,
@@ -83,7 +84,7 @@ const run = (options: RunOptions): RunResult => {
     zones,
     n,
     digest,
-    config,
+    config: Side === TypedWorkload ? withEagerSweeps(config) : config,
     actorHost,
     watch,
     strong: scenario.strong === 'founded' ? [prefix] : [],
@@ -98,7 +99,6 @@ const run = (options: RunOptions): RunResult => {
   const workload = new Workload(world, scenario, history, judge, baskets);
   const watchers = new Watchers({ world, scenario, history, paths });
   const count = (path: string): void => paths.add(path);
-  const Side = SIDE_WORKLOADS.find(([isIn]) => basket === undefined && isIn(scenario))?.[1];
   const side: SideWorkload | undefined =
     Side && new Side({ world, scenario, history, judge, digest, count });
   let phase: Phase = 'start';

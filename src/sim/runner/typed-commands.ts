@@ -95,6 +95,8 @@ export const DIALECTS = {
   set: SET,
   map: MAP,
   session: { ...COUNTER, kinds: ['set', 'touch', 'touch', 'touch', 'touch', 'delete'] },
+  /** A set whose short lifetimes are often extended. */
+  renewed: { ...SET, kinds: ['add', 'add', 'expire', 'touch'] },
   mixed: {
     kinds: ['add', 'add', 'add', 'set', 'delete'],
     read: 'type',

@@ -12,9 +12,11 @@ import type { Result } from '../../core/datatypes/results.ts';
 import { marksOf } from '../../core/base/errors.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import type { Config } from '../../node/config/config.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
-import { checkConvergence, livingOwners, servingHosts } from '../checkers/checks.ts';
+import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';
+import { checkRemoval, isSwept } from '../checkers/expired-keys.ts';
 import { checkFinalView, checkView } from '../checkers/typed-keys.ts';
 import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
@@ -47,6 +49,8 @@ const KEYS_AT_ONCE = 3;
 const PAUSE_MS_MAX = 300;
 const TTL_MS_MAX = 1500;
 const UNNOTICED_STALL_MS = DEFAULT_CONFIG.detectorTickMs + DEFAULT_CONFIG.suspicion.downAfterMs;
+/** Long enough for the last expiry, and a sweep that waits for silent nodes. */
+const SWEEP_MS_MAX = 8000;
 const DAY_MS = 86_400_000;
 /** Of the seeds that have no other side workload. */
 const SEEDS_WITH_TYPED_KEYS = 0.7;
@@ -54,6 +58,12 @@ const SEEDS_WITH_TYPED_KEYS = 0.7;
 export const hasTypedKeys = (scenario: Scenario): boolean =>
   !scenario.holdsFeatures &&
   randomStream(scenario.seed, 'has typed keys').fraction() < SEEDS_WITH_TYPED_KEYS;
+
+/** Expired keys of any size are deleted while the faults last. */
+export const withEagerSweeps = (config: Config): Config => ({
+  ...config,
+  reap: { ...config.reap, intervalMs: 500, expiredBytesMin: 0 },
+});
 
 export class TypedWorkload implements SideWorkload {
   readonly #dependencies: SideDependencies;
@@ -73,12 +83,32 @@ export class TypedWorkload implements SideWorkload {
   }
 
   start(): void {
+    const { world, scenario, history, judge, count } = this.#dependencies;
+    world.observe((event) => {
+      if (event.type !== 'said' || !event.text.includes(' delete.expired ')) return;
+      count('expired key removed');
+      const key = this.#keys.find(({ name }) => event.text.includes(`"${name}"`))!;
+      const w = Math.min(scenario.config.defaultW, scenario.n);
+      if (hasTrueClocks(scenario)) judge.check(() => checkRemoval(key, w, history));
+    });
     for (; this.#running < CLIENTS; this.#running++) this.#next(this.#running);
   }
 
   end(stepper: Stepper): void {
     this.#isEnding = true;
     stepper.advanceUntil('the clients of typed keys end', () => this.#running === 0);
+  }
+
+  settle(stepper: Stepper): void {
+    const { world, scenario } = this.#dependencies;
+    const lastExpiryMs = this.#wallMs + TTL_MS_MAX;
+    const isEqual = (): boolean => scenario.hintsOnly || rootsAreEqual(world);
+    const isDone = (): boolean =>
+      isEqual() && this.#keys.every((key) => isSwept(world, key, lastExpiryMs));
+    stepper.advanceUntil('owners become equal', isEqual);
+    const mayWait = !hasTrueClocks(scenario) || world.hosts.some(({ node }) => node === undefined);
+    if (mayWait) stepper.advanceWhile(SWEEP_MS_MAX, () => !isDone());
+    else stepper.advanceUntil('expired typed keys are removed', isDone);
   }
 
   checkFinal(stepper: Stepper): void {

@@ -33,6 +33,7 @@ export const INVARIANTS = {
   'pages are full': 'a few deleted rows never make a page shorter than its limit',
   'typed keys keep every change':
     'an acknowledged increment, member or field stays until a SET, a delete or an expiry takes it',
+  'renewed keys stay': 'no sweep deletes a key whose renewal is on W disks',
   'no change counts twice': 'a counter holds each increment at most once',
   'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',
   'an add beats a remove': 'a member or field stays if no remove saw one of its adds',

@@ -55,6 +55,7 @@ const leader = () => {
         rounds,
         watch: {
           step: () => false,
+          isCandidate: () => true,
           candidates: () => Object.entries({ a: 0, b: 0, c: 0, d: 1 }),
           rested: (key) => ({ slot: { place: { partition: key === 'd' ? 1 : 0 } }, hash: 1n }),
           postpone: (key) => postponed.push(key),

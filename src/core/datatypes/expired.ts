@@ -1,0 +1,45 @@
+/** Which typed records are removed once they have expired, and what is left of them (RULES A18). */
+import { isDead } from '../record/reap.ts';
+import { valueBytesIn } from '../record/record-bytes.ts';
+import { expired } from '../record/record.ts';
+import type { RecordOfKey } from '../record/record.ts';
+import { hasSegments } from '../record/segment-list.ts';
+import { expiryOf } from './content.ts';
+import { Draft } from './draft.ts';
+import type { Write } from './draft.ts';
+import { stateOf } from './record-state.ts';
+import { MissingSegment, orMissing } from './segments/segment.ts';
+import type { SegmentSource } from './segments/segment.ts';
+import type { State } from './state.ts';
+import { isDeleted } from './typed-writes.ts';
+
+/**
+ * When a typed key expired, if that was by `nowMs` and its removal gains anything. It gains nothing
+ * if the states have fewer than `bytesMin` bytes and the record can be reaped as it is.
+ */
+export const removableSince = (
+  record: RecordOfKey,
+  nowMs: number,
+  bytesMin: number,
+  source?: SegmentSource,
+): number | undefined => {
+  const states = record.siblings.filter((it) => it.isTyped === true && !isDeleted(it));
+  if (!states.some((it) => expired(it, nowMs))) return undefined;
+  if (isDead(record, nowMs)) {
+    const isSmall = valueBytesIn({ ...record, siblings: states }) < bytesMin;
+    if (isSmall && !states.some(hasSegments)) return undefined;
+    return Math.max(...record.siblings.map(({ expiresAt = 0 }) => expiresAt));
+  }
+  // A plain get shows a plain sibling whatever the typed ones say.
+  const plain = record.siblings.filter((it) => it.isTyped !== true);
+  if (!isDead({ ...record, siblings: plain }, nowMs)) return undefined;
+  const expiresAt = orMissing(() => expiryOf(stateOf(record, nowMs, source)));
+  return expiresAt instanceof MissingSegment || expiresAt > nowMs ? undefined : expiresAt;
+};
+
+/** The state after its removal. The expiry goes too, or it would hide a key begun elsewhere since. */
+export const removedState = (state: State, write: Write): State => {
+  const draft = new Draft(state, write);
+  draft.clear();
+  return { ...draft.finish(), expiries: [] };
+};
