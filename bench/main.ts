@@ -25,6 +25,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'background work on a group of a million rows',
     run: () => import('./ranges/main.ts'),
   },
+  collections: {
+    measures: 'one member of a small set or map, and of a large one',
+    run: () => import('./collections/main.ts'),
+  },
   scale: {
     measures: 'restarts with many keys, and hundreds of nodes',
     run: () => import('./scale/main.ts'),
@@ -40,7 +44,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
 
 const LIST = [
   'npm run bench -- [name] [options], where --help after a name lists its options:',
-  ...Object.entries(BENCHMARKS).map(([name, { measures }]) => `  ${name.padEnd(10)}${measures}`),
+  ...Object.entries(BENCHMARKS).map(([name, { measures }]) => `  ${name.padEnd(13)}${measures}`),
 ].join('\n');
 
 const first = process.argv[2];

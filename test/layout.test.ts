@@ -40,7 +40,7 @@ const EXCEPTIONS = {
  */
 const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
-  node: 'config telemetry capability peers ring storage membership replica background coordinator streaming anti-entropy sites * .',
+  node: 'config telemetry capability peers ring storage membership replica background coordinator streaming segments anti-entropy sites * .',
   adapters: '* .',
   client: 'datatypes transport api .',
   redis: 'resp requests commands .',

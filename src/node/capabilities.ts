@@ -18,6 +18,7 @@ import { readiness } from './readiness/readiness-capability.ts';
 import { reap } from './reap/reap-capability.ts';
 import { replication } from './replica/replica-capability.ts';
 import { scrub } from './scrub/scrub-capability.ts';
+import { segmentExchange } from './segments/segments-capability.ts';
 import { otherSites } from './sites/sites-capability.ts';
 import { localStorage } from './storage/storage-capability.ts';
 import { streaming } from './streaming/streaming-capability.ts';
@@ -36,6 +37,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   scrub,
   replication,
   streaming,
+  segmentExchange,
   coordinator,
   operating,
   strongKeysCapability,

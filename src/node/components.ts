@@ -48,6 +48,8 @@ import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
 import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
 import { StrongKeys } from './ring/strong-keys.ts';
+import { segmentsAhead } from './segments/carried-records.ts';
+import { SegmentFetches } from './segments/segment-fetches.ts';
 
 /** What only the node itself can do or tell. */
 export type NodeHooks = Pick<
@@ -86,6 +88,7 @@ export type Components = NodeBasics &
     readonly completeness: Completeness;
     readonly rebuild: Rebuild;
     readonly pulls: Pulls;
+    readonly segmentFetches: SegmentFetches;
     readonly rounds: ReapRounds;
     readonly replica: Replica;
     readonly admission: AdmissionDesk;
@@ -188,6 +191,13 @@ export const composeComponents = (
     ring,
     passedMs: () => clocks.passedMs(),
     limits: config.replica,
+    segments: {
+      cacheBytes: config.collections.cacheBytes,
+      endOfTurn: (task) => clock.endOfTurn(task),
+      damaged: (key) => {
+        if (hooks.state() !== 'stopped') replica.readDamaged(key);
+      },
+    },
     changed: events.recordChanged,
     expired: events.valuesExpired,
     tellBuffer: (type) => tell('writeBuffer', { type }),
@@ -286,8 +296,11 @@ export const composeComponents = (
     isRetired: (node) => map.isRetired(node),
     retired: hooks.retired,
   });
-  const send = (to: NodeId, message: PeerMessage): void =>
+  const send = (to: NodeId, message: PeerMessage): void => {
+    const ahead = segmentsAhead(store, message);
+    if (ahead !== undefined) peers.send(to, ahead);
     peers.send(to, parts.watch?.stamped(message, to) ?? message);
+  };
   const readRepairs = new ReadRepairs(clock, config);
   const shared = {
     self,
@@ -348,6 +361,7 @@ export const composeComponents = (
     map,
     movePause,
     rebuild,
+    segmentFetches: new SegmentFetches({ ...shared, peers, nextNumber, state: hooks.state }),
     pulls: new Pulls(() => tell('streams', { type: 'streams.wanted' })),
     features,
     announced,

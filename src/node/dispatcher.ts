@@ -4,6 +4,7 @@ import type { CapabilitySet } from './capability/capability-set.ts';
 import type { MessageHandler } from './capability/capability.ts';
 import type { Components } from './components.ts';
 import { featureAwaitedBy } from './membership/message-features.ts';
+import { fetchAwaitedBy } from './segments/carried-records.ts';
 
 type Dependencies = Pick<
   Components,
@@ -16,6 +17,9 @@ type Dependencies = Pick<
   | 'features'
   | 'config'
   | 'forwarded'
+  | 'store'
+  | 'nursery'
+  | 'segmentFetches'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -31,20 +35,12 @@ const ALWAYS_ACCEPTED: ReadonlySet<PeerMessage['type']> = new Set([
 ]);
 
 export const dispatcher = (
-  {
-    map,
-    rounds,
-    admission,
-    replica,
-    coordinators,
-    takesPart,
-    features,
-    config,
-    forwarded,
-  }: Dependencies,
+  dependencies: Dependencies,
   capabilities: CapabilitySet,
-): MessageHandler =>
-  function dispatch(from, message, reply) {
+): MessageHandler => {
+  const { map, rounds, admission, replica, coordinators, takesPart, features, config, forwarded } =
+    dependencies;
+  return function dispatch(from, message, reply, hasSegments: boolean = false) {
     // The sender has the enabling event on its disk, and this node will in a moment (B6).
     const awaited = featureAwaitedBy(message, features.enabled);
     if (awaited !== undefined) {
@@ -57,6 +53,16 @@ export const dispatcher = (
     if (isOutdated && !ALWAYS_ACCEPTED.has(message.type)) return;
     // These records were read before a fence (A9), so the sender is told of the round it missed.
     if (carriesRecords(message) && message.round < rounds.floor) return reply(rounds.firstWord);
+    // The records of large collections wait for their segments, and are then checked again (L4).
+    const fetch = hasSegments ? undefined : fetchAwaitedBy(dependencies, from, message);
+    if (fetch !== undefined) {
+      return dependencies.segmentFetches.add({
+        ...fetch,
+        ended: (outcome) => {
+          if (outcome === 'complete') dispatch(from, message, reply, true);
+        },
+      });
+    }
     // Reads and writes are nearly all of the traffic, and skip the table of handlers.
     switch (message.type) {
       case 'write':
@@ -76,6 +82,7 @@ export const dispatcher = (
     }
     for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
   };
+};
 
 type RecordCarrier = 'write' | 'relay' | 'site.write' | 'deliver' | 'surrender' | 'page';
 

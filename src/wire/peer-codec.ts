@@ -46,6 +46,7 @@ import { announced, readinessShapes } from './readiness-messages.ts';
 import type { ExpiredEntry } from './expiry-messages.ts';
 import { operationShapes } from './operation-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
+import { SEGMENT_SHAPES } from './segment-messages.ts';
 import { SITE_SHAPES } from './site-messages.ts';
 import { strongShapes } from './strong-messages.ts';
 import { watchAsk, watchTell } from './watch-forms.ts';
@@ -295,6 +296,7 @@ const message = variants<PeerMessage>({
   ...readinessShapes,
   'expiry.ask': { request: uint, history: bytes, asOwner: flag, entries: list(expiredEntry) },
   'expiry.answer': { request: uint, confirmed: list(key), objected: list(key) },
+  ...SEGMENT_SHAPES,
 });
 
 /**

@@ -14,6 +14,7 @@ import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
 import type { ExpiryMessage } from './expiry-messages.ts';
+import type { SegmentMessage } from './segment-messages.ts';
 import type { Watching } from './watch-messages.ts';
 
 /** The number of a request, unique in the life of the asking node. */
@@ -529,4 +530,5 @@ export type PeerMessage =
   | SiteMessage
   | Watching
   | OperationMessage
+  | SegmentMessage
   | Heartbeat;

@@ -119,6 +119,15 @@ importing('a second run replaces each key whole, and leaves other keys alone', a
   assert.equal(await target.call('GET own'), '$1');
 });
 
+importing('copies a large hash in pieces, with its expiry', async () => {
+  await target.call('HSET large old 1');
+  const fill = "for i = 1, 25000 do redis.call('hset', 'large', i, 'value ' .. i) end";
+  await source.pipeline([['EVAL', fill, '0'], 'EXPIRE large 1000']);
+  assert.equal((await reportOf(redis.url)).copied, 1);
+  const found = await target.pipeline(['HLEN large', 'HGET large 24999', 'PERSIST large']);
+  assert.deepEqual(found, [':25000', '$value 24999', ':1']);
+});
+
 importing('lists what it skips, and keeps what the cluster has under those names', async () => {
   await target.call('SET heavy kept');
   await source.pipeline([
@@ -127,7 +136,7 @@ importing('lists what it skips, and keeps what the cluster has under those names
     ['SET', '', 'v'],
     ['SET', 'long', 'x'.repeat(VALUE_BYTES_MAX + 1)],
     ['HSET', 'heavy', 'f', 'x'.repeat(VALUE_BYTES_MAX)],
-    ['SADD', 'many', ...numbers(10_001)],
+    ['EVAL', "for i = 0, 150000 do redis.call('sadd', 'many', i) end", '0'],
     'SET fine 1',
   ]);
   const { code, stdout } = await run(redis.url);
@@ -135,10 +144,10 @@ importing('lists what it skips, and keeps what the cluster has under those names
   assert.deepEqual(stdout.trim().split('\n').toSorted(), [
     `1 key copied from ${redis.url}/0, 6 skipped`,
     'skipped "": a key has 1 to 1024 bytes, found 0',
-    'skipped "heavy": it has over 200000 bytes',
+    'skipped "heavy": one of its fields has over 200000 bytes',
     'skipped "list\\n": the type list is not supported',
     'skipped "long": it has over 200000 bytes',
-    'skipped "many": it has over 10000 members',
+    'skipped "many": it has over 150000 members',
     'skipped "ranks": the type zset is not supported',
   ]);
   assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':2']);

@@ -3,13 +3,18 @@ import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { FAULT_NAMES } from '../../src/sim/world/faults.ts';
 import { PATHS } from '../../src/sim/checkers/paths.ts';
+import { hasRows } from '../../src/sim/runner/row-workload.ts';
 import { runSeed } from '../../src/sim/runner/run.ts';
+import { hasStrongKeys } from '../../src/sim/runner/strong-workload.ts';
+import { hasTypedKeys } from '../../src/sim/runner/typed-workload.ts';
+import { scenarioOf } from '../../src/sim/world/scenario.ts';
 import { suite } from '../suite.ts';
 
 const swarm = suite('the simulator');
 
 const FIRST_SEED = 1;
 const BATCH = 13;
+const LAST_SEED = 80;
 /** Too rare for a batch this small; fresh seeds of every change visit them. */
 const RARE: readonly string[] = [
   'old retry',
@@ -20,18 +25,25 @@ const RARE: readonly string[] = [
   'expired value forgotten',
   'strong row reaped',
   'prefix made strong',
+  'segments not at their source',
 ];
 
+/** Few seeds have strong or typed keys, so the batch goes on with those while paths are missed. */
+const mayVisit = (seed, missed) => {
+  const scenario = scenarioOf(seed, {});
+  if (hasStrongKeys(scenario)) return missed.some((path) => path.includes('strong'));
+  const isTyped = !hasRows(scenario) && hasTypedKeys(scenario);
+  return isTyped && missed.some((path) => !path.includes('strong'));
+};
+
 swarm('a batch of clusters under faults keeps every promise and visits every path', () => {
-  const visited = new Map<string, number>();
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + BATCH; seed++) {
+  let missed = [...PATHS, ...FAULT_NAMES].filter((path) => !RARE.includes(path));
+  for (let seed = FIRST_SEED; seed <= LAST_SEED; seed++) {
+    if (seed >= FIRST_SEED + BATCH && !mayVisit(seed, missed)) continue;
     const { broken, counters } = runSeed({ seed, digest: nodeDigest });
     assert.equal(broken, undefined, `coterie simulate --seed ${seed}: ${broken?.message}`);
-    for (const [path, count] of counters) visited.set(path, (visited.get(path) ?? 0) + count);
+    missed = missed.filter((path) => counters.get(path) === 0);
   }
-  const missed = [...PATHS, ...FAULT_NAMES].filter(
-    (path) => !RARE.includes(path) && visited.get(path) === 0,
-  );
   assert.deepEqual(missed, [], 'never visited');
 });
 

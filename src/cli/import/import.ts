@@ -5,6 +5,7 @@ import type { Client } from '../../client/index.ts';
 import { byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { statusOf } from '../admin/operator.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
@@ -15,7 +16,7 @@ import { note, printable } from '../shared/terminal.ts';
 import { sourceAddressOf } from './source-address.ts';
 import { SourceConnection } from './source-connection.ts';
 import { keysOf, notesOn, readKey } from './source-keys.ts';
-import { writeKey } from './write-key.ts';
+import { KeyWriter } from './write-key.ts';
 
 type ImportFlags = ConnectionFlags & { readonly from: string; readonly match?: string };
 
@@ -88,11 +89,15 @@ const copyKeys = async (
   report: Report,
 ): Promise<void> => {
   const total = Number(await source.call(['DBSIZE']));
-  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax } = await statusOf(client);
+  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax, collections } = await statusOf(client);
+  const { strong = [] } = await client.ring();
+  const small = { valueBytesMax, membersMax: MEMBERS_MAX, bytesMax: valueBytesMax };
   const progress = new Progress('keys', total, json !== true);
+  const writer = new KeyWriter(client, valueBytesMax);
   const copy = async (key: Uint8Array): Promise<void> => {
-    const found = await readKey(source, key, valueBytesMax);
-    const outcome = 'items' in found ? await writeKey(client, key, found) : found;
+    const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));
+    const found = await readKey(source, key, isStrong ? small : { ...small, ...collections });
+    const outcome = 'items' in found ? await writer.write(key, found) : found;
     if (outcome.type === 'copied') {
       report.copied += 1;
       report.bytes += outcome.bytes;

@@ -2,7 +2,6 @@
 import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
 import { TOO_LARGE, isError } from '../../core/datatypes/results.ts';
 import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
-import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { counted } from '../shared/counted.ts';
 import type { SourceConnection } from './source-connection.ts';
 
@@ -20,6 +19,9 @@ export type SourceValue = {
   /** When it expires, by `performance.now()`, so that the servers' clocks need not agree. */
   readonly dueMs: number | undefined;
 };
+
+/** What the cluster takes under a key: of one string, member or field, and of a set or hash. */
+export type KeyLimits = Readonly<Record<'valueBytesMax' | 'membersMax' | 'bytesMax', number>>;
 
 export type Skipped = { readonly type: 'skipped'; readonly reason: string };
 /** The key expired or was deleted after it was listed. */
@@ -52,7 +54,7 @@ export async function* keysOf(source: SourceConnection): AsyncGenerator<Uint8Arr
 export const readKey = async (
   source: SourceConnection,
   key: Uint8Array,
-  valueBytesMax: number,
+  { valueBytesMax, membersMax, bytesMax }: KeyLimits,
 ): Promise<SourceValue | Skipped | Gone> => {
   if (key.length === 0 || key.length > KEY_BYTES_MAX) {
     return skipped(`a key has 1 to ${KEY_BYTES_MAX} bytes, found ${key.length}`);
@@ -66,17 +68,22 @@ export const readKey = async (
   const { measure, read, unit } = TYPES[type];
   const size = await source.send([measure, key]);
   if (isError(size)) return skippedFor(size, source);
-  const sizeMax = type === 'string' ? valueBytesMax : MEMBERS_MAX;
+  const sizeMax = type === 'string' ? valueBytesMax : membersMax;
   if (Number(size) > sizeMax) return skipped(`it has over ${sizeMax} ${unit}`);
 
   const [value, ttlMs] = await Promise.all([
-    source.send([read, key], valueBytesMax),
+    source.send([read, key], type === 'string' ? valueBytesMax : bytesMax),
     source.send(['PTTL', key]),
   ]);
   const error = [value, ttlMs].find(isError);
   if (error !== undefined) return skippedFor(error, source);
   const items = stringsOf(value);
   if (items.length === 0 || ttlMs === NO_KEY) return { type: 'gone' };
+  const sizeAt = (at: number): number =>
+    items[at]!.length + (type === 'hash' && at % 2 === 1 ? items[at - 1]!.length : 0);
+  if (items.some((_, at) => sizeAt(at) > valueBytesMax)) {
+    return skipped(`one of its ${unit} has over ${valueBytesMax} bytes`);
+  }
   return {
     type,
     items,

@@ -1,9 +1,13 @@
-/** Writes an imported key. One operation replaces it whole, so a repeat does no harm. */
+/**
+ * Writes imported keys. One operation replaces a key, and further ones add the rest of a large set
+ * or hash. A repeat of either does no harm.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { succeeded } from '../../client/api/operate.ts';
 import type { CommandInput } from '../../client/api/operate.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
+import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { skipped } from './source-keys.ts';
 import type { Gone, Skipped, SourceValue } from './source-keys.ts';
 
@@ -12,19 +16,73 @@ export type Copied = { readonly type: 'copied'; readonly bytes: number };
 const ATTEMPTS_MAX = 4;
 const RETRY_AFTER_MS = 500;
 
-/** Rejects with a CoterieError if the cluster does not take the write. */
+type Outcome = Copied | Skipped | Gone;
+
+export class KeyWriter {
+  readonly #client: Pick<Client, 'operate'>;
+  readonly #pieceBytes: number;
+  /** Keys of several pieces take turns, since each piece keeps the owners busy. */
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(client: Pick<Client, 'operate'>, pieceBytes: number) {
+    this.#client = client;
+    this.#pieceBytes = pieceBytes;
+  }
+
+  /** Rejects with a CoterieError if the cluster does not take a write. */
+  write(key: Uint8Array, value: SourceValue): Promise<Outcome> {
+    const pieces = piecesOf(value, this.#pieceBytes);
+    if (pieces.length === 1) return writeKey(this.#client, key, value);
+    const written = this.#turn.then(() => this.#writePieces(key, pieces));
+    this.#turn = written;
+    return written;
+  }
+
+  async #writePieces(key: Uint8Array, pieces: readonly SourceValue[]): Promise<Outcome> {
+    let bytes = 0;
+    for (const [at, piece] of pieces.entries()) {
+      const outcome = await writeKey(this.#client, key, piece, at === 0 ? 'replace' : 'add');
+      if (outcome.type === 'skipped' && at > 0) await this.#client.operate(key, [['del']]);
+      if (outcome.type !== 'copied') return outcome;
+      bytes += outcome.bytes;
+    }
+    return { type: 'copied', bytes };
+  }
+}
+
+const piecesOf = (value: SourceValue, bytesMax: number): readonly SourceValue[] => {
+  const step = value.type === 'hash' ? 2 : 1;
+  const pieces: Uint8Array[][] = [];
+  let bytes = Infinity;
+  for (let at = 0; at < value.items.length; at += step) {
+    const entry = value.items.slice(at, at + step);
+    if (bytes + bytesIn(entry) > bytesMax || pieces.at(-1)!.length === step * MEMBERS_MAX) {
+      pieces.push([]);
+      bytes = 0;
+    }
+    pieces.at(-1)!.push(...entry);
+    bytes += bytesIn(entry);
+  }
+  return pieces.map((items) => ({ ...value, items }));
+};
+
+const bytesIn = (items: readonly Uint8Array[]): number =>
+  items.reduce((sum, { length }) => sum + length, 0);
+
+/** Writes `value` with one operation, which it repeats if that may help. */
 export const writeKey = async (
   client: Pick<Client, 'operate'>,
   key: Uint8Array,
   value: SourceValue,
-): Promise<Copied | Skipped | Gone> => {
+  how: 'replace' | 'add' = 'replace',
+): Promise<Outcome> => {
   for (let attempt = 1; ; attempt++) {
     const ttlMs = value.dueMs === undefined ? undefined : ttlMsUntil(value.dueMs);
     if (ttlMs !== undefined && ttlMs <= 0) return { type: 'gone' };
     try {
-      const { results } = await client.operate(key, commandsOf(value, ttlMs));
+      const { results } = await client.operate(key, commandsOf(value, ttlMs, how));
       results.forEach(succeeded);
-      return { type: 'copied', bytes: value.items.reduce((sum, { length }) => sum + length, 0) };
+      return { type: 'copied', bytes: bytesIn(value.items) };
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
       if (error.code === 'VALUE_TOO_LARGE') return skipped(error.message);
@@ -39,8 +97,13 @@ export const writeKey = async (
 const ttlMsUntil = (dueMs: number): number =>
   Math.min(Math.ceil(dueMs - performance.now()), Number.MAX_SAFE_INTEGER);
 
-const commandsOf = ({ type, items }: SourceValue, ttlMs: number | undefined): CommandInput[] => {
+const commandsOf = (
+  { type, items }: SourceValue,
+  ttlMs: number | undefined,
+  how: 'replace' | 'add',
+): CommandInput[] => {
   if (type === 'string') return [['set', ...items, ...(ttlMs === undefined ? [] : ['px', ttlMs])]];
-  const replace: CommandInput[] = [['del'], [type === 'hash' ? 'hset' : 'sadd', ...items]];
-  return ttlMs === undefined ? replace : [...replace, ['pexpire', ttlMs]];
+  const add: CommandInput = [type === 'hash' ? 'hset' : 'sadd', ...items];
+  const commands: CommandInput[] = how === 'add' ? [add] : [['del'], add];
+  return ttlMs === undefined ? commands : [...commands, ['pexpire', ttlMs]];
 };

@@ -12,6 +12,7 @@
  *   strain 2; of 80 ms 1.4        pressed   65 → 32 → 16 → 8 → 4, the floor: work goes on, slowly
  *   no requests                   alone     all of them; the floor again at the next request
  */
+import { fullSizeOf } from '../record/record-bytes.ts';
 
 export const BACKGROUND_TASKS = [
   'handoff',
@@ -142,7 +143,7 @@ export const NOTHING_CARRIED: Carried = { looked: 0, records: 0, bytes: 0 };
 export const carriedOf = (entries: readonly { readonly record: Uint8Array }[]): Carried => ({
   looked: 0,
   records: entries.length,
-  bytes: entries.reduce((sum, { record }) => sum + record.length, 0),
+  bytes: entries.reduce((sum, { record }) => sum + fullSizeOf(record), 0),
 });
 
 /** How long so many bytes may be on their way: a megabit a second is enough, ms. */

@@ -54,5 +54,5 @@ export const segmentIdsIn = (record: Pick<RecordOfKey, 'siblings'>): ReadonlySet
 };
 
 /** A segment that several siblings share counts for each of them. */
-export const segmentBytesIn = (record: RecordOfKey): number =>
+export const segmentBytesIn = (record: Pick<RecordOfKey, 'siblings'>): number =>
   listsIn(record).reduce((sum, list) => sum + list.varint(), 0);

@@ -26,7 +26,15 @@ export const COLLECTIONS = 'collections';
  * The features that this release supports. A name is stored and sent, so it never changes and is
  * never removed.
  */
-export const FEATURES: readonly string[] = [STREAMS, GROUPS, SITES, WATCH, DATATYPES, STRONG];
+export const FEATURES: readonly string[] = [
+  STREAMS,
+  GROUPS,
+  SITES,
+  WATCH,
+  DATATYPES,
+  STRONG,
+  COLLECTIONS,
+];
 
 /** The features that leave records as they are. */
 const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG];

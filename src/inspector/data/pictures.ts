@@ -4,6 +4,7 @@ import { hexOf, partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { Sibling } from '../../core/record/record.ts';
+import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { Node } from '../../node/node.ts';
 import { isMovingIn, nodesIn } from '../../node/ring/rings.ts';
 import type { Ring, SiteRing } from '../../node/ring/rings.ts';
@@ -104,7 +105,7 @@ const picturedSibling = (
   return {
     dot: `${dot.actor}:${dot.n}`,
     kind: value instanceof Uint8Array ? 'value' : value,
-    bytes,
+    bytes: bytes + segmentBytesIn({ siblings: [sibling] }),
     writtenAt,
     ...(text === undefined ? {} : { text }),
     ...(typed === undefined ? {} : { typed }),

@@ -8,6 +8,7 @@ import type { Key, NodeId } from '../../core/base/ids.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
 import { summaryOfSibling } from '../../core/datatypes/summary.ts';
 import type { RecordOfKey, Sibling } from '../../core/record/record.ts';
+import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Watch } from '../../ports/watch.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
@@ -162,7 +163,7 @@ const picturedSibling = (sibling: Sibling) => {
     actor: dot.actor,
     n: dot.n,
     kind: typeof value === 'string' ? value : 'value',
-    bytes: typeof value === 'string' ? 0 : value.length,
+    bytes: typeof value === 'string' ? 0 : value.length + segmentBytesIn({ siblings: [sibling] }),
     putId,
     writtenAt,
     ...(expiresAt === undefined ? {} : { expiresAt }),

@@ -9,7 +9,7 @@ import type { Carried } from '../../core/load/admission.ts';
 import { KEYS_PER_ANSWER } from '../../core/merkle/exchange.ts';
 import type { Root } from '../../core/merkle/exchange.ts';
 import { BRANCHES, LEAVES, encodeHashes } from '../../core/merkle/merkle.ts';
-import { encodeRecord } from '../../core/record/record-bytes.ts';
+import { encodeRecord, fullSizeOf } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -176,7 +176,7 @@ export const recordsOf = (
     const held = replica.read(key);
     if (held === undefined || !wanted(key, held)) continue;
     const record = encodeRecord(held, 'with-values');
-    bytes += key.length + record.length;
+    bytes += key.length + fullSizeOf(record);
     entries.push({ key, record });
   }
   return { entries, looked };

@@ -3,20 +3,36 @@
  * page: the node writes no file and keeps no state of it, but of a record that comes in pieces. Taking a
  * page in twice is the same as once, since records merge.
  */
+import { ENTRY_BYTES_MAX } from '../../core/backup/backup.ts';
+import { decodeBundle } from '../../core/backup/bundle.ts';
 import { CoterieError } from '../../core/base/errors.ts';
-import { partitionId, showKey } from '../../core/base/ids.ts';
+import { byteString, partitionId, showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
-import { typedStateOf } from '../../core/datatypes/record-state.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
-import { decodeRecord, encodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
-import { DATATYPES, GROUPS, neededForRecords, unsupported } from '../../core/ring/features.ts';
+import {
+  decodeRecord,
+  encodeRecord,
+  fullSizeOf,
+  isSegmentedForm,
+  isTypedForm,
+} from '../../core/record/record-bytes.ts';
+import {
+  COLLECTIONS,
+  DATATYPES,
+  GROUPS,
+  neededForRecords,
+  unsupported,
+} from '../../core/ring/features.ts';
 import { isDead } from '../../core/record/reap.ts';
+import { SEGMENT_ID_BYTES } from '../../core/record/segment-list.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
 import { versionIn } from '../../core/strong/register.ts';
 import type { Admission } from '../background/admission-desk.ts';
 import type { NodeEvents } from '../capability/capability.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Digest } from '../../ports/digest.ts';
 import { badArgument, itemOfKey, keyOfItem } from '../../wire/fields.ts';
 import type { FailedReply, KeyedRecord } from '../../wire/peer-messages.ts';
 import type { KeyItem } from '../../wire/fields.ts';
@@ -46,6 +62,7 @@ export type BackupParts = {
   readonly rounds: ReapRounds;
   readonly config: Config;
   readonly clock: Clock;
+  readonly digest: Digest;
   readonly admission: Admission;
   readonly state: () => NodeState;
   readonly strongKeys: StrongKeys;
@@ -60,8 +77,7 @@ const READ_ROWS_MAX = 32;
 
 export const backupCommands = (parts: BackupParts): AdminCommands => {
   const { self, ring, store, completeness, config, admission, clock } = parts;
-  // Room for what surrounds it in a frame between nodes.
-  const uploads = new RecordUploads(parts.clock, config.links.peerFrameBytesMax - 64 * 1024);
+  const uploads = new RecordUploads(parts.clock, ENTRY_BYTES_MAX);
   // The command asks the owners in turn, and each of them rests while it waits for the others.
   let answeredAtMs = 0;
   return {
@@ -109,16 +125,21 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       const rested = admission.paced('backup', () => carried, reply, answeredAtMs);
       rested({ node: self, standing, features, ...page });
     },
+    /** The next page of those segments of a large collection that this node still has. */
+    'backup.segments': (args, answer) => {
+      const key = keyOfItem(args['key'], 'the argument key');
+      answer({ node: self, segments: store.segments.read(key, idsOf(args), PAGE_BYTES) });
+    },
     /** A piece of a record that no frame of a client can hold. */
     'restore.part': (args, answer) => {
       const uploaded = uploads.take(args);
       if (uploaded.type === 'partly') return answer({ node: self, have: uploaded.have });
-      restoreAll(parts, [checkedRow(uploaded)], (refused) =>
+      restoreAll(parts, [checkedRow(parts, uploaded)], (refused) =>
         answer(refused ?? { node: self, have: uploaded.record.length }),
       );
     },
     'restore.write': (args, answer) => {
-      const rows = rowsOf(args);
+      const rows = rowsOf(parts, args);
       restoreAll(parts, rows, (refused) => answer(refused ?? { node: self, taken: rows.length }));
     },
   };
@@ -127,6 +148,7 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
 /** The features that a row needs, which is often less than the cluster has enabled. */
 const featuresUsedBy = (isRow: boolean, record: Uint8Array): readonly string[] => [
   ...(isTypedForm(record) ? [DATATYPES] : []),
+  ...(isSegmentedForm(record) ? [COLLECTIONS] : []),
   ...(isRow ? [GROUPS] : []),
 ];
 
@@ -134,7 +156,7 @@ const featuresUsedBy = (isRow: boolean, record: Uint8Array): readonly string[] =
 const featuresOf = ({ features }: BackupParts, rows: readonly PageRow[]): readonly string[] => {
   const used = rows.flatMap(([key, record]) => featuresUsedBy(Array.isArray(key), record));
   return neededForRecords(features.enabled).filter(
-    (feature) => used.includes(feature) || ![DATATYPES, GROUPS].includes(feature),
+    (feature) => used.includes(feature) || ![COLLECTIONS, DATATYPES, GROUPS].includes(feature),
   );
 };
 
@@ -167,7 +189,7 @@ const pageOf = (
       from = ringKey;
       if (record === undefined) continue;
       const encoded = encodeRecord(record, 'with-values');
-      bytes += encoded.length;
+      bytes += fullSizeOf(encoded);
       rows.push([itemOfKey(key), encoded]);
       if (bytes >= stepBytes) return { rows, next: ringKey };
     }
@@ -259,23 +281,39 @@ const placeArgument = (item: unknown): Uint8Array => {
   throw badArgument('the argument after', 'a byte string', item);
 };
 
+const isSegmentId = (id: unknown): id is Uint8Array =>
+  id instanceof Uint8Array && id.length === SEGMENT_ID_BYTES;
+
+const idsOf = ({ ids }: AdminArguments): readonly SegmentId[] => {
+  if (Array.isArray(ids) && ids.every(isSegmentId)) return ids.map((id) => byteString(id));
+  throw badArgument('the argument ids', `byte strings of ${SEGMENT_ID_BYTES} bytes`, ids);
+};
+
 /** Checked whole before anything is merged. */
-const rowsOf = ({ rows }: AdminArguments): readonly KeyedRecord[] => {
+const rowsOf = (parts: BackupParts, { rows }: AdminArguments): readonly KeyedRecord[] => {
   if (!Array.isArray(rows)) throw badArgument('the argument rows', 'an array', rows);
   return rows.map((row: unknown): KeyedRecord => {
     const [name, record] = Array.isArray(row) ? (row as unknown[]) : [];
     if (name === undefined || !(record instanceof Uint8Array)) {
       throw badArgument('a row', 'a key and a record', row);
     }
-    return checkedRow({ key: keyOfItem(name), record });
+    return checkedRow(parts, { key: keyOfItem(name), record });
   });
 };
 
-const checkedRow = ({ key, record }: KeyedRecord): KeyedRecord => {
+/** Takes the record out of its bundle, and keeps its segments in memory for this turn. */
+const checkedRow = (
+  { config, digest, store }: BackupParts,
+  { key, record: bundle }: KeyedRecord,
+): KeyedRecord => {
+  // A record has to fit a frame between nodes, with what surrounds it there.
+  const bytesMax = config.links.peerFrameBytesMax - 64 * 1024 - key.length;
   try {
-    typedStateOf(decodeRecord(record), 0);
+    const { record, segments } = decodeBundle(bundle, digest.md5);
+    if (record.length > bytesMax) throw new RangeError(`it has over ${bytesMax} bytes`);
+    for (const [id, segment] of segments) store.segments.keep(key, segment, id);
+    return { key, record };
   } catch (error) {
     throw new CoterieError('BAD_ARGUMENT', `a record: ${(error as Error).message}`);
   }
-  return { key, record };
 };

@@ -21,7 +21,6 @@ export type Uploaded =
 
 export class RecordUploads {
   readonly #clock: Clock;
-  /** What one frame between nodes may hold: a larger record could never be handed on. */
   readonly #recordBytesMax: number;
   readonly #uploads = new Map<Key, Upload>();
 

@@ -141,6 +141,28 @@ export const LIMITS = {
     [1, 16 * MiB],
     'Largest value. A node that a put is forwarded to applies its own limit too.',
   ),
+  collections: {
+    membersMax: live.count(
+      150_000,
+      [10_000, 250_000],
+      'Most members of a set, or fields of a map. Listing all of them at once keeps the node from other work, and for longer with higher values.',
+    ),
+    bytesMax: live.bytes(
+      8 * MiB,
+      [1, 16 * MiB],
+      'Largest total size of the members of a set, or of the names and values of a map. `valueBytesMax` applies instead if it is higher.',
+    ),
+    inlineBytesMax: live.bytes(
+      16 * 1024,
+      [1, MiB],
+      'A larger set or map is stored in segments, so that a change rewrites only a part of it. Each member counts 16 bytes more than its size. Higher values also make segments larger.',
+    ),
+    cacheBytes: bytes(
+      64 * MiB,
+      [32 * MiB, 64 * GiB],
+      'Memory for segments of large sets and maps that were recently read, received or replaced. Raise it if fetches of segments fail while the nodes are healthy.',
+    ),
+  },
   inFlightMax: live.count(128, [1, 65_536], 'Most unanswered requests on one client connection.'),
   requestsPerSecondMax: live.count(
     100_000,

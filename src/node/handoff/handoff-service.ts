@@ -6,7 +6,7 @@ import type { HandoffBatch, HandoffEvent, HandoffPorts } from '../../../actors/h
 import { carriedOf, fillsStep } from '../../core/load/admission.ts';
 import type { Carried } from '../../core/load/admission.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import { encodeRecord } from '../../core/record/record-bytes.ts';
+import { encodeRecord, fullSizeOf } from '../../core/record/record-bytes.ts';
 import type { Handoff } from '../../wire/peer-messages.ts';
 import type { Hint } from '../storage/stored.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
@@ -120,7 +120,7 @@ export class HandoffService implements HandoffPorts {
         const record = encodeRecord(held, 'with-values');
         entries.push({ hint, record });
         // Keys and histories count too, since they outweigh small values.
-        bytes += hint.key.length + record.length;
+        bytes += hint.key.length + fullSizeOf(record);
       }
       if (bytes >= config.hintBatchBytesMax) break;
       if (fillsStep(entries.length, bytes, admission.stepBytes)) break;

@@ -10,6 +10,7 @@ import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
+import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -25,7 +26,8 @@ import type { Router } from '../coordinator/router.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Replica } from '../replica/replica.ts';
-import { limitsOf } from '../config/datatype-limits.ts';
+import { limitsWith } from '../config/datatype-limits.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { quorumsOf } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
 
@@ -33,6 +35,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly deadlines: Deadlines;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
   readonly trace: Trace;
@@ -138,7 +141,7 @@ export class KeyRounds {
       id,
       writer,
       mark,
-      limits: limitsOf(config),
+      limits: limitsWith(config, this.#dependencies.features.enabled),
       defaultTtlMs: defaults.ttlMs,
     };
     const outcome = applyOperations(open.state, operations, write, { key, scripts });
@@ -188,6 +191,7 @@ export class KeyRounds {
     try {
       step();
     } catch (error) {
+      if (error instanceof MissingSegment) return this.#failAll(round, failedReply(error));
       const { request } = round[0]!;
       this.#dependencies.trace.log('error', 'coordinator.crashed', {
         request,

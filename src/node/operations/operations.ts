@@ -7,8 +7,7 @@
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import { applyOperations, isReadOnly } from '../../core/datatypes/operation.ts';
-import { stateOf } from '../../core/datatypes/record-state.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
 import type {
   ForwardedOperation,
   OperationCommand,
@@ -30,13 +29,15 @@ import type { NodeState } from '../telemetry/status.ts';
 import { applierOf } from './appliers.ts';
 import { KeyRounds } from './key-rounds.ts';
 import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
-import { limitsOf } from '../config/datatype-limits.ts';
 import type { OpenOperations, OpenOperationsDependencies, Origin } from './open-operations.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
+import { readOnly } from './read-only.ts';
+import type { ReadOnlyDependencies } from './read-only.ts';
 import { isQuorumWith, ownHeaderOf } from './sender-copy.ts';
 import type { SenderCopyDependencies } from './sender-copy.ts';
 
 export type OperationsDependencies = KeyRoundsDependencies &
+  ReadOnlyDependencies &
   OpenOperationsDependencies &
   SenderCopyDependencies & {
     readonly admission: Pick<AdmissionDesk, 'timed'>;
@@ -70,7 +71,7 @@ export class Operations {
   operate(operation: OperationCommand, hear: Hear): void {
     const tooLarge = sizeRefusal(operation, this.#dependencies.config);
     if (tooLarge !== undefined) return hear(tooLarge);
-    if (this.isReadHere(operation)) this.#read(operation, hear);
+    if (this.isReadHere(operation)) readOnly(this.#dependencies, operation, hear);
     else this.#start(operation, 'client', this.#ports, hear);
   }
 
@@ -115,19 +116,6 @@ export class Operations {
     if (!isReadOnly(operation)) return false;
     const { r, w, n } = quorumsOf(operation, this.#dependencies);
     return operation.r !== undefined || r + w > n;
-  }
-
-  #read(operation: OperationCommand, hear: Hear): void {
-    const { self, clocks, config, router } = this.#dependencies;
-    const { key, r, scope, timeoutMs } = operation;
-    router.get({ key, r, strict: false, degraded: 'one-owner', scope, timeoutMs }, (reply) => {
-      if (reply.type === 'failed') return hear(reply);
-      const nowMs = clocks.nowMs();
-      const write = { nowMs, id: '', writer: '', mark: '', limits: limitsOf(config) };
-      const state = stateOf(reply.record, nowMs);
-      const results = applyOperations(state, [operation], write, { key }).results[0]!;
-      hear({ type: 'operated', results, node: self, degraded: reply.degraded === true });
-    });
   }
 
   #start(operation: ForwardedOperation, origin: Origin, ports: OperationPorts, hear: Hear): void {

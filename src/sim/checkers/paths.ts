@@ -9,6 +9,7 @@ import type { PeerMessage } from '../../wire/peer-messages.ts';
 import { FAULT_NAMES } from '../world/faults.ts';
 import type { SimEvent } from '../world/events.ts';
 import type { World } from '../world/world.ts';
+import { SEGMENT_PATHS, segmentPathOf } from './segments.ts';
 
 /** A large enough batch must visit each, or the simulator no longer tests it. */
 export const PATHS = [
@@ -62,6 +63,8 @@ export const PATHS = [
   'operation refused',
   'operation on a degraded read',
   'typed siblings merged',
+  'typed key only read',
+  ...SEGMENT_PATHS,
   'stamped SET',
   'keys taken back',
   'strong read',
@@ -153,6 +156,8 @@ export class Paths {
   }
 
   #hearMessage(message: PeerMessage): void {
+    const ofSegments = segmentPathOf(message);
+    if (ofSegments !== false) this.add(ofSegments);
     switch (message.type) {
       case 'operate':
         if (message.stamp !== undefined) this.add('stamped SET');

@@ -17,6 +17,7 @@ import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';
 import { checkRemoval, isSwept } from '../checkers/expired-keys.ts';
+import { checkSegments } from '../checkers/segments.ts';
 import { checkFinalView, checkView } from '../checkers/typed-keys.ts';
 import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
@@ -83,7 +84,12 @@ export class TypedWorkload implements SideWorkload {
   }
 
   start(): void {
-    const { world, scenario, history, judge, count } = this.#dependencies;
+    const { world, scenario, history, judge, digest, count } = this.#dependencies;
+    world.observe((event) => {
+      if (event.type !== 'committed' || event.result.type !== 'durable') return;
+      judge.check(() => checkSegments(event.host, event.ops, digest, count));
+    });
+    this.#keepReading(world.random('typed reads'));
     world.observe((event) => {
       if (event.type !== 'said' || !event.text.includes(' delete.expired ')) return;
       count('expired key removed');
@@ -146,7 +152,7 @@ export class TypedWorkload implements SideWorkload {
     const contents = livingOwners(world, name).map(({ node }) => {
       const record = node!.recordOf(keyOfText(name)) ?? EMPTY_RECORD;
       if (record.siblings.length > 1) count('typed siblings merged');
-      return shown(contentOf(stateOf(record, nowMs), nowMs));
+      return shown(contentOf(stateOf(record, nowMs, node!.segmentsOf(keyOfText(name))), nowMs));
     });
     const distinct = [...new Set(contents)];
     demand(distinct.length <= 1, 'one type everywhere', name, () => distinct.join(' and '));
@@ -183,6 +189,24 @@ export class TypedWorkload implements SideWorkload {
         this.#change(this.#open[slot]!, redisHost, () => --open === 0 && this.#next(client));
       }
     }, this.#random.fraction() * PAUSE_MS_MAX);
+  }
+
+  /** One more client only reads, which takes another path than a change does (T1). */
+  #keepReading(random: Random): void {
+    const { world, judge, count } = this.#dependencies;
+    if (this.#isEnding) return;
+    const hosts = world.hosts.filter(({ gone }) => !gone);
+    const key = this.#open[random.integer(KEYS_AT_ONCE)]!;
+    world.ask(
+      hosts[random.integer(hosts.length)]!,
+      operationOf(key, [key.dialect.read]),
+      (reply) => {
+        if (reply.type !== 'operated') return;
+        judge.check(() => viewOf(key, ...reply.results));
+        count('typed key only read');
+      },
+    );
+    world.clock.schedule(() => this.#keepReading(random), random.fraction() * PAUSE_MS_MAX);
   }
 
   #anyHost(): Host {

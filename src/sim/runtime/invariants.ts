@@ -40,6 +40,7 @@ export const INVARIANTS = {
   'the later string wins': 'no SET hides one that began after it had ended',
   'no write begins late':
     'a write whose outcome stayed unknown undoes nothing that began after its begin-by time',
+  'segments follow their record': 'a disk holds exactly the segments that its records name',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
   'strong keys are linearizable':
     'the operations on a strong key have one order, and its records show only states of that order',

@@ -336,6 +336,7 @@ const configOf = (
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
     streams: streamsOf(seed),
+    collections: collectionsOf(seed),
   };
 };
 
@@ -347,6 +348,17 @@ const streamsOf = (seed: number): Config['streams'] => {
     pageBytes: pick(random, [1, 1, 1000, 8000]),
     windowPages: pick(random, [1, 2, 4]),
     bytesPerSecondMax: pick(random, [0, 0, 4000]),
+  };
+};
+
+/** Mostly a segment holds one entry or a few. A small cache soon forgets those that were replaced. */
+const collectionsOf = (seed: number): Config['collections'] => {
+  const random = randomStream(seed, 'collections');
+  const { collections } = DEFAULT_CONFIG;
+  return {
+    ...collections,
+    inlineBytesMax: pick(random, [1, 1, 40, 70, 120, collections.inlineBytesMax]),
+    cacheBytes: pick(random, [3000, collections.cacheBytes]),
   };
 };
 

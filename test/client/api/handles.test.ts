@@ -124,7 +124,7 @@ handles('each mistake has its own code, and changes nothing, not even the expiry
     await client.put('text', 'five');
     await client.setOf('set').add('a');
     await client.increment('counter');
-    const many = Array.from({ length: 10_001 }, (_, i) => `${i}`);
+    const many = ['b', 'c'.repeat(2 ** 20 + 1)];
     for (const [code, mistake] of [
       ['NOT_AN_INTEGER', () => client.increment('text', 1, { ttlMs: 1000 })],
       ['NOT_AN_INTEGER', () => client.counterOf('text').read()],

@@ -1,0 +1,120 @@
+/** Finds the large collections in a peer message, and the segments that they need (RULES L4). */
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { rowKey } from '../../core/base/row-keys.ts';
+import { decodeRecord, isSegmentedForm } from '../../core/record/record-bytes.ts';
+import { EMPTY_RECORD, UNLIMITED, merge } from '../../core/record/record.ts';
+import { segmentIdsIn } from '../../core/record/segment-list.ts';
+import type { KeyedRecord, PeerMessage, RequestId } from '../../wire/peer-messages.ts';
+import type { Segments } from '../../wire/segment-messages.ts';
+import type { Nursery } from '../coordinator/nursery.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { isRecordKey, isSegmentedRow, keyOfRecordKey, recordBytesIn } from '../storage/stored.ts';
+import { decodePage } from '../streaming/page.ts';
+import type { Fetch, Need, SegmentFetches } from './segment-fetches.ts';
+
+export type CarriedDependencies = {
+  readonly store: RecordStore;
+  readonly replica: Pick<Replica, 'read'>;
+  readonly nursery: Pick<Nursery, 'inputOf'>;
+  readonly segmentFetches: SegmentFetches;
+};
+
+/** What a write sends ahead of itself. Its replicas fetch the rest at their own pace. */
+const AHEAD_BYTES_MAX = 1024 * 1024;
+
+const NONE: readonly never[] = [];
+
+/** The segments to send ahead of `message`, if it is a write that has just made some. */
+export const segmentsAhead = (store: RecordStore, message: PeerMessage): Segments | undefined => {
+  const { type } = message;
+  if (type !== 'write' && type !== 'relay' && type !== 'site.write') return undefined;
+  if (!isSegmentedForm(message.record)) return undefined;
+  const { key } = message;
+  const segments = store.segments.read(key, store.segments.lastAddedTo(key), AHEAD_BYTES_MAX);
+  return segments.length === 0 ? undefined : { type: 'segments', request: 0, key, segments };
+};
+
+/** What `message` has to wait for before it is handled, if anything. */
+export const fetchAwaitedBy = (
+  dependencies: CarriedDependencies,
+  from: NodeId,
+  message: PeerMessage,
+): Omit<Fetch, 'ended'> | undefined => {
+  let needs: readonly Need[] = NONE;
+  try {
+    needs = needsOf(dependencies, message);
+  } catch (error) {
+    // The handler of the message refuses a malformed record.
+    if (!(error instanceof RangeError)) throw error;
+  }
+  const isOrdered = message.type === 'watch.tell';
+  const mustWait =
+    (needs.length > 0 && lacksAny(dependencies, needs)) ||
+    (isOrdered && dependencies.segmentFetches.hasOrderedFrom(from));
+  return mustWait ? { needs, from, isOrdered } : undefined;
+};
+
+const lacksAny = ({ store }: CarriedDependencies, needs: readonly Need[]): boolean =>
+  needs.some(({ key, ids }) => store.segments.lacking(key, ids).length > 0);
+
+const needsOf = (dependencies: CarriedDependencies, message: PeerMessage): readonly Need[] => {
+  switch (message.type) {
+    case 'write':
+    case 'relay':
+    case 'site.write':
+      return isLarge(message) ? toStore(dependencies, [message]) : NONE;
+    case 'deliver':
+    case 'surrender':
+    case 'fetched':
+      return toStore(dependencies, message.entries.filter(isLarge));
+    case 'page':
+      return toStore(dependencies, largeRowsIn(message.rows));
+    case 'answer':
+    case 'site.answer': {
+      const record = message.type === 'answer' ? message.record : message.quorum?.record;
+      if (record === undefined || !isSegmentedForm(record)) return NONE;
+      const key = keyReadBy(dependencies, message.request);
+      return key === undefined ? NONE : [toRead({ key, record })];
+    }
+    case 'rows': {
+      const group = keyReadBy(dependencies, message.request);
+      if (group === undefined) return NONE;
+      const large = message.rows.filter(isLarge);
+      return large.map(({ sort, record }) => toRead({ key: rowKey(group, sort), record }));
+    }
+    case 'watch.tell': {
+      const answer = message.tell.type === 'answer' ? message.tell.answer : undefined;
+      return answer?.type === 'records' ? answer.entries.filter(isLarge).map(toRead) : NONE;
+    }
+    default:
+      return NONE;
+  }
+};
+
+const isLarge = ({ record }: Pick<KeyedRecord, 'record'>): boolean => isSegmentedForm(record);
+
+const largeRowsIn = (page: Uint8Array): readonly KeyedRecord[] =>
+  decodePage(page)
+    .filter(({ key, value }) => isSegmentedRow(value) && isRecordKey(key))
+    .map(({ key, value }) => ({ key: keyOfRecordKey(key), record: recordBytesIn(value) }));
+
+/** Undefined if the read is over, or fetches segments by itself. */
+const keyReadBy = ({ nursery }: CarriedDependencies, request: RequestId): Key | undefined => {
+  const input = nursery.inputOf(request) as { key?: Key; isPartial?: boolean } | undefined;
+  return input?.isPartial === true ? undefined : input?.key;
+};
+
+const toRead = ({ key, record }: KeyedRecord): Need => ({
+  key,
+  ids: segmentIdsIn(decodeRecord(record)),
+});
+
+/** Siblings that this replica holds, or has seen overwritten, need no segments. */
+const toStore = ({ replica }: CarriedDependencies, entries: readonly KeyedRecord[]): Need[] =>
+  entries.map(({ key, record }) => {
+    const held = replica.read(key) ?? EMPTY_RECORD;
+    const merged = merge(held, decodeRecord(record), UNLIMITED);
+    const siblings = merged.siblings.filter((sibling) => !held.siblings.includes(sibling));
+    return { key, ids: segmentIdsIn({ siblings }) };
+  });

@@ -1,0 +1,68 @@
+/** Large collections that were stored once open whole, from a data directory and from a backup. */
+import * as assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { verifyDataDirectory } from '../../src/server/offline.ts';
+import { openStorage } from '../../src/server/storage.ts';
+import { suite } from '../suite.ts';
+import { keptOf } from './build.ts';
+import { checkCollections } from './sample-collections.ts';
+import { inScratch, run } from './scratch.ts';
+
+const collections = suite('stored collections');
+const kept = keptOf('collections');
+
+const unpackInto = (dataDir) =>
+  writeFileSync(
+    join(dataDir, 'coterie.mdb'),
+    gunzipSync(readFileSync(join(kept, 'stopped.mdb.gz'))),
+  );
+
+collections('a data directory is compacted and opens whole', () =>
+  inScratch(async (dataDir, start) => {
+    unpackInto(dataDir);
+    await run('compact', dataDir);
+    await checkCollections((await start({ dataDir })).client());
+  }),
+);
+
+collections('verify names the key of a missing segment', () =>
+  inScratch(async (dataDir) => {
+    unpackInto(dataDir);
+    const storage = openStorage(dataDir);
+    const [{ key }] = storage.range('segments', { limit: 1 });
+    await new Promise((done) => storage.commit([{ type: 'remove', table: 'segments', key }], done));
+    await new Promise((done) => storage.close(done));
+    const { findings } = await verifyDataDirectory(dataDir);
+    assert.match(findings.join(), /large:.*a segment of it is missing/);
+  }),
+);
+
+collections('a backup is restored and taken again, and also fits a strong prefix', () =>
+  inScratch(async (dir, start) => {
+    const node = await start({ dataDir: join(dir, 'data'), partitions: 2 });
+    await run('restore', join(kept, 'backup'), '--url', node.url);
+    await checkCollections(node.client());
+    // This one takes several pieces in each direction.
+    const value = new Uint8Array(700_000).fill(7);
+    for (const name of 'abcd') await node.client().operate('heavy', [['hset', name, value]]);
+    const backup = join(dir, 'backup');
+    await run('backup', backup, '--url', node.url);
+    await run('verify', backup);
+    const { features } = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8'));
+    assert.deepEqual(features, ['collections', 'datatypes']);
+
+    await node.stop();
+    const other = await start({ dataDir: join(dir, 'other'), partitions: 1, strong: ['large:'] });
+    await run('restore', backup, '--url', other.url);
+    await checkCollections(other.client());
+    const { results } = await other.client().operate('heavy', [['hvals']]);
+    assert.deepEqual(
+      results[0].items.map((it) => Buffer.compare(it, value)),
+      [0, 0, 0, 0],
+    );
+  }),
+);
+
+collections.run();

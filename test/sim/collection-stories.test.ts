@@ -1,0 +1,155 @@
+/** Sets and maps in segments, at simulated nodes (RULES L). */
+import * as assert from 'node:assert/strict';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { rowKey } from '../../src/core/base/row-keys.ts';
+import { COLLECTIONS, FEATURES } from '../../src/core/ring/features.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { suite } from '../suite.ts';
+import { codeOf, until } from './cluster.ts';
+import { KEY, requestOf, typed } from './typed-cluster.ts';
+
+const stories = suite('large collections');
+
+const MEMBERS = 1000;
+const FILL = `sadd ${Array.from({ length: MEMBERS }, (_, at) => `m${at}`).join(' ')}`;
+const TERMS = { strict: false, timeoutMs: 3000 };
+
+/** Four nodes, of which `stranger` does not own the key. `sent` lists the messages with segments. */
+const setUp = (limits = {}, config = {}, options = {}) => {
+  const collections = { ...DEFAULT_CONFIG.collections, inlineBytesMax: 512, ...limits };
+  const made = typed({ nodes: 4, config: { collections, ...config }, ...options });
+  const { world } = made;
+  const ids = world.hosts[0].node.ringView.ownersOf(KEY);
+  const owners = ids.map((owner) => world.hosts.findIndex(({ id }) => id === owner));
+  const stranger = world.hosts.findIndex(({ id }) => !ids.includes(id));
+  const sent = [];
+  world.observe(({ type, frame }) => {
+    if (type === 'frame')
+      sent.push(...decodePeerFrame(frame).filter((it) => it.type === 'segments'));
+  });
+  const storedAt = (at) => world.hosts[at].disk.platter.range('segments', { limit: Infinity });
+  return { ...made, owners, stranger, sent, storedAt };
+};
+
+stories('one member moves one segment, to each replica and to a reader that is no owner', () => {
+  const { run, first, stranger, sent, storedAt } = setUp();
+  const moved = () => sent.splice(0).map(({ segments }) => segments.length);
+  assert.equal(run(first, FILL), MEMBERS);
+  assert.ok(storedAt(first).length > 40);
+  moved();
+  assert.deepEqual([run(stranger, 'srem m1'), moved()], [1, [1, 1]]);
+  assert.deepEqual([run(stranger, 'scard'), moved()], [MEMBERS - 1, []]);
+  assert.deepEqual([run(stranger, 'sismember m2'), moved()], [1, [1]]);
+  assert.equal(run(stranger, 'smembers').length, MEMBERS - 1);
+  assert.deepEqual(storedAt(stranger), []);
+});
+
+stories('an owner that was away gets them in pieces, even without room in the caches', () => {
+  const { world, run, first, owners, stranger, sent, storedAt } = setUp({ cacheBytes: 0 });
+  const away = world.hosts[owners[2]];
+  world.crash(away);
+  world.clock.advance(3000);
+  run(first, FILL);
+  assert.deepEqual(storedAt(stranger), storedAt(first));
+  sent.length = 0;
+  world.start(away);
+  until(world, 'the fallback has handed them over', () => storedAt(stranger).length === 0);
+  assert.deepEqual(storedAt(owners[2]), storedAt(first));
+  assert.ok(sent.length > 2);
+});
+
+stories('a delete of either kind frees them, and a plain put is refused', () => {
+  const { run, put, first, owners, storedAt } = setUp();
+  for (const remove of [
+    () => run(first, 'del'),
+    () => put(first, '', { value: 'tombstone' }, 500),
+  ]) {
+    assert.equal(run(first, FILL), MEMBERS);
+    assert.equal(codeOf(put(first, 'text', {}, 500)), 'WRONG_TYPE');
+    remove();
+    assert.deepEqual(owners.flatMap(storedAt), []);
+  }
+});
+
+stories('so does the sweep, once the key has expired', () => {
+  const reap = { ...DEFAULT_CONFIG.reap, intervalMs: 1000 };
+  const { world, run, first, owners, storedAt } = setUp({}, { reap });
+  run(first, `${FILL}; pexpire 2000`);
+  assert.ok(storedAt(first).length > 0);
+  until(world, 'they are gone', () => owners.flatMap(storedAt).length === 0, 60_000, 500);
+});
+
+for (const [finder, how, line] of [
+  ['a read', 'flip', 'smembers'],
+  ['a write', 'lose', FILL],
+  ['the scrub', 'flip', undefined],
+]) {
+  stories(`${finder} finds a damaged segment, and the other owners replace it`, () => {
+    const scrub = line === undefined ? { scrubIntervalMs: 2000, scrubPaceMs: 0 } : {};
+    const { world, run, first, owners, storedAt } = setUp({ cacheBytes: 0 }, scrub);
+    const { disk, node } = world.hosts[first];
+    run(first, FILL);
+    const [{ key: name }] = storedAt(first);
+    disk.damage('segments', (key) => key.join() === name.join(), how);
+    if (line !== undefined) run(first, line, {}, 3500);
+    until(world, 'it is found', () => node.status().damaged > 0, 60_000, 200);
+    until(world, 'the partition is refilled', () => node.incomplete().length === 0);
+    assert.deepEqual(storedAt(first), storedAt(owners[1]));
+    assert.equal(run(first, 'smembers').length, MEMBERS);
+  });
+}
+
+stories('a watch at a node that is no owner shows whole states, and is not reset', () => {
+  const { world, run, first, stranger } = setUp();
+  const sizes = [];
+  let watch;
+  const hear = (reply) => {
+    sizes.push(reply.code ?? reply.rows[0].content?.members.length ?? 0);
+    if (reply.type !== 'failed') (watch ??= reply.watch).next(hear);
+  };
+  world.ask(world.hosts[stranger], { type: 'watch', key: KEY, degraded: true, ...TERMS }, hear);
+  world.clock.advance(300);
+  // These changes are notified while the first state waits for its segments.
+  world.ask(world.hosts[first], requestOf(FILL), () => undefined);
+  for (let at = 0; at < 20; at++) {
+    world.ask(world.hosts[first], requestOf(`srem m${at}; sadd n${at}`), () => undefined);
+    world.clock.advance(1);
+  }
+  run(first, 'sadd last', {}, 3000);
+  assert.deepEqual([...new Set(sizes)], [0, MEMBERS, MEMBERS + 1]);
+});
+
+stories('a get and a range show them at any node', () => {
+  const { world, ask, run, first } = setUp();
+  const group = keyOfText('g');
+  for (const key of [KEY, rowKey(group, 'a')]) run(first, FILL, { key });
+  const range = { type: 'range', group, range: { from: '', reverse: false }, limit: 10, ...TERMS };
+  for (const at of world.hosts.keys()) {
+    const got = ask(at, { type: 'get', key: KEY, typed: true, ...TERMS }, 500);
+    const sizes = [got, ...ask(at, range, 500).rows].map(({ content }) => content.members.length);
+    assert.deepEqual(sizes, [MEMBERS, MEMBERS]);
+  }
+});
+
+stories(
+  'beside a release without the feature there are none, until a change after its upgrade',
+  () => {
+    const { world, run, first, storedAt } = setUp({}, {}, { holdsFeatures: true });
+    const restartWith = (features) => {
+      for (const host of world.hosts) world.crash(host);
+      for (const host of world.hosts) {
+        host.featureSupport = { features, holdsFeatures: false };
+        world.start(host);
+      }
+      world.clock.advance(8000);
+    };
+    restartWith(FEATURES.filter((feature) => feature !== COLLECTIONS));
+    assert.deepEqual([run(first, FILL), storedAt(first)], [MEMBERS, []]);
+    restartWith(FEATURES);
+    assert.equal(run(first, 'sadd more; scard'), MEMBERS + 1);
+    assert.ok(storedAt(first).length > 0);
+  },
+);
+
+stories.run();
