@@ -8,7 +8,6 @@
  *   merge       {a:2,b:1} [cart2, cart3]    two siblings, neither in the other's past
  */
 import type { ActorId, PutId } from '../base/ids.ts';
-import { coversRound } from './round-ids.ts';
 import {
   NO_PUTS,
   hasSeen,
@@ -154,12 +153,10 @@ export const write = (
         sibling.isTyped !== true &&
         (isOlder(sibling, mint) || sibling.writtenAt > (mint.latestMs ?? Infinity)));
   const kept: Sibling[] = [];
-  let overwrittenPuts = context.shown.slice();
+  const overwrittenPuts = context.shown.slice();
   for (const sibling of record.siblings) {
     if (!overwritten(sibling)) kept.push(sibling);
-    else if (sibling.isTyped === true && coversRound(sibling.dot, sibling.putId)) {
-      overwrittenPuts = overwrittenPuts.filter((id) => id !== sibling.putId);
-    } else if (!overwrittenPuts.includes(sibling.putId)) overwrittenPuts.push(sibling.putId);
+    else if (!overwrittenPuts.includes(sibling.putId)) overwrittenPuts.push(sibling.putId);
   }
   const { putId, writtenAt, expiresAt, value } = mint;
   const lasting: Sibling = { dot, putId, writtenAt, value };
@@ -285,10 +282,8 @@ export const newestOf = (siblings: readonly Sibling[]): readonly Sibling[] =>
   siblings.length < 2 ? siblings : [siblings.reduce((a, b) => (isOlder(a, b) ? b : a))];
 
 /** Whether the record holds this put or has seen it overwritten. */
-export const knowsPut = ({ siblings, seen, vector }: RecordOfKey, put: PutId): boolean =>
-  vector.some((dot) => coversRound(dot, put)) ||
-  siblings.some(({ putId }) => putId === put) ||
-  hasSeen(seen, put);
+export const knowsPut = ({ siblings, seen }: RecordOfKey, put: PutId): boolean =>
+  siblings.some(({ putId }) => putId === put) || hasSeen(seen, put);
 
 /**
  * A16: whether `seen` is full of puts that were overwritten at `time` or later, so that truncation

@@ -6,6 +6,7 @@
 import type { GetReply } from '../../../actors/get.ts';
 import type { OperationInput } from '../../../actors/operation.ts';
 import type { Minted } from '../../../actors/put.ts';
+import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
@@ -13,6 +14,7 @@ import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
@@ -34,6 +36,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly features: Pick<ClusterFeatures, 'enabled'>;
+  readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
   readonly trace: Trace;
   readonly nursery: Nursery;
@@ -113,7 +116,7 @@ export class KeyRounds {
   }
 
   #apply(all: Round, read: GetReply | undefined): void {
-    const { self, config, nursery, prefixDefaults, replica, scripts } = this.#dependencies;
+    const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const awaited = all.filter(({ request }) => this.#isAwaited(request));
     if (awaited.length === 0) return;
@@ -123,8 +126,9 @@ export class KeyRounds {
     if (read?.type === 'failed' && mustRead) return this.#failAll(awaited, refused(read));
     if (nursery.isFull) return this.#failAll(awaited, overloaded(nursery.alive));
 
+    const putId = hexOf(random.bytes(8)) as PutId;
     const known = read === undefined || read.type === 'failed' ? EMPTY_RECORD : read.record;
-    const open = replica.openState(key, known);
+    const open = replica.openState(key, putId, known);
     // Judged after the write has been dated, so that a freeze in between cannot date it later.
     const beginMs = this.#dependencies.deadlines.nowMs();
     const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
@@ -152,7 +156,7 @@ export class KeyRounds {
       });
     const isSentAgain = outcome.results.every(isOvertaken);
     if (minted?.type === 'refused') this.#failAll(round, failedReply(minted.error));
-    else if (minted !== undefined) this.#replicate(round, id as PutId, minted, answer);
+    else if (minted !== undefined) this.#replicate(round, putId, minted, answer);
     // A13: that there is nothing to delete must not be said without an owner.
     else if (degraded && !isSentAgain && !this.#isCompleteOwner(key))
       this.#failAll(round, NO_OWNER);

@@ -4,6 +4,7 @@
  * objects and fewer than W in each site have failed to confirm.
  */
 import { sameBytes } from '../../core/base/bytes.ts';
+import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId } from '../../core/base/ids.ts';
 import { removedState } from '../../core/datatypes/expired.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
@@ -24,7 +25,7 @@ import { nodesIn } from '../ring/rings.ts';
 import type { SiteRing } from '../ring/rings.ts';
 
 export type ExpiredKeysDependencies = DeskParts &
-  Pick<NodeBasics, 'trace' | 'send' | 'state'> & {
+  Pick<NodeBasics, 'random' | 'trace' | 'send' | 'state'> & {
     readonly map: ClusterMap;
     readonly clocks: PeerClocks;
     readonly nursery: Nursery;
@@ -140,18 +141,16 @@ export class ExpiredKeys {
   }
 
   #remove({ key, header }: Candidate): void {
-    const { config, nursery, replica, router, state, trace } = this.#dependencies;
+    const { config, nursery, random, replica, router, state, trace } = this.#dependencies;
     // Half of the coordinators are left to clients.
     if (state() !== 'serving' || nursery.alive >= config.coordinatorsMax / 2) return;
     if (!sameRecord(replica.read(key) ?? EMPTY_RECORD, decodeRecord(header))) return;
-    const made = orMissing(() => {
-      const open = replica.openState(key, EMPTY_RECORD);
-      const removed = removedState(open.state, { ...open.write, limits: limitsOf(config) });
-      return { putId: open.write.id as PutId, minted: open.mintNext(removed) };
+    const putId = hexOf(random.bytes(8)) as PutId;
+    const minted = orMissing(() => {
+      const open = replica.openState(key, putId, EMPTY_RECORD);
+      return open.mintNext(removedState(open.state, { ...open.write, limits: limitsOf(config) }));
     });
-    if (made instanceof MissingSegment) return;
-    const { putId, minted } = made;
-    if (minted.type === 'refused') return;
+    if (minted instanceof MissingSegment || minted.type === 'refused') return;
     this.#removed += 1;
     trace.log('debug', 'delete.expired', { key });
     const timeoutMs = config.requestTimeoutMs;

@@ -9,7 +9,7 @@ import type { ContextSeal } from '../../core/record/context.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
-import type { Key, NodeId, StartId } from '../../core/base/ids.ts';
+import type { Key, NodeId, PutId, StartId } from '../../core/base/ids.ts';
 import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
@@ -38,7 +38,6 @@ import {
   typedValueOf,
 } from '../../core/datatypes/typed-writes.ts';
 import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
-import { roundIdOf } from '../../core/record/round-ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -189,7 +188,7 @@ export class Replica {
    * T1: the state of a typed key, from all that this node holds and knows, for one write. Using
    * it may throw MissingSegment, and then nothing is written.
    */
-  openState(key: Key, known: RecordOfKey): OpenState {
+  openState(key: Key, putId: PutId, known: RecordOfKey): OpenState {
     const { clocks, limits, store } = this.#parts;
     const nowMs = clocks.nowMs();
     // Not lent, since results may be views of the row.
@@ -198,7 +197,6 @@ export class Replica {
     const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
     const state = stateOf(before, nowMs, store.segments.sourceOf(key));
     const next = this.#nextDot(me, before);
-    const putId = roundIdOf(next);
     const mintNext = (nextState: State): MintReply => {
       const objection = this.#parts.objectionTo?.(key);
       if (objection !== undefined) return refuse('NOT_READY', objection);
