@@ -36,7 +36,8 @@ export const readinessMachine = setup({
     // Meanwhile the links open, and the peers' writes warm up the code.
     warmUp: 1000,
     returnLimit: 10_000,
-    confirmationLimit: 1000,
+    // By then a silent peer is down, with the default settings.
+    confirmationLimit: 2000,
   },
   guards: {
     isIn: ({ context }, phase: Phase) => context.ports.phase() === phase,

@@ -109,7 +109,10 @@ const stallingPort = (config = {}) => {
     trace: { log: () => {} },
     deadlines: { nowMs: () => nowMs },
   };
-  const made = portWith({ ...config, stalls: (clock) => new Stalls({ ...parts, clock }) });
+  const made = portWith({
+    ...config,
+    stalls: (clock) => new Stalls({ ...parts, clock, tell: () => undefined }),
+  });
   return { ...made, stall: () => (nowMs += 5000) };
 };
 

@@ -147,6 +147,17 @@ stories(
   },
 );
 
+stories('a node that has just started does not pass over an owner that it has yet to greet', () => {
+  const { world, first, second } = typed();
+  world.crash(world.hosts[second]);
+  world.hosts[first].clock.pause(400);
+  world.start(world.hosts[second]);
+  world.clock.advance(200);
+  const sent = send(world, second, requestOf('incr'));
+  world.clock.advance(1000);
+  assert.equal(sent.reply.node, world.hosts[first].id);
+});
+
 stories('nodes that all return at once take operations meanwhile', () => {
   const { world } = typed();
   for (const host of world.hosts) world.crash(host);

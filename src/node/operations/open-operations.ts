@@ -26,7 +26,7 @@ export type OpenOperationsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'ra
   TermsDependencies & {
     readonly clocks: Pick<PeerClocks, 'nowMs'>;
     readonly nursery: Nursery;
-    readonly peers: Pick<Peers, 'isOverdue'>;
+    readonly peers: Pick<Peers, 'isOverdue' | 'hasMet'>;
   };
 
 /** One that comes from a `peer` is applied here or nowhere. */
@@ -66,6 +66,8 @@ type Wait = { readonly left: Set<Sending>; readonly done: () => void };
 
 /** How often held operations are looked at, ms. */
 const REVIEW_MS = 5;
+/** For so long after a start, a peer without a link may only not have been greeted yet, ms. */
+const GREETING_MS = 1000;
 
 const NOBODY_LEFT = failed('GOING_AWAY', 'no node in reach takes the operation', {
   outcome: 'refused',
@@ -79,10 +81,12 @@ export class OpenOperations {
   readonly #held = new Set<Open>();
   readonly #waits = new Set<Wait>();
   readonly #isReviewDue = { soon: false, later: false };
+  readonly #startedMs: number;
   #lastStamp: Stamp | undefined;
 
   constructor(dependencies: OpenOperationsDependencies) {
     this.#dependencies = dependencies;
+    this.#startedMs = dependencies.clock.monotonicMs();
   }
 
   get heldCount(): number {
@@ -171,9 +175,25 @@ export class OpenOperations {
     this.#endSending(open);
   }
 
-  /** Calls `done` once the matching operations that are now at some node have come back from it. */
-  afterAnswers(matches: (key: Key, node: NodeId) => boolean, done: () => void): void {
-    const left = this.#sendings.values().filter((it) => matches(it.open.operation.key, it.node));
+  /** Calls `done` once the operations of `key` that this node is applying have been answered. */
+  afterRounds(key: Key, done: () => void): void {
+    const { self } = this.#dependencies;
+    this.#afterAnswers(({ node, open }) => node === self && open.operation.key === key, done);
+  }
+
+  /** Calls `done` once the operations that are at `peer`, or would go there now, have come back. */
+  afterHandOver(peer: NodeId, done: () => void): void {
+    const wouldGo = ({ operation, attempts }: Open): boolean =>
+      applierOf(
+        operation.key,
+        attempts.passedOver.filter((node) => node !== peer),
+        this.#dependencies,
+      ) === peer;
+    this.#afterAnswers(({ node, open }) => node === peer || wouldGo(open), done);
+  }
+
+  #afterAnswers(matches: (sending: Sending) => boolean, done: () => void): void {
+    const left = this.#sendings.values().filter(matches);
     if (left.length === 0) done();
     else this.#waits.add({ left: new Set(left), done });
   }
@@ -199,7 +219,7 @@ export class OpenOperations {
     if (open.origin === 'peer') {
       return passedOver.length > 0 ? 'nowhere' : { node: self, stamp: undefined };
     }
-    if ((ofKey.stamped ?? open) !== open) return 'wait';
+    if ((ofKey.stamped ?? open) !== open || this.#isGreeting(operation.key)) return 'wait';
     const node = applierOf(operation.key, passedOver, this.#dependencies);
     if (node === undefined) return 'nowhere';
     if (phases.of(node) === 'resuming' || peers.isOverdue(node)) return 'wait';
@@ -210,6 +230,14 @@ export class OpenOperations {
     const isStamped = node !== self && knowsStamps && isAlone && isPlainSet(operation);
     ofKey.stamped = isStamped ? open : undefined;
     return { node, stamp: isStamped ? this.#nextStamp() : undefined };
+  }
+
+  /** Whether an owner that all others use may look down to this node, which has just started. */
+  #isGreeting(key: Key): boolean {
+    const { self, clock, peers, phases, ring } = this.#dependencies;
+    if (phases.of(self) === 'ready' || clock.monotonicMs() > this.#startedMs + GREETING_MS)
+      return false;
+    return ring.ownersOf(key).some((owner) => owner !== self && !peers.hasMet(owner));
   }
 
   #nextStamp(): Stamp {

@@ -5,7 +5,6 @@ import type { Capability } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import { failed } from '../coordinator/refusals.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
-import { applierOf } from './appliers.ts';
 import { OpenOperations } from './open-operations.ts';
 import { Operations } from './operations.ts';
 import type { OperationsDependencies } from './operations.ts';
@@ -36,11 +35,7 @@ export const operating = (dependencies: OperationsDependencies): Capability => {
       // A node that has just left the ring is not judged any more, but still answers.
       healthChanged: () =>
         open.giveUpOn((node) => ring.healthOf(node) === 'down' && ring.nodes().includes(node)),
-      handOverAsked: (peer, done) =>
-        open.afterAnswers(
-          (key, node) => node === peer || applierOf(key, [], dependencies) === peer,
-          done,
-        ),
+      handOverAsked: (peer, done) => open.afterHandOver(peer, done),
     },
     metrics: () => [
       one(

@@ -92,7 +92,8 @@ export class Operations {
     };
     const { ring, state } = this.#dependencies;
     const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
-    if (refusal !== undefined) return this.#afterRounds(operation, () => hear(refusal));
+    // The next owner may get a key only once its rounds here have reached W, or both would order it.
+    if (refusal !== undefined) return this.#open.afterRounds(operation.key, () => hear(refusal));
     const isRead = isQuorumWith(from, operation, this.#dependencies);
     this.#start(operation, 'peer', isRead ? this.#portsWithoutRead : this.#ports, hear);
   }
@@ -103,12 +104,6 @@ export class Operations {
     if (phases.of(self) !== 'returning') return undefined;
     const applier = applierOf(key, [], this.#dependencies) ?? self;
     return phases.of(applier) === 'ready' ? RETURNING : undefined;
-  }
-
-  /** The next owner may get a key only once its rounds here have reached W, or both would order it. */
-  #afterRounds(operation: OperationCommand, refuse: () => void): void {
-    const { self } = this.#dependencies;
-    this.#open.afterAnswers((key, node) => key === operation.key && node === self, refuse);
   }
 
   /** Unless the quorums overlap, only the node that applies the writes is sure to know them. */
@@ -150,7 +145,7 @@ export class Operations {
     const reply = stateRefusal(state());
     if (reply !== undefined) {
       const event = { type: 'operation.answered', node: self, reply } as const;
-      return this.#afterRounds(input.operation, () => nursery.deliver(input.request, event));
+      return this.#open.afterRounds(input.key, () => nursery.deliver(input.request, event));
     }
     this.#open.sending(input.request, self, 0);
     if (read === 'done') this.#rounds.addWithoutRead(input);

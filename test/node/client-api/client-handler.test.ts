@@ -45,6 +45,7 @@ const told = (
   const handler = clientHandler({
     ...{ self: nodeId('n1'), state: () => state },
     clocks: { nowMs: () => nowMs },
+    store: { segments: { sourceOf: () => undefined } },
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) =>

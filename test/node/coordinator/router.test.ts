@@ -78,7 +78,7 @@ routers('nor is it handed on again, though this node is no owner either', () => 
       getReplies: { size: 0 },
     },
     ring: {
-      ...{ ownersOf: () => [a, b], ownersIn: () => [a, b], healthOf: () => 'healthy' },
+      ...{ ownersOf: () => [a, b], ownersIn: () => [a, b], listedHealthOf: () => 'healthy' },
       ...{ placeOf: () => PLACE, readersIn: () => [a, b], writePlanIn: () => planWrite([], []) },
     },
     admission: { timed: () => undefined },
@@ -145,7 +145,11 @@ routers(
         },
       },
       ring: {
-        ...{ ownersOf: () => [a, b, c], ownersIn: () => [a, b, c], healthOf: () => 'healthy' },
+        ...{
+          ownersOf: () => [a, b, c],
+          ownersIn: () => [a, b, c],
+          listedHealthOf: () => 'healthy',
+        },
         ...{ placeOf: () => PLACE, readersIn: () => [a, b, c] },
       },
       ...{
@@ -192,7 +196,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
       },
       ports: { putReplies: replies, getReplies: replies },
       ring: {
-        ...{ ownersOf: () => owners, ownersIn: () => owners, healthOf: () => 'healthy' },
+        ...{ ownersOf: () => owners, ownersIn: () => owners, listedHealthOf: () => 'healthy' },
         ...{ placeOf: () => PLACE, readersIn: () => owners },
         writePlanIn: () => planWrite([], []),
       },
