@@ -11,6 +11,7 @@ import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment
 import { decodeRecord, encodeRecord, valueBytesIn } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, merge, sameRecord } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
+import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { ExpiredEntry, ExpiryAnswer, ExpiryQuestion } from '../../wire/expiry-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -36,12 +37,15 @@ export type ExpiredKeysDependencies = DeskParts &
 type Candidate = ExpiredEntry & {
   readonly partition: PartitionId;
   readonly owners: readonly NodeId[];
+  readonly segmentBytes: number;
   readonly confirmedBy: Set<NodeId>;
 };
 
 /** A batch ends at this many bytes of records, which each owner reads in one turn. */
 const BATCH_BYTES = 4 * 2 ** 20;
 const KEYS_PER_STEP = 32;
+/** Each owner reads the segments that a removal replaces (L4), so a step also ends at this size. */
+const SEGMENT_BYTES_PER_STEP = 4 * 2 ** 20;
 
 export class ExpiredKeys {
   readonly #dependencies: ExpiredKeysDependencies;
@@ -78,7 +82,8 @@ export class ExpiredKeys {
     this.#bytes =
       (this.isEmpty ? 0 : this.#bytes) + key.length + header.length + valueBytesIn(record);
     const owners = ring.ownersInAllSites(partition);
-    this.#batch.set(key, { key, header, expiredAt, partition, owners, confirmedBy: new Set() });
+    const [segmentBytes, confirmedBy] = [segmentBytesIn(record), new Set<NodeId>()];
+    this.#batch.set(key, { key, header, expiredAt, partition, owners, segmentBytes, confirmedBy });
   }
 
   /** Asks each node about the keys that it owns, or about the others. Returns the peers asked. */
@@ -133,10 +138,13 @@ export class ExpiredKeys {
   /** Takes some keys out of the batch, and deletes those that enough nodes have confirmed. */
   removeSome(): void {
     this.#question = undefined;
+    let bytes = 0;
     for (const candidate of [...this.#batch.values()].slice(0, KEYS_PER_STEP)) {
       const { key, partition, confirmedBy } = candidate;
       this.#batch.delete(key);
       if (this.#areEnough(key, partition, (node) => confirmedBy.has(node))) this.#remove(candidate);
+      bytes += candidate.segmentBytes;
+      if (bytes >= SEGMENT_BYTES_PER_STEP) return;
     }
   }
 
