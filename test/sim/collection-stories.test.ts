@@ -6,7 +6,7 @@ import { COLLECTIONS, FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
-import { codeOf, until } from './cluster.ts';
+import { REAPING, codeOf, until } from './cluster.ts';
 import { KEY, requestOf, typed } from './typed-cluster.ts';
 
 const stories = suite('large collections');
@@ -78,6 +78,48 @@ stories('so does the sweep, once the key has expired', () => {
   run(first, `${FILL}; pexpire 2000`);
   assert.ok(storedAt(first).length > 0);
   until(world, 'they are gone', () => owners.flatMap(storedAt).length === 0, 60_000, 500);
+});
+
+stories('an expired map with two writers goes from full disks, and an owner that was away', () => {
+  const { world, run, owners, storedAt } = setUp({ cacheBytes: 0 }, { reap: REAPING.reap });
+  const [away, ...present] = owners;
+  run(away, `${FILL.replace('sadd', 'hset')}; hincrby n 5`);
+  world.crash(world.hosts[away]);
+  world.clock.advance(3000);
+  assert.equal(run(present[0], 'pexpire 2000; hincrby n 1'), 6);
+  for (const at of present) world.hosts[at].disk.fillUp(DEFAULT_CONFIG.replica.freeBytesMin / 2);
+  until(world, 'they are gone', () => present.flatMap(storedAt).length === 0, 20_000, 500);
+  assert.ok(storedAt(away).length > 0);
+  world.start(world.hosts[away]);
+  const all = [...world.hosts.keys()];
+  until(world, 'no node has any', () => all.flatMap(storedAt).length === 0, 20_000, 500);
+  assert.equal(run(away, 'hlen'), 0);
+});
+
+stories('a step of the sweep removes only a few megabytes of them', () => {
+  const { world, run } = typed({ nodes: 1, config: { reap: REAPING.reap } });
+  const [{ node, clock }] = world.hosts;
+  const fill = [...'abcde'].map((name) => `hset ${name} ${'v'.repeat(900_000)}`).join('; ');
+  const expiry = `pexpireat ${Math.floor(clock.wallMs()) + 3000}`;
+  for (const name of 'ab') run(0, `${fill}; ${expiry}`, { key: keyOfText(name) });
+  const removed = () => node.status().reaping.expired;
+  for (let left = 10_000; left > 0 && removed() === 0; left--) world.clock.step();
+  assert.equal(removed(), 1);
+  until(world, 'both are removed', () => removed() === 2);
+});
+
+stories('an owner that is still fetching them leaves a removal to the next owner', () => {
+  const { world, run, first, owners, storedAt } = setUp({ inlineBytesMax: 16 });
+  world.crash(world.hosts[first]);
+  world.clock.advance(3000);
+  assert.equal(run(owners[1], FILL), MEMBERS);
+  world.network.faults = { ...world.network.faults, delayMs: [150, 150] };
+  world.start(world.hosts[first]);
+  // It counts as returning for ten seconds at most (D3).
+  world.clock.advance(14_000);
+  assert.equal(storedAt(first).length, 0);
+  assert.equal(run(first, 'srem m1', {}, 3100), 1);
+  assert.equal(run(owners[1], 'scard', {}, 3100), MEMBERS - 1);
 });
 
 for (const [finder, how, line] of [

@@ -26,6 +26,7 @@ import type { Router } from '../coordinator/router.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { quorumsOf } from './operation-terms.ts';
@@ -38,6 +39,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
+  readonly segmentFetches: Pick<SegmentFetches, 'isReceiving'>;
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
@@ -124,6 +126,10 @@ export class KeyRounds {
     const defaults = defaultsOf(prefixDefaults, key);
     const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
     if (read?.type === 'failed' && mustRead) return this.#failAll(awaited, refused(read));
+    // L4: the other replicas are in reach, and hold a state that this one lacks.
+    if (read?.type === 'failed' && this.#dependencies.segmentFetches.isReceiving(key)) {
+      return this.#failAll(awaited, STILL_FETCHING);
+    }
     if (nursery.isFull) return this.#failAll(awaited, overloaded(nursery.alive));
 
     const putId = hexOf(random.bytes(8)) as PutId;
@@ -218,6 +224,10 @@ export class KeyRounds {
 }
 
 const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
+  outcome: 'refused',
+});
+
+const STILL_FETCHING = failed('NOT_READY', 'this node is still fetching this large set or map', {
   outcome: 'refused',
 });
 

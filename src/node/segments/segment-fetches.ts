@@ -66,6 +66,11 @@ export class SegmentFetches {
     return false;
   }
 
+  /** Whether a fetch has got some segments of `key`, and waits for more. */
+  isReceiving(key: Key): boolean {
+    return [...this.#fetches].some(({ received }) => received.some(([each]) => each === key));
+  }
+
   /** Segments that come late are kept too, so that the next try gets further on a slow link. */
   received(from: NodeId, { request, key, segments }: Segments): void {
     const { store } = this.#dependencies;
