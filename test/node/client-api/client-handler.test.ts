@@ -86,6 +86,7 @@ handlers('many requests are done when the last is answered, whichever it is', ()
   const waiting: ((answer: object) => void)[] = [];
   const handler = clientHandler({
     ...{ state: () => 'serving', clocks: { nowMs: () => 0 } },
+    store: { segments: { sourceOf: () => undefined } },
     router: {
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) => waiting.push(reply),
