@@ -6,6 +6,7 @@ import { sortKeyParts } from '../client/datatypes/sort-keys.ts';
 import { byteString, bytesOfString, showBytes } from '../core/base/ids.ts';
 import { unescapeKey } from '../core/base/key-text.ts';
 import { boundAfter } from '../core/base/sort-range.ts';
+import { entriesIn } from '../core/datatypes/collections.ts';
 import { summaryOfContent } from '../core/datatypes/summary.ts';
 import { peekContext } from '../core/record/context.ts';
 import { versionIn } from '../core/strong/register.ts';
@@ -143,7 +144,7 @@ type Entries = readonly (readonly Uint8Array[])[];
 
 const entriesOf = (content: TypedContent): Entries => {
   if (content.type === 'counter') return [[bytesOfString(String(content.value))]];
-  return content.type === 'set' ? content.members.map((member) => [member]) : content.fields;
+  return entriesIn(content);
 };
 
 /** Sorted, so that they keep their places while the key changes. */

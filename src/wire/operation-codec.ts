@@ -1,5 +1,7 @@
 /** The commands of OPERATE, the results of OPERATED, and the content of typed keys (PROTOCOL.md). */
 import { CoterieError } from '../core/base/errors.ts';
+import { byteString } from '../core/base/ids.ts';
+import { entriesIn } from '../core/datatypes/collections.ts';
 import type { Command } from '../core/datatypes/operation.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { ARGUMENTS_MAX, COMMANDS_MAX } from './client-messages.ts';
@@ -59,25 +61,35 @@ export const resultOf = (item: unknown): Result => {
   throw badArgument('a result', 'a known kind', item);
 };
 
-/** Content has the form of the result that reads it. */
-export const itemOfContent = (content: TypedContent): unknown => {
-  if (content.type === 'counter') return itemOf(content.value);
-  return [content.type, ...(content.type === 'set' ? content.members : content.fields.flat())];
-};
+export const itemOfContent = (content: TypedContent): unknown =>
+  content.type === 'counter' ? itemOf(content.value) : [content.type, ...entriesIn(content).flat()];
 
 /** The field `content` of a value or a row, if it has one. Throws CoterieError on a wrong shape. */
-export const contentIn = (item: unknown): { readonly content: TypedContent } | undefined =>
-  item === undefined ? undefined : { content: contentOfResult(resultOf(item)) };
-
-/** Of an integer, a set or a map. Throws CoterieError on any other result. */
-export const contentOfResult = (result: Result): TypedContent => {
-  if (typeof result === 'bigint') return { type: 'counter', value: result };
-  const { type, items } = (result ?? {}) as { type?: unknown; items?: unknown };
-  const members = bytesListAt([items], 0, 'a set or a map');
-  if (type === 'set') return { type, members };
-  if (type !== 'map' || members.length % 2 !== 0) throw badArgument('a map', 'pairs', result);
-  const fields = members.flatMap((name, at) =>
-    at % 2 === 0 ? [[name, members[at + 1]!] as const] : [],
-  );
-  return { type, fields };
+export const contentIn = (item: unknown): { readonly content: TypedContent } | undefined => {
+  if (item === undefined) return undefined;
+  const [type, ...items] = Array.isArray(item) ? item : [];
+  return { content: contentOfResult(type === 'integer' ? resultOf(item) : { type, items }) };
 };
+
+/** Of an integer, or of the entries of a collection of `type`. Throws CoterieError on all else. */
+export const contentOfResult = (
+  result: Result,
+  type: unknown = (result as { type?: unknown })?.type,
+): TypedContent => {
+  if (typeof result === 'bigint') return { type: 'counter', value: result };
+  const items = bytesListAt([(result as { items?: unknown })?.items], 0, 'a collection');
+  if (type === 'set') return { type, members: items };
+  if (type === 'list') return { type, elements: items };
+  if ((type !== 'map' && type !== 'sorted-set') || items.length % 2 !== 0) {
+    throw badArgument('a map', 'pairs', result);
+  }
+  const fields = items.flatMap((name, at) =>
+    at % 2 === 0 ? [[name, items[at + 1]!] as const] : [],
+  );
+  if (type === 'map') return { type, fields };
+  return { type, scores: fields.map(([member, score]) => [member, scoreOf(score)]) };
+};
+
+/** Reads a score as a node prints it. */
+export const scoreOf = (text: Uint8Array): number =>
+  Number(byteString(text).replace('inf', 'Infinity'));

@@ -16,7 +16,7 @@ import { startRedis } from './redis-server.ts';
 const same = suite('the same replies as Redis');
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const SEEDS = Number(process.env['TEST_SEEDS'] ?? 12);
-const STEPS = 400;
+const STEPS = 700;
 const BEGAN_MS = Date.now();
 
 let cluster;
@@ -51,9 +51,10 @@ const comparable = ([name], reply) => {
   if (!Array.isArray(reply)) {
     return /TTL|EXPIRETIME/.test(name) && /^:\d/.test(reply) ? roundedTime(name, reply) : reply;
   }
-  if (name.endsWith('SCAN')) return reply.with(2, sorted(reply[2], name === 'HSCAN' ? 2 : 1));
+  if (name.endsWith('SCAN'))
+    return reply.with(2, sorted(reply[2], name === 'SSCAN' || name === 'SCAN' ? 1 : 2));
   if (name === 'HGETALL') return sorted(reply, 2);
-  return /KEYS|HVALS|SMEMBERS/.test(name) ? sorted(reply) : reply;
+  return /KEYS|HVALS|SMEMBERS|RAND|SPOP|SUNION|SINTER|SDIFF/.test(name) ? sorted(reply) : reply;
 };
 
 /** Sends the commands in pipelines of `depth`, on a new connection. */
@@ -118,6 +119,24 @@ same('for random commands on strong keys', async () => {
       .filter(([name]) => !/^(?:KEYS|DBSIZE|SCAN|FLUSHDB)$/.test(name))
       .map((words) => words.map((word) => (KEYS.includes(word) ? `strong:${seed}${word}` : word)));
   assertNone(await runSeeds(Math.ceil(SEEDS / 6), onStrongKeys));
+});
+
+same('for scores, floats, and picks that leave chance no choice', async () => {
+  const commands = commandsOf(`
+    ZADD z 0.1 m | ZINCRBY z 0.2 m | ZINCRBY z 0.3 m | ZSCORE z m | SADD s m | HSET h f 1.5
+    ZRANDMEMBER z | ZRANDMEMBER z -3 WITHSCORES | ZRANDMEMBER none | ZRANDMEMBER none -2 | ZRANDMEMBER s
+    HRANDFIELD h | HRANDFIELD h -2 WITHVALUES | HRANDFIELD h -2 | HRANDFIELD none | HRANDFIELD h 1 x
+    SRANDMEMBER s | SRANDMEMBER s -3 | SRANDMEMBER none | SPOP s -1 | SPOP z | SPOP s | SPOP s | EXISTS s
+    INCRBYFLOAT f 0.1 | INCRBYFLOAT f .2 | INCRBYFLOAT f -0.55 | INCRBYFLOAT f 25e-2 | INCR f
+    EXPIRE f 100000 | INCRBYFLOAT f 5.0e3 | TTL f | INCRBYFLOAT f 1e-30 | INCRBYFLOAT f 9007199254740993
+    INCRBYFLOAT f x | INCRBYFLOAT f inf | INCRBYFLOAT f nan | INCRBYFLOAT f 1e9999 | INCRBYFLOAT z x
+    SET t x | INCRBYFLOAT t 1 | INCRBYFLOAT f | HINCRBYFLOAT h f 9.1 | HINCRBYFLOAT h g -.5
+    HINCRBYFLOAT z f x | HINCRBYFLOAT z f 1 | HINCRBYFLOAT h f -inf | HSET h t x | HINCRBYFLOAT h t 1
+    SADD a 1 2 3 | SADD b 2 3 4 | SUNION a b none | SINTER a b | SDIFF a b | SINTER none z
+    SINTERCARD 2 a b | SINTERCARD 2 a b LIMIT 1 | SINTERCARD 2 a b LIMIT 0 | SINTERCARD 2 a b LIMIT
+    EVAL_RO return(3) 0 | EVALSHA_RO ${hash('sha1', 'return(3)')} 1 k | EVALSHA_RO x 0
+    EVAL_RO redis.call('set','k',1) 0`);
+  for (const protocol of [2, 3]) assertNone(await differencesIn(commands, { protocol }));
 });
 
 same('for scripts that convert values, use the libraries, or fail', async () => {
@@ -207,7 +226,10 @@ same('for the script cache, transactions and the connection', async () => {
 same('except where the manual says so', async () => {
   const page = /src\/docs\/redis\.md/;
   for (const [commands, expected] of [
-    ['LPUSH k 1', page],
+    ['BLPOP k 0.001', page],
+    ['ZADD k 0x10 m', /not a valid float/],
+    ['SET k 1000.1 | INCRBYFLOAT k 0.1', /^\$1000\.2$/],
+    ['SADD k m | SRANDMEMBER k -100001', /TOOLARGE/],
     ['SELECT 1', page],
     ['EVAL return(1) 2 a b', page],
     ['MULTI | DBSIZE', page],

@@ -229,7 +229,7 @@ redis('INFO counts memory, bytes, commands, hits and misses', async () => {
 });
 
 redis('an unsupported command is named, with the page that lists the others', async () => {
-  assert.match(await connections[0].call('ZADD k 1 a'), /^-ERR .*'ZADD'.*src\/docs\/redis\.md/);
+  assert.match(await connections[0].call('XADD k 1 a'), /^-ERR .*'XADD'.*src\/docs\/redis\.md/);
 });
 
 redis('beyond loopback the port needs tokens, or the option insecure', () => {

@@ -169,7 +169,7 @@ redis('a command after EXEC sees what the transaction did to the connection', ()
 
 redis('a transaction with a bad command, or beyond a limit, runs nothing', () => {
   for (const [config, commands, error] of [
-    [{}, ['LPUSH a 1'], '-ERR'],
+    [{}, ['XADD a 1'], '-ERR'],
     [{}, times(1000, 'INCR a'), '-TOOLARGE'],
     [{ links: { clientFrameBytesMax: 100 } }, times(2, `SET a ${'x'.repeat(60)}`), '-TOOLARGE'],
     [{ clientBufferBytesMax: 1000 }, [`SET b ${'x'.repeat(1000)}`], '-TOOLARGE'],

@@ -1,5 +1,6 @@
 /** Redis's conversions between the results of commands and the values of Lua, as for RESP2. */
 import type { Charge } from '../../core/datatypes/commands/scripts.ts';
+import { textOfFloat } from '../../core/datatypes/floats.ts';
 import { INTEGER_MIN } from '../../core/datatypes/integers.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { STEPS_OF_A_VALUE, isTable } from './values.ts';
@@ -13,19 +14,7 @@ const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, '
 
 /** An argument of `redis.call`. */
 export const argumentOf = (word: string | number): Uint8Array =>
-  bytesOf(typeof word === 'string' ? word : numberText(word));
-
-/** An integer in full, else the fewest digits that read back, with an exponent where Redis has one. */
-const numberText = (value: number): string => {
-  if (!Number.isFinite(value)) return String(value).toLowerCase().replace('infinity', 'inf');
-  if (Number.isInteger(value) && Math.abs(value) <= 2 ** 62) return BigInt(value).toString();
-  const scientific = value.toExponential();
-  const [mantissa, exponent] = scientific.split('e') as [string, string];
-  const decimals = (mantissa.split('.')[1]?.length ?? 0) - Number(exponent);
-  if (decimals > 0)
-    return decimals < 7 || Math.abs(Number(exponent)) < 4 ? String(value) : scientific;
-  return decimals > -8 ? mantissa.replace('.', '') + '0'.repeat(-decimals) : scientific;
-};
+  bytesOf(typeof word === 'string' ? word : textOfFloat(word));
 
 const LINE_BYTES_MAX = 4096;
 

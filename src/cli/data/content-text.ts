@@ -1,6 +1,7 @@
-/** How the commands print values, and the content of counters, sets and maps. */
+/** How the commands print values, and the content of counters and collections. */
 import type { TypedContent, Values } from '../../client/index.ts';
 import { showBytes } from '../../core/base/ids.ts';
+import { entriesIn } from '../../core/datatypes/collections.ts';
 import { utf8Of } from '../shared/terminal.ts';
 
 export type Collection = Exclude<TypedContent, { readonly type: 'counter' }>;
@@ -13,10 +14,10 @@ export const collectionOf = ({ content }: Values): Collection | undefined =>
 export const valueAsLine = (value: Uint8Array): string =>
   showBytes(value).replace(/\\./g, (escape) => (escape === '\\"' ? '"' : escape));
 
-/** Each member, or each name with its value, in byte order. */
+/** Each member, or each name with its value; in byte order unless they have an order. */
 const entriesOf = (collection: Collection): readonly (readonly Uint8Array[])[] => {
-  const entries =
-    collection.type === 'set' ? collection.members.map((member) => [member]) : collection.fields;
+  const entries = entriesIn(collection);
+  if (collection.type === 'list' || collection.type === 'sorted-set') return entries;
   return entries.toSorted(([a], [b]) => Buffer.compare(a!, b!));
 };
 
@@ -41,5 +42,14 @@ export const collectionAsJson = (collection: Collection): object => {
   );
   const encoding = isText ? undefined : 'base64';
   if (collection.type === 'set') return { members: texts.flat(), encoding };
+  if (collection.type === 'list') return { elements: texts.flat(), encoding };
+  if (collection.type === 'sorted-set') {
+    // JSON has no infinite numbers.
+    const scores = collection.scores.map(([, score], at) => ({
+      member: texts[at]![0],
+      score: Number.isFinite(score) ? score : String(score),
+    }));
+    return { scores, encoding };
+  }
   return { fields: Object.fromEntries(texts) as object, encoding };
 };

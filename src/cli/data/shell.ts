@@ -123,6 +123,9 @@ const heldIn = ({ values, content }: Values): unknown => {
   if (content === undefined) return values.map(legible);
   if (content.type === 'counter') return content.value;
   if (content.type === 'set') return content.members.map(legible);
+  if (content.type === 'list') return content.elements.map(legible);
+  if (content.type === 'sorted-set')
+    return new Map(content.scores.map(([member, score]) => [legible(member), score]));
   return new Map(content.fields.map(([name, value]) => [legible(name), legible(value)]));
 };
 

@@ -1,24 +1,37 @@
 /** What a state shows: its type, its value and its expiry (RULES T2). */
 import { bytesOfString } from '../base/ids.ts';
-import { countedValue, totalOf } from './counter.ts';
+import { baseOf, countedValue, totalOf } from './counter.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
-import { compareStamps, isLive } from './state.ts';
-import type { Field, FieldValue, State } from './state.ts';
+import { NO_ENTRIES, compareStamps, isLive } from './state.ts';
+import type { Collection, Field, State } from './state.ts';
+
+export type CollectionType = 'set' | 'map' | 'sorted-set' | 'list';
 
 /** A counter is a string that has been incremented. */
-export type Datatype = 'none' | 'string' | 'set' | 'map';
+export type Datatype = 'none' | 'string' | CollectionType;
 
 export type Content =
   | { readonly type: 'none' }
   | { readonly type: 'string'; readonly value: Uint8Array }
   | { readonly type: 'counter'; readonly value: bigint }
   | { readonly type: 'set'; readonly members: readonly Uint8Array[] }
-  | { readonly type: 'map'; readonly fields: readonly (readonly [Uint8Array, Uint8Array])[] };
+  | { readonly type: 'map'; readonly fields: readonly (readonly [Uint8Array, Uint8Array])[] }
+  | { readonly type: 'sorted-set'; readonly scores: readonly (readonly [Uint8Array, number])[] }
+  | { readonly type: 'list'; readonly elements: readonly Uint8Array[] };
 
-/** Expired or not. Of types that were given at once, a map hides a set, and both hide a string. */
-export const datatypeOf = ({ fields, members, strings, counter }: State): Datatype => {
+/** Expired or not. Of types that were given at once, the first one here hides the others. */
+export const datatypeOf = ({
+  fields,
+  members,
+  sorted,
+  list,
+  strings,
+  counter,
+}: State): Datatype => {
   if (hasLiveField(fields)) return 'map';
   if (members instanceof SegmentedMap ? members.hasLive : members.size > 0) return 'set';
+  if (sorted?.scores.hasLive === true) return 'sorted-set';
+  if (list?.elements.hasLive === true) return 'list';
   return strings.length > 0 || counter.runs.length > 0 ? 'string' : 'none';
 };
 
@@ -28,17 +41,23 @@ const hasLiveField = (fields: State['fields']): boolean => {
   return false;
 };
 
-/** How many members or live fields there are, and their bytes, names included. */
+export const entriesOf = (state: State, type: CollectionType): Collection<unknown> => {
+  if (type === 'set') return state.members;
+  if (type === 'map') return state.fields;
+  return (type === 'list' ? state.list?.elements : state.sorted?.scores) ?? NO_ENTRIES;
+};
+
+/** How many live entries there are, and their bytes, names included. */
 export type Size = { readonly count: number; readonly bytes: number };
 
-export const sizeOf = ({ members, fields }: State, type: 'set' | 'map'): Size => {
-  const entries = type === 'set' ? members : fields;
+export const sizeOf = (state: State, type: CollectionType): Size => {
+  const entries = entriesOf(state, type);
   if (entries instanceof SegmentedMap) {
     return { count: entries.total('count'), bytes: entries.total('bytes') };
   }
   const size = { count: 0, bytes: 0 };
   for (const name of entries.keys()) {
-    const valueBytes = type === 'set' ? 0 : fieldValueOf(fields.get(name)!)?.length;
+    const valueBytes = type === 'set' ? 0 : fieldValueOf(state.fields.get(name)!)?.length;
     if (valueBytes === undefined) continue;
     size.count += 1;
     size.bytes += name.length + valueBytes;
@@ -77,11 +96,8 @@ export const expiryOfStrings = ({ strings, expiries }: State): number | undefine
 export const stringOf = ({ strings, counter }: State): Uint8Array | undefined =>
   countedValue(strings.at(-1)?.value, counter);
 
-export const fieldValueOf = ({ values, counter }: Field): Uint8Array | undefined => {
-  let latest: FieldValue | undefined;
-  for (const each of values) if (latest === undefined || each.time >= latest.time) latest = each;
-  return countedValue(latest?.value, counter);
-};
+export const fieldValueOf = (field: Field): Uint8Array | undefined =>
+  countedValue(baseOf(field), field.counter);
 
 /** The type of `contentOf`, found without listing members or fields. */
 export const contentTypeOf = (state: State, nowMs: number): Content['type'] => {
@@ -94,6 +110,13 @@ export const contentOf = (state: State, nowMs: number): Content => {
   if (type === 'none') return { type };
   if (type === 'set') return { type, members: [...state.members.keys()].map(bytesOfString) };
   if (type === 'map') return { type, fields: pairsOf(state) };
+  if (type === 'sorted-set') {
+    const all = state.sorted!.slice(0, Infinity);
+    return { type, scores: all.map(([member, score]) => [bytesOfString(member), score]) };
+  }
+  if (type === 'list') {
+    return { type, elements: state.list!.slice(0, Infinity).map(([, { value }]) => value) };
+  }
   const base = state.strings.at(-1)?.value;
   const total = totalOf(base, state.counter);
   return total === undefined ? { type, value: base! } : { type: 'counter', value: total };

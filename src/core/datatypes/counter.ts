@@ -1,7 +1,9 @@
 /** The increments on top of a string or a field (RULES T3). */
 import { bytesOfInteger, integerIn } from './integers.ts';
+import { REMOVED_FIELDS_MAX } from './segments/segmented-map.ts';
+import type { SegmentedMap } from './segments/segmented-map.ts';
 import { NO_COUNTER, compareDotted, isSameRun, longestRuns } from './state.ts';
-import type { Counter, Dotted, WriterId } from './state.ts';
+import type { Counter, Dotted, Field, FieldValue, WriterId } from './state.ts';
 
 /** What a reader sees. A base that is no integer was written beside the increments, and wins. */
 export const countedValue = (
@@ -13,13 +15,21 @@ export const countedValue = (
 };
 
 /** Undefined if there are no increments, or the base is no integer. */
-export const totalOf = (
-  base: Uint8Array | undefined,
-  { runs, removed }: Counter,
-): bigint | undefined => {
-  if (runs.length === 0) return undefined;
-  let total = base === undefined ? 0n : integerIn(base);
-  if (total === undefined) return undefined;
+export const totalOf = (base: Uint8Array | undefined, counter: Counter): bigint | undefined => {
+  if (counter.runs.length === 0) return undefined;
+  const start = base === undefined ? 0n : integerIn(base);
+  return start === undefined ? undefined : start + incrementsOf(counter);
+};
+
+/** Of the values of a field that were written concurrently, the latest. */
+export const baseOf = ({ values }: Field): Uint8Array | undefined => {
+  let latest: FieldValue | undefined;
+  for (const each of values) if (latest === undefined || each.time >= latest.time) latest = each;
+  return latest?.value;
+};
+
+export const incrementsOf = ({ runs, removed }: Counter): bigint => {
+  let total = 0n;
   for (const run of runs) {
     total += run.sum - (removed.find((seen) => isSameRun(seen, run))?.sum ?? 0n);
   }
@@ -41,4 +51,21 @@ export const incremented = ({ runs, removed }: Counter, by: bigint, dot: Dotted)
 export const withoutRuns = ({ runs, removed }: Counter, self: WriterId): Counter => {
   const seen = [...removed, ...runs].filter((run) => run.writer !== self);
   return seen.length === 0 ? NO_COUNTER : { runs: [], removed: longestRuns(seen) };
+};
+
+/** What is left of a field that `self` removes: only its removed runs, if it has any. */
+export const removedField = (field: Field, self: WriterId): Field | undefined => {
+  const counter = withoutRuns(field.counter, self);
+  return counter.removed.length > 0 ? { values: [], counter } : undefined;
+};
+
+/** What is left when `self` removes all of `fields`. */
+export const removedFields = (fields: SegmentedMap<Field>, self: WriterId): Map<string, Field> => {
+  const left = new Map<string, Field>();
+  for (const [name, field] of fields.entries('counting')) {
+    const removed = removedField(field, self);
+    if (removed !== undefined) left.set(name, removed);
+    if (left.size === REMOVED_FIELDS_MAX) break;
+  }
+  return left;
 };

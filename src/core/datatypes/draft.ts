@@ -4,6 +4,7 @@
  */
 import {
   datatypeOf,
+  entriesOf,
   expiryOf,
   expiryOfStrings,
   fieldValueOf,
@@ -11,42 +12,26 @@ import {
   sizeOf,
   stringOf,
 } from './content.ts';
-import type { Datatype, Size } from './content.ts';
-import { incremented, withoutRuns } from './counter.ts';
+import type { CollectionType, Datatype, Size } from './content.ts';
+import { incremented, removedField, removedFields, withoutRuns } from './counter.ts';
 import { FIELDS, MEMBERS, prefixOfHash } from './entry-bytes.ts';
 import { integerIn, isInRange } from './integers.ts';
 import {
-  CommandError,
-  FIELD_NO_INTEGER,
-  NO_INTEGER,
-  OVERFLOW,
-  TOO_LARGE,
-  WRONG_TYPE,
-} from './results.ts';
+  NO_LIMITS,
+  checkEntry,
+  checkGrowth,
+  checkReply,
+  checkString,
+  fitsReply,
+} from './limits.ts';
+import type { DatatypeLimits } from './limits.ts';
+import { List } from './list.ts';
+import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, OVERFLOW, WRONG_TYPE } from './results.ts';
 import { REMOVED_FIELDS_MAX, SegmentedMap } from './segments/segmented-map.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
+import { SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
 import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
-
-export type DatatypeLimits = {
-  /** Of a string, a member, or a field with its value. Without `large`, also of a whole key. */
-  readonly valueBytesMax: number;
-  /** Of a set, and fields of a map. */
-  readonly membersMax: number;
-  /** Once the results of one operation have this size, its other commands fail. */
-  readonly resultBytesMax: number;
-  /** Present where a set or map may have segments (RULES L1). */
-  readonly large?: LargeLimits | undefined;
-};
-
-/** Each is a size of all the members, or fields and values, of one key together. */
-type LargeLimits = {
-  readonly bytesMax: number;
-  /** A larger collection lies in segments. */
-  readonly inlineBytesMax: number;
-  /** A larger collection can be listed only in pages. */
-  readonly replyBytesMax: number;
-};
 
 /** The write that will carry the outcome. */
 export type Write = {
@@ -67,10 +52,12 @@ export type Write = {
 
 /** About what a member or field takes in a state besides its name and value. */
 const ENTRY_BYTES = 16;
-/** Up to so many members or fields, HSCAN and SSCAN answer with one page. */
+/** Up to so many members or fields, a scan answers with one page. */
 const ONE_PAGE_MAX = 10_000;
 /** What it costs to decode an entry of a segment, and to rewrite or index a segment. */
-const [ENTRY_STEPS, SEGMENT_STEPS] = [100, 10_000];
+export const ENTRY_STEPS = 100;
+const SEGMENT_STEPS = 10_000;
+const NO_SIZE: Size = { count: 0, bytes: 0 };
 
 type OwnCollection<T> = Map<string, T> | SegmentedMap<T>;
 
@@ -158,6 +145,8 @@ export class Draft {
     if (state === this.#before) return state;
     if (state.members !== NO_ENTRIES) state.members = this.#settled('set', MEMBERS, state.members);
     if (state.fields !== NO_ENTRIES) state.fields = this.#settled('map', FIELDS, state.fields);
+    state.sorted &&= state.sorted.settled(() => this.#dot(), this.#inlineBytesMax);
+    state.list &&= state.list.settled(() => this.#dot(), this.#inlineBytesMax);
     const { writer, mark } = this.#write;
     const last = state.writers.get(writer);
     if (last !== undefined || this.#hasDot) {
@@ -216,16 +205,10 @@ export class Draft {
     return this.#is('string') ? stringOf(this.#state) : undefined;
   }
 
-  checkStringLength(length: number): void {
-    const { valueBytesMax } = this.limits;
-    if (length <= valueBytesMax) return;
-    throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes`);
-  }
-
   /** Replaces a key of any type. `expiresAt` is Infinity for "never". */
   setString(value: Uint8Array, expiresAt: number | 'keep'): void {
     const { id, nowMs } = this.#write;
-    this.checkStringLength(value.length);
+    checkString(this.limits, value.length);
     const isKept = expiresAt === 'keep' && this.type !== 'none';
     const own = isKept ? expiryOfStrings(this.#state) : expiresAt === 'keep' ? Infinity : expiresAt;
     this.#keepOnly('none');
@@ -245,15 +228,27 @@ export class Draft {
     return total;
   }
 
-  /** As byte strings, here and below. It is the same list until the key changes. */
-  members(): readonly string[] {
-    if (!this.#is('set')) return [];
-    if (this.#names === undefined) this.#beginListing('set');
-    return (this.#names ??= [...this.#state.members.keys()]);
+  count(type: CollectionType): number {
+    return this.#is(type) ? this.#sizeOf(type).count : 0;
   }
 
-  memberCount(): number {
-    return this.#is('set') ? this.#sizeOf('set').count : 0;
+  /** As byte strings, here and below. It is the same list until the key changes. */
+  names(type: CollectionType): readonly string[] {
+    if (!this.#is(type)) return [];
+    if (this.#names !== undefined) return this.#names;
+    this.#beginListing(type);
+    const { fields } = this.#state;
+    const names = [...entriesOf(this.#state, type).keys()];
+    const hasRemoved = type === 'map' && !(fields instanceof SegmentedMap);
+    return (this.#names = hasRemoved ? names.filter((name) => isLive(fields.get(name)!)) : names);
+  }
+
+  /** One of `names`, found without listing a large collection. */
+  nameAt(type: CollectionType, index: number): string {
+    const entries = entriesOf(this.#state, type);
+    if (!(entries instanceof SegmentedMap)) return this.names(type)[index]!;
+    this.charge(ENTRY_STEPS + entries.ranges.length);
+    return entries.slice(index, index + 1)[0]![0];
   }
 
   hasMember(member: string): boolean {
@@ -263,7 +258,7 @@ export class Draft {
   /** Returns how many were new. The others are added again, which beats a concurrent remove. */
   addMembers(members: readonly string[]): number {
     const added = [...new Set(members)].filter((member) => !this.hasMember(member));
-    for (const { length } of added) this.#checkEntry('member', length);
+    for (const { length } of added) checkEntry(this.limits, 'set', length);
     const bytes = added.reduce((sum, member) => sum + member.length, 0);
     this.#grow('set', added.length, bytes);
     const dots = [this.#dot()];
@@ -280,17 +275,6 @@ export class Draft {
     return held.length;
   }
 
-  fieldNames(): readonly string[] {
-    if (!this.#is('map')) return [];
-    if (this.#names !== undefined) return this.#names;
-    this.#beginListing('map');
-    const { fields } = this.#state;
-    if (fields instanceof SegmentedMap) return (this.#names = [...fields.keys()]);
-    const names: string[] = [];
-    fields.forEach((field, name) => isLive(field) && names.push(name));
-    return (this.#names = names);
-  }
-
   /** The names and values of all fields. */
   pairs(): ReturnType<typeof pairsOf> {
     if (!this.#is('map')) return [];
@@ -299,16 +283,13 @@ export class Draft {
   }
 
   /** The names in the order of their hashes, from `hash` on; undefined if one page holds them all. */
-  namesFrom(type: 'set' | 'map', hash: number): Iterable<string> | undefined {
-    const entries = this.#entriesOf(type);
+  namesFrom(type: CollectionType, hash: number): Iterable<string> | undefined {
+    const entries = entriesOf(this.#state, type);
     if (!this.#is(type) || !(entries instanceof SegmentedMap)) return undefined;
-    if (this.#sizeOf(type).count <= ONE_PAGE_MAX && !this.#exceedsReply(type)) return undefined;
+    const { count, bytes } = this.#sizeOf(type);
+    if (count <= ONE_PAGE_MAX && fitsReply(this.limits, bytes)) return undefined;
     this.charge(SEGMENT_STEPS);
     return entries.keys(prefixOfHash(hash));
-  }
-
-  fieldCount(): number {
-    return this.#is('map') ? this.#sizeOf('map').count : 0;
   }
 
   field(name: string): Uint8Array | undefined {
@@ -321,14 +302,16 @@ export class Draft {
     let [added, bytes] = [0, 0];
     for (const [name, value] of fields) {
       const before = this.field(name);
-      this.#checkEntry('field', name.length + value.length);
+      checkEntry(this.limits, 'map', name.length + value.length);
       if (before === undefined) added += 1;
       bytes += value.length - (before?.length ?? -name.length);
     }
     this.#grow('map', added, bytes);
     for (const [name, value] of fields) {
       const values = [{ time: this.nowMs, value, ...this.#dot() }];
-      this.#put(this.#ownFields(), name, { values, counter: this.#emptied(name).counter });
+      const before = this.#state.fields.get(name) ?? NO_FIELD;
+      const counter = withoutRuns(before.counter, this.#write.writer);
+      this.#put(this.#ownFields(), name, { values, counter });
     }
     return added;
   }
@@ -347,12 +330,33 @@ export class Draft {
   incrementField(name: string, by: bigint): bigint {
     const before = this.field(name);
     const total = sumOf(before, by, FIELD_NO_INTEGER);
-    this.#checkEntry('field', name.length);
+    checkEntry(this.limits, 'map', name.length);
     const bytes = total.toString().length - (before?.length ?? -name.length);
     this.#grow('map', before === undefined ? 1 : 0, bytes);
     const { values, counter } = this.#state.fields.get(name) ?? NO_FIELD;
     this.#put(this.#ownFields(), name, { values, counter: incremented(counter, by, this.#dot()) });
     return total;
+  }
+
+  sortedSet(): SortedSet {
+    return this.#is('sorted-set') ? this.#state.sorted! : SortedSet.EMPTY;
+  }
+
+  changeSortedSet(change: (sorted: SortedSet, dot: Dotted) => SortedSet): void {
+    const before = this.#is('sorted-set') ? this.#state.sorted : this.#clearedSortedSet();
+    const sorted = change(before ?? SortedSet.EMPTY, this.#dot());
+    this.#resizeTo('sorted-set', sorted.scores);
+    this.#changed().sorted = sorted;
+  }
+
+  list(): List {
+    return this.#is('list') ? this.#state.list! : List.EMPTY;
+  }
+
+  changeList(change: (list: List, dot: Dotted) => List): void {
+    const list = change(this.list(), this.#dot());
+    this.#resizeTo('list', list.elements);
+    this.#changed().list = list;
   }
 
   /** Whether the key exists; throws if it has another type. */
@@ -369,60 +373,43 @@ export class Draft {
     if (isNew) this.#changed().expiries = [];
   }
 
-  /** Begins a change of the size, unless it grows past a limit. Merges may have made it larger. */
-  #grow(type: 'set' | 'map', count: number, bytes: number): void {
-    const [{ membersMax }, bytesMax] = [this.limits, this.#bytesMax];
-    const size = this.#is(type) ? this.#sizeOf(type) : { count: 0, bytes: 0 };
+  /** Begins a change of the size, unless it grows past a limit. */
+  #grow(type: CollectionType, count: number, bytes: number): void {
+    const size = this.#is(type) ? this.#sizeOf(type) : NO_SIZE;
     const after = { count: size.count + count, bytes: size.bytes + bytes };
-    if ((count > 0 && after.count > membersMax) || (bytes > 0 && after.bytes > bytesMax)) {
-      throw new CommandError(
-        `${TOO_LARGE} a ${type} is one record, of at most ${membersMax} ` +
-          `${type === 'set' ? 'members' : 'fields'} and ${bytesMax} bytes: ` +
-          'keep more as the rows of a group',
-      );
-    }
+    checkGrowth(this.limits, type, size, after);
     this.#begin(type);
     this.#size = after;
   }
 
-  #sizeOf(type: 'set' | 'map'): Size {
+  /** As `grow`, for a change that has rewritten a segment of `entries`. */
+  #resizeTo(type: CollectionType, entries: SegmentedMap<unknown>): void {
+    const { count, bytes } = this.#is(type) ? this.#sizeOf(type) : NO_SIZE;
+    const added = entries.total('count') - count;
+    this.charge(ENTRY_STEPS * Math.abs(added) + Math.min(SEGMENT_STEPS, count));
+    this.#grow(type, added, entries.total('bytes') - bytes);
+  }
+
+  #sizeOf(type: CollectionType): Size {
     return (this.#size ??= sizeOf(this.#state, type));
   }
 
-  /** No segment can be smaller than its largest entry. */
-  #checkEntry(noun: 'member' | 'field', bytes: number): void {
-    const { valueBytesMax, large } = this.limits;
-    if (large === undefined || bytes <= valueBytesMax) return;
-    throw new CommandError(`${TOO_LARGE} a ${noun} has at most ${valueBytesMax} bytes`);
-  }
-
-  get #bytesMax(): number {
-    return this.limits.large?.bytesMax ?? this.limits.valueBytesMax;
-  }
-
-  #entriesOf(type: 'set' | 'map'): State['members'] | State['fields'] {
-    return type === 'set' ? this.#state.members : this.#state.fields;
-  }
-
-  /** Merges can take a collection so far past its limit that no message would hold it. */
-  #exceedsReply(type: 'set' | 'map'): boolean {
-    return this.#sizeOf(type).bytes > (this.limits.large?.replyBytesMax ?? Infinity);
-  }
-
   /** Call before all members or fields are listed. */
-  #beginListing(type: 'set' | 'map'): void {
-    const entries = this.#entriesOf(type);
+  #beginListing(type: CollectionType): void {
+    const entries = entriesOf(this.#state, type);
     if (!(entries instanceof SegmentedMap)) return this.charge(entries.size);
-    if (this.#exceedsReply(type)) {
-      const scan = type === 'set' ? 'SSCAN' : 'HSCAN';
-      throw new CommandError(`${TOO_LARGE} this ${type} does not fit one reply: use ${scan}`);
-    }
-    this.charge(ENTRY_STEPS * this.#sizeOf(type).count);
+    const { count, bytes } = this.#sizeOf(type);
+    checkReply(this.limits, type, bytes);
+    this.charge(ENTRY_STEPS * count);
+  }
+
+  get #inlineBytesMax(): number {
+    return this.limits.large?.inlineBytesMax ?? Infinity;
   }
 
   /** L1: the members or fields as this write stores them, in segments or in the state. */
   #settled<T>(type: 'set' | 'map', kind: EntryKind<T>, entries: Collection<T>): Collection<T> {
-    const bytesMax = this.limits.large?.inlineBytesMax ?? Infinity;
+    const bytesMax = this.#inlineBytesMax;
     if (entries instanceof SegmentedMap) {
       const isSmall = inlineBytesOf(sizeOf(this.#state, type)) <= bytesMax / 2;
       return isSmall ? new Map(entries.entries()) : entries.sealed(this.#dot(), bytesMax);
@@ -440,6 +427,8 @@ export class Draft {
       state.counter = withoutRuns(state.counter, this.#write.writer);
     }
     if (type !== 'set') [state.members, this.#members] = [NO_ENTRIES, undefined];
+    if (type !== 'sorted-set') state.sorted = this.#clearedSortedSet();
+    if (type !== 'list') state.list = undefined;
     if (type !== 'none') return;
     const { fields } = state;
     this.#size = undefined;
@@ -450,28 +439,23 @@ export class Draft {
     }
   }
 
-  /** T3: what a large map has to remember once all its fields are deleted. */
+  #clearedSortedSet(): SortedSet | undefined {
+    const { sorted } = this.#state;
+    if (sorted?.scores.hasLive !== true) return sorted;
+    return SortedSet.withoutMembers(this.#removedRunsOf(sorted.scores));
+  }
+
+  /** T3: what has to be remembered once all of `fields` are deleted. */
   #removedRunsOf(fields: SegmentedMap<Field>): Map<string, Field> {
     const { writer } = this.#write;
-    const removed = new Map<string, Field>();
-    if ([...this.#state.writers.keys()].every((each) => each === writer)) return removed;
-    for (const [name, field] of fields.entries('counting')) {
-      this.charge(ENTRY_STEPS);
-      const counter = withoutRuns(field.counter, writer);
-      if (counter.removed.length > 0) removed.set(name, { values: [], counter });
-      if (removed.size === REMOVED_FIELDS_MAX) break;
-    }
-    return removed;
+    if ([...this.#state.writers.keys()].every((each) => each === writer)) return new Map();
+    this.charge(ENTRY_STEPS * fields.total('counting'));
+    return removedFields(fields, writer);
   }
 
   #removeField(name: string): void {
-    const field = this.#emptied(name);
-    this.#put(this.#ownFields(), name, field.counter.removed.length > 0 ? field : undefined);
-  }
-
-  #emptied(name: string): Field {
-    const { counter } = this.#state.fields.get(name) ?? NO_FIELD;
-    return { values: [], counter: withoutRuns(counter, this.#write.writer) };
+    const removed = removedField(this.#state.fields.get(name)!, this.#write.writer);
+    this.#put(this.#ownFields(), name, removed);
   }
 
   #latestStamp(): Stamp {
@@ -509,8 +493,7 @@ export class Draft {
 
 /** The state after a delete by nobody, which leaves the writers as they are. */
 export const withoutContent = (state: State): State => {
-  const limits = { valueBytesMax: 0, membersMax: 0, resultBytesMax: 0 };
-  const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits });
+  const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits: NO_LIMITS });
   draft.clear();
   return draft.finish();
 };

@@ -1,12 +1,12 @@
-/** The binary form of a member and of a field, within a state or in a segment (RULES L1). */
+/** The binary form of the entries of collections, within a state or in a segment (RULES L1). */
 import type { ByteReader } from '../base/byte-reader.ts';
 import { ByteWriter } from '../base/byte-writer.ts';
 import { fnv1a } from '../base/fnv.ts';
 import { fieldValueOf } from './content.ts';
 import { encodeEntry } from './segments/entries.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
-import { NO_COUNTER } from './state.ts';
-import type { Counter, Dotted, Field, Run, WriterId } from './state.ts';
+import { NO_COUNTER, isLive } from './state.ts';
+import type { Counter, Dotted, Element, Field, Run, WriterId } from './state.ts';
 
 export const ID_BYTES = 8;
 
@@ -30,6 +30,12 @@ export class EntryWriter {
     return this;
   }
 
+  element(element: Element): this {
+    this.dot(element);
+    this.value(element.value);
+    return this;
+  }
+
   take(): Uint8Array {
     return this.out.take();
   }
@@ -40,10 +46,14 @@ export class EntryWriter {
       for (const run of list) {
         this.dot(run);
         this.out.varint(run.since);
-        // As text, since a sum is not bound to 64 bits: only the total is.
-        this.out.text(run.sum.toString());
+        this.sum(run.sum);
       }
     }
+  }
+
+  /** As text, since a sum is not bound to 64 bits: only the total is. */
+  protected sum(sum: bigint): void {
+    this.out.text(sum.toString());
   }
 
   /** States with different writers share a segment, so it spells their ids out. */
@@ -79,6 +89,16 @@ export class EntryReader {
     return { values, counter: this.counter() };
   }
 
+  element(): Element {
+    return { writer: this.writer(), seq: this.from.varint(), value: this.value() };
+  }
+
+  protected sum(): bigint {
+    const sum = this.from.text();
+    if (!/^-?\d+$/.test(sum)) throw new RangeError('a sum that is no integer');
+    return BigInt(sum);
+  }
+
   protected counter(): Counter {
     const runs = this.list(() => this.#run());
     const removed = this.list(() => this.#run());
@@ -101,13 +121,26 @@ export class EntryReader {
 
   #run(): Run {
     const [writer, seq, since] = [this.writer(), this.from.varint(), this.from.varint()];
-    const sum = this.from.text();
-    if (!/^-?\d+$/.test(sum)) throw new RangeError('a sum that is no integer');
-    return { writer, seq, since, sum: BigInt(sum) };
+    return { writer, seq, since, sum: this.sum() };
   }
 }
 
-/** Orders members and fields in their segments, and is the cursor of HSCAN and SSCAN. */
+/** The sum of a score's increments ends in about a thousand zero bits, which are only counted. */
+class ScoreWriter extends EntryWriter {
+  protected override sum(sum: bigint): void {
+    const zeros = (sum & -sum).toString(2).length - 1;
+    super.sum(sum >> BigInt(zeros));
+    this.out.varint(zeros);
+  }
+}
+
+class ScoreReader extends EntryReader {
+  protected override sum(): bigint {
+    return super.sum() << BigInt(this.from.varint());
+  }
+}
+
+/** Orders members and fields in their segments, and is the cursor of the scans. */
 export const hashOfName = (name: string): number => fnv1a(name) >>> 0;
 
 /** What the sort keys of the names with this hash begin with. */
@@ -128,14 +161,48 @@ export const MEMBERS: EntryKind<readonly Dotted[]> = {
   decode: (body) => new EntryReader(body).member(),
 };
 
+const isCounting = ({ counter }: Field): boolean =>
+  counter.runs.length + counter.removed.length > 0;
+
 export const FIELDS: EntryKind<Field> = {
   prefixBytes: HASH_BYTES,
   sortKeyOf,
   encode: (name, field) => {
     const value = fieldValueOf(field);
-    const isCounting = field.counter.runs.length + field.counter.removed.length > 0;
-    const facts = { size: value && name.length + value.length, isCounting };
+    const facts = { size: value && name.length + value.length, isCounting: isCounting(field) };
     return encodeEntry(sortKeyOf(name), facts, new EntryWriter().field(field).take());
   },
   decode: (body) => new EntryReader(body).field(),
+};
+
+/** The members of a sorted set by name. Each is a field that holds its score (T8). */
+export const SCORES: EntryKind<Field> = {
+  prefixBytes: HASH_BYTES,
+  sortKeyOf,
+  encode: (name, field) => {
+    const facts = { size: isLive(field) ? name.length : undefined, isCounting: isCounting(field) };
+    return encodeEntry(sortKeyOf(name), facts, new ScoreWriter().field(field).take());
+  },
+  decode: (body) => new ScoreReader(body).field(),
+};
+
+const NO_BODY = new Uint8Array(0);
+
+/** The members of a sorted set by score. The name of an entry is the score, then the member. */
+export const RANKING: EntryKind<true> = {
+  prefixBytes: 0,
+  sortKeyOf: (name) => name,
+  encode: (name) => encodeEntry(name, { size: 0, isCounting: false }, NO_BODY),
+  decode: () => true,
+};
+
+/** The elements of a list. The name of an entry is its position (T9). */
+export const ELEMENTS: EntryKind<Element> = {
+  prefixBytes: 0,
+  sortKeyOf: (name) => name,
+  encode: (name, element) => {
+    const facts = { size: element.value.length, isCounting: false };
+    return encodeEntry(name, facts, new EntryWriter().element(element).take());
+  },
+  decode: (body) => new EntryReader(body).element(),
 };

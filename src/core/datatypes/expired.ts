@@ -3,15 +3,16 @@ import { isDead } from '../record/reap.ts';
 import { valueBytesIn } from '../record/record-bytes.ts';
 import { expired } from '../record/record.ts';
 import type { RecordOfKey } from '../record/record.ts';
-import { hasSegments } from '../record/segment-list.ts';
+import { segmentBytesIn } from '../record/segment-list.ts';
 import { expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
-import type { Write } from './draft.ts';
+import { NO_LIMITS } from './limits.ts';
 import { stateOf } from './record-state.ts';
 import { MissingSegment, orMissing } from './segments/segment.ts';
 import type { SegmentSource } from './segments/segment.ts';
 import type { State } from './state.ts';
 import { isDeleted } from './typed-writes.ts';
+import type { StateWrite } from './typed-writes.ts';
 
 /**
  * When a typed key expired, if that was by `nowMs` and its removal gains anything. It gains nothing
@@ -27,7 +28,7 @@ export const removableSince = (
   if (!states.some((it) => expired(it, nowMs))) return undefined;
   if (isDead(record, nowMs)) {
     const isSmall = valueBytesIn({ ...record, siblings: states }) < bytesMin;
-    if (isSmall && !states.some(hasSegments)) return undefined;
+    if (isSmall && segmentBytesIn({ siblings: states }) === 0) return undefined;
     return Math.max(...record.siblings.map(({ expiresAt = 0 }) => expiresAt));
   }
   // A plain get shows a plain sibling whatever the typed ones say.
@@ -38,8 +39,8 @@ export const removableSince = (
 };
 
 /** The state after its removal. The expiry goes too, or it would hide a key begun elsewhere since. */
-export const removedState = (state: State, write: Write): State => {
-  const draft = new Draft(state, write);
+export const removedState = (state: State, write: StateWrite): State => {
+  const draft = new Draft(state, { ...write, limits: NO_LIMITS });
   draft.clear();
   return { ...draft.finish(), expiries: [] };
 };

@@ -27,7 +27,12 @@ export type Operation = {
 export type Stamped = { readonly stamp?: Stamp | undefined };
 
 /** What commands may use besides the key's state. */
-export type Environment = { readonly key: Key; readonly scripts?: ScriptEngine | undefined };
+export type Environment = {
+  readonly key: Key;
+  readonly scripts?: ScriptEngine | undefined;
+  /** Gives an integer from 0 up to `bound`. */
+  readonly random: { integer(bound: number): number };
+};
 
 export type Outcome = {
   /** The very same object if nothing has changed. */
@@ -86,6 +91,10 @@ export const applyOperations = (
 /** Whether the operation can change nothing, whatever the state. */
 export const isReadOnly = ({ commands }: Operation): boolean =>
   commands.every(({ name }) => COMMANDS.get(name)?.isWrite !== true);
+
+/** Whether an older release would not know one of its commands (RULES L5). */
+export const needsCollections = ({ commands }: Operation): boolean =>
+  commands.some(({ name }) => COMMANDS.get(name)?.needsCollections === true);
 
 export const runCommand = (draft: Draft, command: Command, environment: Environment): Result => {
   const { name, args } = command;

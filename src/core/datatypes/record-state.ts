@@ -16,13 +16,14 @@ import { bytesOfInteger } from './integers.ts';
 import { NO_SEGMENTS, orMissing } from './segments/segment.ts';
 import type { SegmentSource } from './segments/segment.ts';
 import { decodeState } from './state-bytes.ts';
-import { EMPTY_STATE, mergeStates } from './state.ts';
+import { mergeStates } from './state-merge.ts';
+import { EMPTY_STATE } from './state.ts';
 import type { State } from './state.ts';
 
 export type Shown = {
-  /** What a plain get returns: a counter is its decimal text, and a set or a map has none. */
+  /** What a plain get returns: a counter is its decimal text, and a collection has none. */
   readonly values: readonly Uint8Array[];
-  /** Only of a counter, a set or a map. */
+  /** Only of a counter or a collection. */
   readonly content?: Exclude<Content, { readonly type: 'none' | 'string' }>;
 };
 
@@ -100,7 +101,7 @@ export const shownOf = (
   const state = stateOf(record, nowMs, source);
   const content = contentOf(state, nowMs);
   if (content.type === 'counter') return { values: [bytesOfInteger(content.value)], content };
-  if (content.type === 'set' || content.type === 'map') return { values: [], content };
+  if (content.type !== 'none' && content.type !== 'string') return { values: [], content };
   if (mode === 'last-write-wins') return { values: content.type === 'none' ? [] : [content.value] };
   // Plain values stay siblings, of each other and of the latest string that an operation wrote.
   const plain = withoutExpired(record, nowMs).siblings.filter((it) => !isTyped(it));

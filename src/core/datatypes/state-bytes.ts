@@ -6,15 +6,30 @@
  *
  * A state with segments begins with their list instead (`record/segment-list.ts`). Its members and
  * its fields each begin with a directory, and follow as above only if that is empty.
+ *
+ * A state with a sorted set or a list has that second form even without segments, and ends with
+ * scores │ ranking │ elements. Each is a directory, and if that is empty the bytes of one segment.
  */
 import { ByteReader } from '../base/byte-reader.ts';
 import { SEGMENTED_STATE, readSegmentList, writeSegmentList } from '../record/segment-list.ts';
 import type { SegmentId } from '../record/segment-list.ts';
-import { EntryReader, EntryWriter, FIELDS, ID_BYTES, MEMBERS } from './entry-bytes.ts';
-import { NO_SEGMENTS, Segment } from './segments/segment.ts';
+import {
+  ELEMENTS,
+  EntryReader,
+  EntryWriter,
+  FIELDS,
+  ID_BYTES,
+  MEMBERS,
+  RANKING,
+  SCORES,
+} from './entry-bytes.ts';
+import { List } from './list.ts';
+import { Entries } from './segments/entries.ts';
+import { NO_SEGMENTS, Segment, changedRange } from './segments/segment.ts';
 import type { Range, SegmentSource } from './segments/segment.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
+import { SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_STAMP } from './state.ts';
 import type { Collection, Dotted, Stamp, State, WriterId } from './state.ts';
 
@@ -25,24 +40,35 @@ export type SegmentSink = (bytes: Uint8Array) => SegmentId;
 
 /** With a sink, the state must be what a draft has finished. Without one, it holds all its entries. */
 export const encodeState = (state: State, sink?: SegmentSink): Uint8Array =>
-  new StateWriter().state(state, sink).take();
+  new StateWriter(sink).state(state).take();
 
 /** Throws RangeError on anything that `encodeState` did not make. Values are views of `bytes`. */
 export const decodeState = (bytes: Uint8Array, source = NO_SEGMENTS): State =>
   new StateReader(new ByteReader(bytes)).state(source);
 
-const rangesOf = <T>(entries: Collection<T>): readonly Range[] =>
-  entries instanceof SegmentedMap ? entries.ranges : [];
+const orderedMapsOf = ({ sorted, list }: State): readonly SegmentedMap<unknown>[] => {
+  if (sorted === undefined && list === undefined) return [];
+  const { scores, ranking } = sorted ?? SortedSet.EMPTY;
+  return [scores, ranking, (list ?? List.EMPTY).elements];
+};
 
 class StateWriter extends EntryWriter {
   readonly #indexes = new Map<WriterId, number>();
-  #hasSegments = false;
+  readonly #sink: SegmentSink | undefined;
+  #hasDirectories = false;
 
-  state(state: State, sink: SegmentSink | undefined): this {
+  constructor(sink: SegmentSink | undefined) {
+    super();
+    this.#sink = sink;
+  }
+
+  state(state: State): this {
     const { out } = this;
     const { writers, floor, strings, counter, members, fields, expiries } = state;
-    if (sink !== undefined && (members instanceof SegmentedMap || fields instanceof SegmentedMap)) {
-      this.#segmentList([...rangesOf(members), ...rangesOf(fields)], sink);
+    const ordered = orderedMapsOf(state);
+    const isLarge = members instanceof SegmentedMap || fields instanceof SegmentedMap;
+    if (ordered.length > 0 || (isLarge && this.#sink !== undefined)) {
+      this.#segmentList([members, fields, ...ordered].flatMap((each) => this.#storedRanges(each)));
     } else out.byte(FORMAT);
     out.varint(writers.size);
     for (const [id, { seq, mark }] of writers) {
@@ -68,6 +94,7 @@ class StateWriter extends EntryWriter {
       this.#expiry(expiry.at);
       this.#stamp(expiry.over);
     }
+    for (const map of ordered) if (!this.#directory(map)) this.value(map.joined().bytes);
     return this;
   }
 
@@ -76,18 +103,21 @@ class StateWriter extends EntryWriter {
     this.out.varint(seq);
   }
 
-  #segmentList(ranges: readonly Range[], sink: SegmentSink): void {
-    const ids = ranges.map(({ segment }) => segment.id ?? sink(segment.entries.bytes));
+  /** None if the entries go into the state itself. */
+  #storedRanges(entries: Collection<unknown>): readonly Range[] {
+    if (this.#sink === undefined || !(entries instanceof SegmentedMap)) return [];
+    return entries.ranges[0]!.dot === undefined ? [] : entries.ranges;
+  }
+
+  #segmentList(ranges: readonly Range[]): void {
+    const ids = ranges.map(({ segment }) => segment.id ?? this.#sink!(segment.entries.bytes));
     const bytes = ranges.reduce((sum, { segment }) => sum + segment.totals.length, 0);
     writeSegmentList(this.out, ids, bytes);
-    this.#hasSegments = true;
+    this.#hasDirectories = true;
   }
 
   #collection<T>(entries: Collection<T>, write: (entry: T) => void): void {
-    if (this.#hasSegments) {
-      this.#directory(rangesOf(entries));
-      if (entries instanceof SegmentedMap) return;
-    }
+    if (this.#hasDirectories && this.#directory(entries)) return;
     const inline = entries instanceof SegmentedMap ? new Map(entries.entries()) : entries;
     this.out.varint(inline.size);
     for (const [name, entry] of inline) {
@@ -96,8 +126,10 @@ class StateWriter extends EntryWriter {
     }
   }
 
-  #directory(ranges: readonly Range[]): void {
+  /** Returns whether the entries lie in segments. */
+  #directory(entries: Collection<unknown>): boolean {
     const { out } = this;
+    const ranges = this.#storedRanges(entries);
     out.varint(ranges.length);
     for (const { from, dot, segment } of ranges) {
       const { totals } = segment;
@@ -109,6 +141,7 @@ class StateWriter extends EntryWriter {
       out.varint(totals.counting);
       out.varint(totals.length);
     }
+    return ranges.length > 0;
   }
 
   #stamp({ time, count, id }: Stamp): void {
@@ -165,9 +198,23 @@ class StateReader extends EntryReader {
         at: this.#expiry() ?? Infinity,
         over: this.#stamp(),
       })),
+      sorted: undefined,
+      list: undefined,
     };
+    const whole = format === FORMAT || from.atEnd ? state : { ...state, ...this.#ordered(source) };
     from.end();
-    return state;
+    return whole;
+  }
+
+  #ordered(source: SegmentSource): Pick<State, 'sorted' | 'list'> {
+    const next = <T>(kind: EntryKind<T>): SegmentedMap<T> =>
+      this.#directory(kind, source) ??
+      new SegmentedMap(kind, [changedRange('', new Entries(this.value()))]);
+    const [scores, ranking, elements] = [next(SCORES), next(RANKING), next(ELEMENTS)];
+    return {
+      sorted: scores.total('length') > 0 ? new SortedSet(scores, ranking) : undefined,
+      list: elements.total('length') > 0 ? new List(elements) : undefined,
+    };
   }
 
   protected override writer(): WriterId {

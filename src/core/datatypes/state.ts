@@ -1,14 +1,7 @@
-/**
- * The state of a typed key, and the merge of two of them (RULES T2). The merge is commutative,
- * associative and idempotent.
- *
- * Members, field values, runs of increments and expiries each carry the dot of the write that made
- * them. One that only one side holds was either removed by the other side, which then has seen its
- * dot, or is new to it. Strings need no dots: the later one wins, and `floor` hides those before it.
- */
-import { mergeSegmented } from './segments/merge.ts';
-import type { MergeEntry, Side } from './segments/merge.ts';
-import { SegmentedMap } from './segments/segmented-map.ts';
+/** The state of a typed key (RULES T). */
+import type { List } from './list.ts';
+import type { SegmentedMap } from './segments/segmented-map.ts';
+import type { SortedSet } from './sorted-set.ts';
 
 /** 16 hex digits. It names one unbroken line of writes to one key (T4). */
 export type WriterId = string;
@@ -42,13 +35,15 @@ export type FieldValue = Dotted & { readonly time: number; readonly value: Uint8
 
 export type Field = { readonly values: readonly FieldValue[]; readonly counter: Counter };
 
+export type Element = Dotted & { readonly value: Uint8Array };
+
 /** `at` is Infinity for "never". It replaces the expiries of the strings up to `over`. */
 export type Expiry = Dotted & { readonly at: number; readonly over: Stamp };
 
 /** The members or fields of a key, which lie in segments if there are many (L1). */
 export type Collection<T> = ReadonlyMap<string, T> | SegmentedMap<T>;
 
-/** Members and fields are named by byte strings. Lists are sorted, by dot or by stamp. */
+/** Members and fields are named by byte strings. Arrays are sorted, by dot or by stamp. */
 export type State = {
   readonly writers: ReadonlyMap<WriterId, LastWrite>;
   readonly strings: readonly StringValue[];
@@ -57,6 +52,8 @@ export type State = {
   readonly counter: Counter;
   readonly members: Collection<readonly Dotted[]>;
   readonly fields: Collection<Field>;
+  readonly sorted: SortedSet | undefined;
+  readonly list: List | undefined;
   readonly expiries: readonly Expiry[];
 };
 
@@ -72,6 +69,8 @@ export const EMPTY_STATE: State = {
   counter: NO_COUNTER,
   members: NO_ENTRIES,
   fields: NO_ENTRIES,
+  sorted: undefined,
+  list: undefined,
   expiries: [],
 };
 
@@ -85,47 +84,6 @@ export const compareDotted = (a: Dotted, b: Dotted): number =>
 
 export const isSameRun = (a: Run, b: Run): boolean => a.writer === b.writer && a.since === b.since;
 
-export const mergeStates = (a: State, b: State): State => {
-  if (a === EMPTY_STATE) return b;
-  if (b === EMPTY_STATE) return a;
-  // Where the result is what one side holds, it is that very object, which need not be encoded again.
-  const dotted = <T extends Dotted>(left: readonly T[], right: readonly T[]): readonly T[] => {
-    const kept = left.filter((item) => !hasSeen(b, item) || holds(right, item));
-    const added = right.filter((item) => !hasSeen(a, item));
-    if (added.length === 0) return kept.length === left.length ? left : kept;
-    if (kept.length === 0) return added.length === right.length ? right : added;
-    return [...kept, ...added].sort(compareDotted);
-  };
-  const counter = (left: Counter, right: Counter): Counter => {
-    if (left === right) return left;
-    const runs = dotted(left.runs, right.runs);
-    if (runs === left.runs && right.removed.length === 0) return left;
-    if (runs === right.runs && left.removed.length === 0) return right;
-    return { runs, removed: longestRuns([...left.removed, ...right.removed]) };
-  };
-  const floor = compareStamps(a.floor, b.floor) < 0 ? b.floor : a.floor;
-  return {
-    writers: mergeMaps(a.writers, b.writers, (left, right) =>
-      left === undefined || (right !== undefined && right.seq > left.seq) ? right : left,
-    ),
-    strings: stringsAbove(floor, [...a.strings, ...b.strings]),
-    floor,
-    counter: counter(a.counter, b.counter),
-    members: mergeCollections(a, b, membersOf, (left = NO_DOTS, right = NO_DOTS) => {
-      const dots = dotted(left, right);
-      return dots.length === 0 ? undefined : dots;
-    }),
-    fields: mergeCollections(a, b, fieldsOf, (left = NO_FIELD, right = NO_FIELD) => {
-      const values = dotted(left.values, right.values);
-      const field = { values, counter: counter(left.counter, right.counter) };
-      if (values === left.values && field.counter === left.counter && isLive(left)) return left;
-      if (values === right.values && field.counter === right.counter && isLive(right)) return right;
-      return isLive(field) || field.counter.removed.length > 0 ? field : undefined;
-    }),
-    expiries: dotted(a.expiries, b.expiries),
-  };
-};
-
 /** A field that is not live is kept only for its removed runs. */
 export const isLive = ({ values, counter }: Field): boolean =>
   values.length > 0 || counter.runs.length > 0;
@@ -135,57 +93,3 @@ export const longestRuns = (runs: readonly Run[]): readonly Run[] =>
   [...runs]
     .sort(compareDotted)
     .filter((run, at, sorted) => at + 1 === sorted.length || !isSameRun(run, sorted[at + 1]!));
-
-const hasSeen = ({ writers }: State, { writer, seq }: Dotted): boolean =>
-  (writers.get(writer)?.seq ?? 0) >= seq;
-
-const holds = (list: readonly Dotted[], dot: Dotted): boolean =>
-  list.some((item) => compareDotted(item, dot) === 0);
-
-/** Two copies of one SET (T7) may differ in their expiry, and the later one stays. */
-const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValue[] =>
-  strings
-    .sort((a, b) => compareStamps(a.stamp, b.stamp) || (b.expiresAt ?? 0) - (a.expiresAt ?? 0))
-    .filter(({ stamp }, at) => {
-      const isRepeat = at > 0 && compareStamps(stamp, strings[at - 1]!.stamp) === 0;
-      return !isRepeat && compareStamps(stamp, floor) > 0;
-    });
-
-const NO_DOTS: readonly Dotted[] = [];
-const membersOf = ({ members }: State): State['members'] => members;
-const fieldsOf = ({ fields }: State): State['fields'] => fields;
-
-const mergeCollections = <T>(
-  a: State,
-  b: State,
-  collectionOf: (state: State) => Collection<T>,
-  mergeOne: MergeEntry<T>,
-): Collection<T> => {
-  const [left, right] = [collectionOf(a), collectionOf(b)];
-  if (!(left instanceof SegmentedMap || right instanceof SegmentedMap)) {
-    return mergeMaps(left, right, mergeOne);
-  }
-  // A state without writers, such as a plain value, has neither added nor removed an entry.
-  if (a.writers.size === 0) return right;
-  if (b.writers.size === 0) return left;
-  const { kind } = left instanceof SegmentedMap ? left : (right as SegmentedMap<T>);
-  const sideOf = (state: State, entries: Collection<T>): Side => ({
-    ranges: (entries instanceof SegmentedMap ? entries : SegmentedMap.of(kind, entries)).ranges,
-    hasSeen: (dot) => hasSeen(state, dot),
-  });
-  return mergeSegmented(kind, sideOf(a, left), sideOf(b, right), mergeOne);
-};
-
-const mergeMaps = <T>(
-  a: ReadonlyMap<string, T>,
-  b: ReadonlyMap<string, T>,
-  mergeOne: MergeEntry<T>,
-): ReadonlyMap<string, T> => {
-  if (a.size + b.size === 0) return NO_ENTRIES;
-  const merged = new Map<string, T>();
-  for (const name of new Set([...a.keys(), ...b.keys()])) {
-    const value = mergeOne(a.get(name), b.get(name));
-    if (value !== undefined) merged.set(name, value);
-  }
-  return merged;
-};

@@ -1,5 +1,6 @@
 /** What operators are told of a typed key where its content must not be shown. */
 import type { Sibling } from '../record/record.ts';
+import { ENTRY_NOUNS, countIn, isCollection, nounOf } from './collections.ts';
 import { contentTypeOf, sizeOf } from './content.ts';
 import type { Content } from './content.ts';
 import { decodeState } from './state-bytes.ts';
@@ -7,19 +8,17 @@ import { decodeState } from './state-bytes.ts';
 /** Such as "set of 3 members". */
 const summaryOf = (type: Content['type'], count: number): string => {
   if (type === 'none') return 'deleted typed key';
-  if (type !== 'set' && type !== 'map') return type;
-  return `${type} of ${count} ${type === 'set' ? 'member' : 'field'}${count === 1 ? '' : 's'}`;
+  if (!isCollection(type)) return type;
+  return `${nounOf(type)} of ${count} ${ENTRY_NOUNS[type]}${count === 1 ? '' : 's'}`;
 };
 
-export const summaryOfContent = (content: Content): string => {
-  if (content.type === 'set') return summaryOf('set', content.members.length);
-  return summaryOf(content.type, content.type === 'map' ? content.fields.length : 0);
-};
+export const summaryOfContent = (content: Content): string =>
+  summaryOf(content.type, content.type === 'none' || 'value' in content ? 0 : countIn(content));
 
 /** What a typed sibling holds by itself, expired or not; undefined for a plain one. */
 export const summaryOfSibling = ({ isTyped, value }: Sibling): string | undefined => {
   if (isTyped !== true || !(value instanceof Uint8Array)) return undefined;
   const state = decodeState(value);
   const type = contentTypeOf(state, 0);
-  return summaryOf(type, type === 'set' || type === 'map' ? sizeOf(state, type).count : 0);
+  return summaryOf(type, isCollection(type) ? sizeOf(state, type).count : 0);
 };

@@ -5,7 +5,8 @@ import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record
 import type { Dot } from '../record/vector.ts';
 import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import { Draft } from './draft.ts';
-import type { DatatypeLimits, Write } from './draft.ts';
+import type { Write } from './draft.ts';
+import { NO_LIMITS } from './limits.ts';
 import { stateOf, typedStateOf } from './record-state.ts';
 import type { SegmentSource } from './segments/segment.ts';
 import { encodeState } from './state-bytes.ts';
@@ -56,13 +57,6 @@ export type PutOverTyped =
   | { readonly type: 'wrong type'; readonly found: string }
   /** Write this instead of the put. */
   | { readonly type: 'typed'; readonly mint: Mint; readonly context: CausalContext };
-
-/** A plain put is checked against the limits of plain puts. */
-const NO_LIMITS: DatatypeLimits = {
-  valueBytesMax: Infinity,
-  membersMax: Infinity,
-  resultBytesMax: Infinity,
-};
 
 /**
  * T6: a delete, and a last-write-wins put, replace the typed siblings by a typed one that remembers

@@ -3,6 +3,8 @@
  * sibling begins with the list of the segments that belong to it.
  *
  *   format 2 │ bytes of all segments │ count │ ids │ the rest of the state
+ *
+ * A sorted set or a list always has this form, with a count of 0 while it is small (L5).
  */
 import { ByteReader } from '../base/byte-reader.ts';
 import type { ByteWriter } from '../base/byte-writer.ts';

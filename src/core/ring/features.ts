@@ -19,7 +19,7 @@ export const WATCH = 'watch';
 export const DATATYPES = 'datatypes';
 /** The keys of some prefixes are agreed on by consensus (RULES S). */
 export const STRONG = 'strong';
-/** Large sets and maps keep their entries in segments (RULES L). */
+/** Sorted sets and lists, and segments for the entries of large collections (RULES L). */
 export const COLLECTIONS = 'collections';
 
 /**

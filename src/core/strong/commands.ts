@@ -1,6 +1,6 @@
 /** Applies the commands that wait for a strong key to its register, in order (RULES S4, S5). Pure. */
 import { contentOf } from '../datatypes/content.ts';
-import type { DatatypeLimits } from '../datatypes/draft.ts';
+import type { DatatypeLimits } from '../datatypes/limits.ts';
 import { applyOperations, isReadOnly } from '../datatypes/operation.ts';
 import type { Environment, Operation } from '../datatypes/operation.ts';
 import { stateOf } from '../datatypes/record-state.ts';

@@ -1,10 +1,15 @@
 /** Tells which requests and messages belong to the cluster features that add records (RULES B6). */
 import type { Key } from '../../core/base/ids.ts';
 import { isRowKey } from '../../core/base/row-keys.ts';
+import { needsCollections } from '../../core/datatypes/operation.ts';
 import { isSegmentedForm, isTypedForm } from '../../core/record/record-bytes.ts';
+import { hasSegments } from '../../core/record/segment-list.ts';
 import { COLLECTIONS, DATATYPES, GROUPS } from '../../core/ring/features.ts';
+import { recordOfState } from '../../core/strong/register.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
+import { decodeRegister } from '../../wire/strong-forms.ts';
+import { SUCCESSOR } from '../../wire/strong-messages.ts';
 
 const isOfRow = ({ key }: { readonly key: Key }): boolean => isRowKey(key);
 
@@ -25,9 +30,14 @@ export const featureAwaitedBy = (
 ): string | undefined => {
   if (!enabled.includes(GROUPS) && needsGroups(message)) return GROUPS;
   if (!enabled.includes(DATATYPES) && needsDatatypes(message)) return DATATYPES;
-  return !enabled.includes(COLLECTIONS) && carries(message, isSegmentedForm)
-    ? COLLECTIONS
-    : undefined;
+  return !enabled.includes(COLLECTIONS) && isOfCollections(message) ? COLLECTIONS : undefined;
+};
+
+const isOfCollections = (message: PeerMessage): boolean => {
+  if (message.type === 'operate') return needsCollections(message);
+  if (message.type !== 'strong.accept') return carries(message, isSegmentedForm);
+  if (message.key === SUCCESSOR) return false;
+  return recordOfState(decodeRegister(message.value).state).siblings.some(hasSegments);
 };
 
 const needsDatatypes = (message: PeerMessage): boolean =>

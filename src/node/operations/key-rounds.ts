@@ -150,7 +150,7 @@ export class KeyRounds {
       limits: limitsWith(config, this.#dependencies.features.enabled),
       defaultTtlMs: defaults.ttlMs,
     };
-    const outcome = applyOperations(open.state, operations, write, { key, scripts });
+    const outcome = applyOperations(open.state, operations, write, { key, scripts, random });
     const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;

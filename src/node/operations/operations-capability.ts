@@ -1,6 +1,6 @@
 /** Applies operations on typed keys, for this node's clients and for other nodes (RULES T). */
-import { isReadOnly } from '../../core/datatypes/operation.ts';
-import { DATATYPES } from '../../core/ring/features.ts';
+import { isReadOnly, needsCollections } from '../../core/datatypes/operation.ts';
+import { COLLECTIONS, DATATYPES } from '../../core/ring/features.ts';
 import type { Capability } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import { failed } from '../coordinator/refusals.ts';
@@ -19,7 +19,10 @@ export const operating = (dependencies: OperationsDependencies): Capability => {
     requests: {
       operate: {
         needs: (request) => roleOn(isReadOnly(request) ? 'read' : 'write', request.key),
-        feature: (request) => (operations.isReadHere(request) ? undefined : DATATYPES),
+        feature: (request) => {
+          if (needsCollections(request)) return COLLECTIONS;
+          return operations.isReadHere(request) ? undefined : DATATYPES;
+        },
         handle: (request, answer) =>
           (request.attempt ?? 1) === 1 ? operations.operate(request, answer) : answer(REPEATED),
       },

@@ -1,5 +1,6 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
 import type { GetReply } from '../../../actors/get.ts';
+import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applyOperations } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
@@ -15,10 +16,14 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 
-export type ReadOnlyDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'state'> & {
+export type ReadOnlyDependencies = Pick<
+  NodeBasics,
+  'self' | 'config' | 'clock' | 'random' | 'state'
+> & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly router: Pick<Router, 'get'>;
+  readonly scripts: ScriptEngine | undefined;
   readonly store: RecordStore;
   readonly segmentFetches: SegmentFetches;
 };
@@ -56,7 +61,7 @@ export const readOnly = (
 };
 
 const replyOf = (
-  { self, clocks, config, features, store }: ReadOnlyDependencies,
+  { self, clocks, config, features, random, scripts, store }: ReadOnlyDependencies,
   operation: OperationCommand,
   { record, degraded }: Found,
 ): OperationReply | MissingSegment =>
@@ -71,7 +76,8 @@ const replyOf = (
       limits: limitsWith(config, features.enabled),
     };
     const state = stateOf(record, nowMs, store.segments.sourceOf(key));
-    const results = applyOperations(state, [operation], write, { key }).results[0]!;
+    const results = applyOperations(state, [operation], write, { key, scripts, random })
+      .results[0]!;
     return { type: 'operated', results, node: self, degraded: degraded === true };
   });
 

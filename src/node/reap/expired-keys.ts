@@ -15,7 +15,6 @@ import { segmentBytesIn } from '../../core/record/segment-list.ts';
 import type { ExpiredEntry, ExpiryAnswer, ExpiryQuestion } from '../../wire/expiry-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { limitsOf } from '../config/datatype-limits.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
@@ -156,7 +155,7 @@ export class ExpiredKeys {
     const putId = hexOf(random.bytes(8)) as PutId;
     const minted = orMissing(() => {
       const open = replica.openState(key, putId, EMPTY_RECORD);
-      return open.mintNext(removedState(open.state, { ...open.write, limits: limitsOf(config) }));
+      return open.mintNext(removedState(open.state, open.write));
     });
     if (minted instanceof MissingSegment || minted.type === 'refused') return;
     this.#removed += 1;

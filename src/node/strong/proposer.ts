@@ -29,6 +29,7 @@ import type {
 } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
@@ -52,6 +53,7 @@ export type ProposerDependencies = Pick<
   readonly nursery: Nursery;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly deadlines: Deadlines;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly rounds: Pick<ReapRounds, 'ofRequest'>;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly prefixDefaults: PrefixDefaults;
@@ -301,16 +303,17 @@ export class Proposer {
   }
 
   #termsOf({ shard, key }: InShard, promises: readonly Promised[]): Terms {
-    const { clocks, config, prefixDefaults, rows, scripts, strongKeys } = this.#dependencies;
+    const { clocks, config, prefixDefaults, random, rows, scripts, strongKeys } =
+      this.#dependencies;
     const own = rows.votes.get(shard)?.floor;
     const floors = [...promises.map(({ floor }) => floor), ...(own === undefined ? [] : [own])];
     const { version, forgotten } = floors.reduce(joinFloors);
     return {
       nowMs: Math.floor(clocks.nowMs()),
       floor: { version: Math.max(version, strongKeys.prefixes.versionFloor), forgotten },
-      limits: limitsOf(config),
+      limits: limitsOf(config, this.#dependencies.features.enabled),
       defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
-      environment: { key, scripts },
+      environment: { key, scripts, random },
     };
   }
 

@@ -143,7 +143,7 @@ export class StrongRequests {
   }
 
   #conclude({ request, asked, epoch, readers }: StrongRequestInput, seen: readonly Seeing[]): void {
-    const { clocks, config, nursery, scripts } = this.#dependencies;
+    const { clocks, config, features, nursery, random, scripts } = this.#dependencies;
     const nowMs = clocks.nowMs();
     const state = seen.find((each) => each.state !== undefined)!.state!;
     if (!isAgreed(seen, epoch) || hasExpired(state, nowMs)) {
@@ -154,9 +154,9 @@ export class StrongRequests {
     const [outcome] = applyCommands({ state, recent: EMPTY_REGISTER.recent }, [queued], {
       nowMs,
       floor: NO_FLOOR,
-      limits: limitsOf(config),
+      limits: limitsOf(config, features.enabled),
       defaultTtlMs: undefined,
-      environment: { key, scripts },
+      environment: { key, scripts, random },
     }).outcomes;
     this.#answer(request, 0, { type: 'decided', outcome: outcome!, acks: readers });
   }

@@ -3,6 +3,7 @@
  * they share the decoding of a typed key, and once the turn has shown enough, the rest wait.
  */
 import type { Key } from '../../core/base/ids.ts';
+import { countIn } from '../../core/datatypes/collections.ts';
 import { shownOf } from '../../core/datatypes/record-state.ts';
 import type { Shown } from '../../core/datatypes/record-state.ts';
 import { expired, hasTyped, sameRecord } from '../../core/record/record.ts';
@@ -65,7 +66,5 @@ export class FanOut {
   }
 }
 
-const membersIn = ({ content }: Shown): number => {
-  if (content?.type === 'set') return content.members.length;
-  return content?.type === 'map' ? content.fields.length : 0;
-};
+const membersIn = ({ content }: Shown): number =>
+  content === undefined || content.type === 'counter' ? 0 : countIn(content);

@@ -1,9 +1,9 @@
 /** Commands that name their keys. One of several keys is a batch: an operation for each key. */
 import { KEY_BYTES_MAX, keyOfBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { DATA_COMMANDS } from '../../core/datatypes/commands/data.ts';
 import { wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
-import { COMMANDS } from '../../core/datatypes/commands/table.ts';
 import type { CommandSpec } from '../../core/datatypes/commands/table.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { CommandError, OK, WRONG_TYPE, isError } from '../../core/datatypes/results.ts';
@@ -11,6 +11,7 @@ import type { Result } from '../../core/datatypes/results.ts';
 import { UNKNOWN, errorOf, partlyApplied } from '../requests/failures.ts';
 import { arrayOf, local } from './plan.ts';
 import type { Plan, PortCommand, PortCommands } from './plan.ts';
+import { REPLY_SHAPES } from './reply-shapes.ts';
 
 type Results = readonly (readonly Result[])[];
 
@@ -19,29 +20,42 @@ export const keyOf = (bytes: Uint8Array): Key => {
   throw new CommandError(`ERR a key has 1 to ${KEY_BYTES_MAX} bytes, found ${bytes.length}`);
 };
 
-export const onOneKey = (key: Uint8Array, command: Command): Plan => ({
+export const onOneKey = (key: Uint8Array, command: Command, reply = onlyResult): Plan => ({
   type: 'keys',
   parts: [{ key: keyOf(key), commands: [command] }],
-  reply: onlyResult,
+  reply,
 });
 
 const onlyResult = (results: Results): Result => results[0]![0]!;
 
-const oneKeyCommand = (name: string, { argsMin, argsMax, isWrite }: CommandSpec): PortCommand => ({
-  argsMin: argsMin + 1,
-  argsMax: argsMax + 1,
-  flags: [isWrite ? 'write' : 'readonly'],
-  keys: [1, 1, 1],
-  plan: (args) => onOneKey(args[0]!, { name, args: args.slice(1) }),
-});
+const oneKeyCommand = (name: string, { argsMin, argsMax, isWrite }: CommandSpec): PortCommand => {
+  const shape = REPLY_SHAPES[name];
+  return {
+    argsMin: argsMin + 1,
+    argsMax: argsMax + 1,
+    flags: [isWrite ? 'write' : 'readonly'],
+    keys: [1, 1, 1],
+    plan: (words, connection) => {
+      const args = words.slice(1);
+      return onOneKey(
+        words[0]!,
+        { name, args },
+        shape && ((results) => shape(onlyResult(results), args, connection.protocol)),
+      );
+    },
+  };
+};
 
 /** Runs the command `name`, without arguments, on each of the keys. */
-const manyKeysCommand = (name: string, reply: (results: Result[]) => Result): PortCommand => {
+export const manyKeysCommand = (
+  name: string,
+  reply: (results: Result[]) => Result,
+): PortCommand => {
   const commands = [{ name, args: [] }];
   return {
     argsMin: 1,
     argsMax: Infinity,
-    flags: [COMMANDS.get(name)!.isWrite ? 'write' : 'readonly'],
+    flags: [DATA_COMMANDS.get(name)!.isWrite ? 'write' : 'readonly'],
     keys: [1, -1, 1],
     plan: (args) => ({
       type: 'keys',
@@ -79,12 +93,16 @@ const setMany = (args: Args): Plan => {
 };
 
 const deleteMany = manyKeysCommand('del', (results) => writeErrorIn(results) ?? sumOf(results));
+const countMany = manyKeysCommand('exists', (results) => results.find(isError) ?? sumOf(results));
 
 export const KEY_COMMANDS: PortCommands = {
-  ...Object.fromEntries([...COMMANDS].map(([name, spec]) => [name, oneKeyCommand(name, spec)])),
+  ...Object.fromEntries(
+    [...DATA_COMMANDS].map(([name, spec]) => [name, oneKeyCommand(name, spec)]),
+  ),
   del: deleteMany,
   unlink: deleteMany,
-  exists: manyKeysCommand('exists', (results) => results.find(isError) ?? sumOf(results)),
+  exists: countMany,
+  touch: countMany,
   mget: manyKeysCommand('get', valuesOf),
   mset: { argsMin: 2, argsMax: Infinity, flags: ['write'], keys: [1, -1, 2], plan: setMany },
 };

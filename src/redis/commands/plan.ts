@@ -113,7 +113,10 @@ export const ADMIN: readonly Need[] = [{ type: 'role', role: 'admin' }];
 
 export const local = (run: () => Result): Plan => ({ type: 'local', run });
 
-export const arrayOf = (items: readonly Result[]): Result => ({ type: 'array', items });
+/** Answers with an error, but does not abort a transaction. */
+export const failing = (text: string): Plan => local(() => ({ type: 'error', text }));
+
+export { arrayOf } from '../../core/datatypes/commands/spec.ts';
 
 export const mapOf = (entries: readonly (readonly [string, Result | string])[]): Result => ({
   type: 'map',

@@ -1,38 +1,53 @@
 /** EVAL, EVALSHA and SCRIPT. A script travels as its source, so only this node has to know it. */
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
-import { NO_ENGINE, evalWithoutKey } from '../../core/datatypes/commands/scripts.ts';
+import {
+  NO_ENGINE,
+  evalWithoutKey,
+  readOnlyEngine,
+} from '../../core/datatypes/commands/scripts.ts';
 import { flagOf, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { errorOf } from '../requests/failures.ts';
 import { onOneKey } from './key-commands.ts';
 import { checkFlushOptions } from './keyspace-commands.ts';
-import { ADMIN, arrayOf, local, unknownSubcommand, unsupported } from './plan.ts';
+import { ADMIN, arrayOf, failing, local, unknownSubcommand, unsupported } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection, RedisServer } from './plan.ts';
 
-const failing = (text: string): Plan => local(() => errorOf(text));
+/** What a script may do. EVAL_RO and EVALSHA_RO only read. */
+type Role = 'read' | 'write';
 
-const WRITE_ALL: readonly Need[] = [{ type: 'role', role: 'write' }];
-const WRITE_SOME: readonly Need[] = [{ type: 'some-prefix', role: 'write' }];
+const onSomePrefix = (role: Role): readonly Need[] => [{ type: 'some-prefix', role }];
 
 /** Remembers a source and returns its digest, or returns why it does not compile. */
 const load = (source: Uint8Array, { engine, scripts }: RedisServer): Result =>
   engine?.check(source) ?? bytesOfString(scripts.add(source));
 
-const withoutKey = (source: Uint8Array, argv: Args, { engine, node }: RedisServer): Plan =>
+const withoutKey = (
+  role: Role,
+  source: Uint8Array,
+  argv: Args,
+  { engine, node }: RedisServer,
+): Plan =>
   engine === undefined
     ? failing(NO_ENGINE)
     : {
         type: 'local',
-        needs: WRITE_ALL,
-        run: () => evalWithoutKey(engine, source, argv, node.nowMs()),
+        needs: [{ type: 'role', role }],
+        run: () =>
+          evalWithoutKey(
+            role === 'read' ? readOnlyEngine(engine) : engine,
+            source,
+            argv,
+            node.nowMs(),
+          ),
       };
 
 const evaluate = (
   name: string,
+  role: Role,
   source: Uint8Array | undefined,
   args: Args,
   server: RedisServer,
@@ -47,8 +62,11 @@ const evaluate = (
     throw new CommandError(unsupported(`'${name}' takes at most one key here, found ${keys}`));
   }
   if (source === undefined) return failing('NOSCRIPT No matching script. Please use EVAL.');
-  if (keys === 0n) return withoutKey(source, args.slice(2), server);
-  return onOneKey(args[2]!, { name: 'eval', args: [source, ...args.slice(3)] });
+  if (keys === 0n) return withoutKey(role, source, args.slice(2), server);
+  return onOneKey(args[2]!, {
+    name: role === 'read' ? 'evalro' : 'eval',
+    args: [source, ...args.slice(3)],
+  });
 };
 
 const script = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
@@ -56,7 +74,7 @@ const script = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
   switch (optionOf(subcommand!)) {
     case 'load':
       if (args.length !== 1) throw new CommandError(wrongArity('script|load'));
-      return { type: 'local', needs: WRITE_SOME, run: () => load(args[0]!, server) };
+      return { type: 'local', needs: onSomePrefix('write'), run: () => load(args[0]!, server) };
     case 'exists':
       if (args.length === 0) throw new CommandError(wrongArity('script|exists'));
       return local(() =>
@@ -83,20 +101,26 @@ const EVALUATING: Omit<PortCommand, 'plan'> = {
   flags: ['noscript', 'movablekeys'],
 };
 
+const bySource = (name: string, role: Role): PortCommand => ({
+  ...EVALUATING,
+  plan: (args, { server }) => ({
+    needs: onSomePrefix(role),
+    ...evaluate(name, role, args[0], args, server),
+    // Clients send the source once, and its digest from then on, even within one transaction.
+    allowed: () => void load(args[0]!, server),
+  }),
+});
+
+const byDigest = (name: string, role: Role): PortCommand => ({
+  ...EVALUATING,
+  plan: (args, { server }) =>
+    evaluate(name, role, server.scripts.get(optionOf(args[0]!)), args, server),
+});
+
 export const SCRIPT_COMMANDS: PortCommands = {
-  eval: {
-    ...EVALUATING,
-    plan: (args, { server }) => ({
-      needs: WRITE_SOME,
-      ...evaluate('eval', args[0], args, server),
-      // Clients send the source once, and its digest from then on, even within one transaction.
-      allowed: () => void load(args[0]!, server),
-    }),
-  },
-  evalsha: {
-    ...EVALUATING,
-    plan: (args, { server }) =>
-      evaluate('evalsha', server.scripts.get(optionOf(args[0]!)), args, server),
-  },
+  eval: bySource('eval', 'write'),
+  evalsha: byDigest('evalsha', 'write'),
+  eval_ro: bySource('eval_ro', 'read'),
+  evalsha_ro: byDigest('evalsha_ro', 'read'),
   script: { argsMin: 1, argsMax: Infinity, plan: script },
 };

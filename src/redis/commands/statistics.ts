@@ -7,7 +7,8 @@ export type CommandTally = { calls: number; ms: number };
 
 /** The reads whose result tells whether they found something. MGET runs as a GET of each key. */
 const LOOKUPS: ReadonlySet<string> = new Set(
-  'get getdel getex getset exists hget hmget hgetall hkeys hvals hlen smembers scard'.split(' '),
+  `get getdel getex getset exists hget hmget hgetall hkeys hvals hlen smembers scard
+  zscore zmscore zcard lindex llen`.split(/\s+/),
 );
 
 export class Statistics {

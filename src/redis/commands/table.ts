@@ -12,11 +12,13 @@ import { local, shown, unsupported } from './plan.ts';
 import type { Plan, PortCommand, RedisConnection } from './plan.ts';
 import { SCRIPT_COMMANDS } from './script-commands.ts';
 import { SERVER_COMMANDS } from './server-commands.ts';
+import { SET_ALGEBRA_COMMANDS } from './set-algebra.ts';
 import { NEVER_QUEUED, TRANSACTION_COMMANDS } from './transaction.ts';
 
 export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
   Object.entries({
     ...KEY_COMMANDS,
+    ...SET_ALGEBRA_COMMANDS,
     ...KEYSPACE_COMMANDS,
     ...SCRIPT_COMMANDS,
     ...TRANSACTION_COMMANDS,

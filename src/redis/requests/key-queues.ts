@@ -40,9 +40,10 @@ export type KeyQueuesLimits = {
 export const COMMANDS_PER_REQUEST = 8;
 /** Commands whose reply may be as large as a value. Each counts as a request in flight. */
 const LARGE_REPLIES: ReadonlySet<string> = new Set(
-  'get getdel getex getrange getset hget hgetall hkeys hmget hscan hvals smembers sscan eval'.split(
-    ' ',
-  ),
+  `get getdel getex getrange getset substr eval evalro lindex lpop lpos lrange rpop
+  hget hgetall hkeys hmget hrandfield hscan hvals smembers spop srandmember sscan
+  zpopmax zpopmin zrandmember zscan zrange zrangebylex zrangebyscore
+  zrevrange zrevrangebylex zrevrangebyscore`.split(/\s+/),
 );
 export const OPERATION_COMMANDS_MAX = 1000;
 /** This bounds the work of one operation, and how much is sent again if its reply is full. */

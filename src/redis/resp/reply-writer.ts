@@ -13,6 +13,17 @@ const utf8 = new TextEncoder();
 const gathered = new Uint8Array(GATHERED_BYTES_MAX);
 let length = 0;
 
+/** A reply of a kind that only RESP has. Its `text` is short ASCII, and begins with its sign. */
+export class RespLine {
+  readonly type = 'status';
+  readonly isEncoded = true;
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 export class ReplyWriter {
   readonly #output: (bytes: Uint8Array) => void;
 
@@ -28,7 +39,8 @@ export class ReplyWriter {
       this.#line(`$${result.length}`);
       this.#bytes(result);
       this.#line('');
-    } else if ('text' in result) this.#text(result.type === 'error' ? '-' : '+', result.text);
+    } else if (result instanceof RespLine) this.#line(result.text);
+    else if ('text' in result) this.#text(result.type === 'error' ? '-' : '+', result.text);
     else {
       const type = protocol === 3 ? result.type : 'array';
       this.#line(`${AGGREGATE_SIGNS[type]}${result.items.length / (type === 'map' ? 2 : 1)}`);

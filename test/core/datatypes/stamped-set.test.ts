@@ -2,7 +2,8 @@ import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import { contentOf, expiryOf } from '../../../src/core/datatypes/content.ts';
 import { applyOperations } from '../../../src/core/datatypes/operation.ts';
-import { EMPTY_STATE, mergeStates } from '../../../src/core/datatypes/state.ts';
+import { mergeStates } from '../../../src/core/datatypes/state-merge.ts';
+import { EMPTY_STATE } from '../../../src/core/datatypes/state.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { limitsOf } from '../../../src/node/config/datatype-limits.ts';
 import { KEY, requestOf } from '../../sim/typed-cluster.ts';
@@ -15,7 +16,7 @@ const SET = requestOf('set 10 ex 100', { stamp: STAMP });
 
 const applied = (state, operations, node, nowMs) => {
   const id = node.repeat(16);
-  const write = { nowMs, id, writer: id, mark: id, limits: limitsOf(DEFAULT_CONFIG) };
+  const write = { nowMs, id, writer: id, mark: id, limits: limitsOf(DEFAULT_CONFIG, []) };
   return applyOperations(state, operations, write, { key: KEY }).state;
 };
 

@@ -3,7 +3,8 @@ import * as fc from 'fast-check';
 import { contentOf, expiryOf } from '../../../src/core/datatypes/content.ts';
 import { applyOperations } from '../../../src/core/datatypes/operation.ts';
 import { decodeState, encodeState } from '../../../src/core/datatypes/state-bytes.ts';
-import { EMPTY_STATE, mergeStates } from '../../../src/core/datatypes/state.ts';
+import { mergeStates } from '../../../src/core/datatypes/state-merge.ts';
+import { EMPTY_STATE } from '../../../src/core/datatypes/state.ts';
 import { suite } from '../../suite.ts';
 
 const states = suite('typed states');

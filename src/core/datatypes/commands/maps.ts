@@ -2,9 +2,18 @@
 import { byteString, bytesOfString } from '../../base/ids.ts';
 import type { Draft } from '../draft.ts';
 import { CommandError, OK } from '../results.ts';
-import type { Result } from '../results.ts';
 import { scanned } from './scans.ts';
-import { bounded, flagOf, integerOf, namesOf, reading, writing, wrongArity } from './spec.ts';
+import {
+  arrayOf,
+  bounded,
+  flagOf,
+  integerOf,
+  namesOf,
+  ofCollections,
+  reading,
+  writing,
+  wrongArity,
+} from './spec.ts';
 import type { Args, CommandSpecs } from './spec.ts';
 
 /** Returns how many fields were new. */
@@ -18,16 +27,14 @@ const setFields = (draft: Draft, args: Args, command: string): bigint => {
 const fieldOf = (draft: Draft, name: Uint8Array): Uint8Array | null =>
   draft.field(byteString(name)) ?? null;
 
-const arrayOf = (items: readonly Result[]): Result => ({ type: 'array', items });
-
 export const MAP_COMMANDS: CommandSpecs = {
   hget: reading(1, (draft, [name]) => fieldOf(draft, name!)),
   hmget: reading({ atLeast: 1 }, (draft, names) =>
     bounded(draft, arrayOf(names.map((it) => fieldOf(draft, it)))),
   ),
   hexists: reading(1, (draft, [name]) => flagOf(fieldOf(draft, name!) !== null)),
-  hlen: reading(0, (draft) => BigInt(draft.fieldCount())),
-  hkeys: reading(0, (draft) => arrayOf(draft.fieldNames().map(bytesOfString))),
+  hlen: reading(0, (draft) => BigInt(draft.count('map'))),
+  hkeys: reading(0, (draft) => arrayOf(draft.names('map').map(bytesOfString))),
   hvals: reading(0, (draft) => arrayOf(draft.pairs().map(([, value]) => value))),
   hgetall: reading(0, (draft) => ({ type: 'map', items: draft.pairs().flat() })),
   hscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'map')),
@@ -43,4 +50,7 @@ export const MAP_COMMANDS: CommandSpecs = {
   hincrby: writing(2, (draft, [name, by]) =>
     draft.incrementField(byteString(name!), integerOf(by!)),
   ),
+  ...ofCollections({
+    hstrlen: reading(1, (draft, [name]) => BigInt(fieldOf(draft, name!)?.length ?? 0)),
+  }),
 };

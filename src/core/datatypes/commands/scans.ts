@@ -1,10 +1,12 @@
-/** HSCAN and SSCAN. A cursor is the hash of a name, so changes between two pages skip nothing. */
+/** HSCAN, SSCAN and ZSCAN. A cursor is the hash of a name, so changes between pages skip nothing. */
 import { byteString, bytesOfString } from '../../base/ids.ts';
 import type { Draft } from '../draft.ts';
 import { hashOfName } from '../entry-bytes.ts';
 import { CommandError, TOO_LARGE } from '../results.ts';
 import type { Result } from '../results.ts';
 import { Glob } from './glob.ts';
+import { valueOf } from './named.ts';
+import type { NamedType } from './named.ts';
 import { SYNTAX_ERROR, integerOf, optionOf } from './spec.ts';
 import type { Args } from './spec.ts';
 
@@ -21,22 +23,20 @@ type Options = { pattern: string; hasValues: boolean; count: number };
 /** `next` is the cursor of the next page, or 0 after the last one. */
 type Page = { readonly names: readonly string[]; readonly next: number };
 
-export const scanned = (draft: Draft, [cursor, ...args]: Args, type: 'set' | 'map'): Result => {
+export const scanned = (draft: Draft, [cursor, ...args]: Args, type: NamedType): Result => {
   const digits = byteString(cursor!);
   if (!/^\d{1,20}$/.test(digits) || BigInt(digits) >= 2n ** 64n) {
     throw new CommandError('ERR invalid cursor');
   }
   const rest = draft.namesFrom(type, Math.min(Number(digits), HASH_MAX));
   // Redis does not look at the options if there is no key.
-  const options = optionsOf(draft.type === 'none' ? [] : args, type === 'map');
+  const options = optionsOf(draft.type === 'none' ? [] : args, type);
   const { names, next } =
-    rest === undefined
-      ? { names: type === 'set' ? draft.members() : draft.fieldNames(), next: 0 }
-      : pageOf(draft, rest, options);
+    rest === undefined ? { names: draft.names(type), next: 0 } : pageOf(draft, rest, options);
   const items: Result[] = [];
   for (const name of matching(draft, names, options.pattern)) {
     items.push(bytesOfString(name));
-    if (options.hasValues) items.push(draft.field(name)!);
+    if (options.hasValues) items.push(valueOf(draft, name));
   }
   return { type: 'array', items: [bytesOfString(String(next)), { type: 'array', items }] };
 };
@@ -51,7 +51,7 @@ const pageOf = (draft: Draft, rest: Iterable<string>, { count, hasValues }: Opti
       return { names, next: hashOfName(name) };
     }
     names.push(name);
-    bytes += name.length + (hasValues ? draft.field(name)!.length : 0);
+    bytes += name.length + (hasValues ? valueOf(draft, name).length : 0);
     draft.charge(NAME_STEPS);
   }
   return { names, next: 0 };
@@ -70,11 +70,11 @@ const matching = (draft: Draft, names: readonly string[], pattern: string): read
   return found;
 };
 
-const optionsOf = (args: Args, isMap: boolean): Options => {
-  const options = { pattern: '*', hasValues: isMap, count: COUNT_DEFAULT };
+const optionsOf = (args: Args, type: NamedType): Options => {
+  const options = { pattern: '*', hasValues: type !== 'set', count: COUNT_DEFAULT };
   for (let at = 0; at < args.length; at++) {
     const name = optionOf(args[at]!);
-    if (name === 'novalues' && isMap) {
+    if (name === 'novalues' && type === 'map') {
       options.hasValues = false;
       continue;
     }

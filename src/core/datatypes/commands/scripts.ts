@@ -5,8 +5,8 @@ import type { Environment } from '../operation.ts';
 import { CommandError, resultOf } from '../results.ts';
 import type { ErrorResult, Result } from '../results.ts';
 import { DATA_COMMANDS } from './data.ts';
-import { bounded, optionOf, writing } from './spec.ts';
-import type { Args, CommandSpec } from './spec.ts';
+import { bounded, ofCollections, optionOf, reading, writing } from './spec.ts';
+import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
 
 export type Script = { readonly source: Uint8Array; readonly keys: Args; readonly argv: Args };
 
@@ -32,7 +32,7 @@ export const NO_ENGINE = 'ERR this node has no engine for scripts';
 const OTHER_KEY = 'ERR a script may use only one key, which must be passed as KEYS[1]';
 
 /** Those whose further arguments are keys. */
-const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists']);
+const OF_MANY_KEYS: ReadonlySet<string> = new Set(['del', 'unlink', 'exists', 'touch']);
 
 /** The key of a script, which only the commands that it calls may touch. */
 type Target = { readonly draft: Draft; readonly environment: Environment };
@@ -66,7 +66,7 @@ const called = (words: Args, caller: Caller, nowMs: number, target: Target | und
  * Its arguments are the source, and then ARGV. As in Redis, what a script wrote before an error
  * stays. One that is stopped at a limit has written nothing.
  */
-export const EVAL: CommandSpec = writing({ atLeast: 1 }, (draft, args, environment) => {
+const evaluate: CommandSpec['run'] = (draft, args, environment) => {
   const { key, scripts } = environment;
   if (scripts === undefined) throw new CommandError(NO_ENGINE);
   const script = { source: args[0]!, keys: [bytesOfString(key)], argv: args.slice(1) };
@@ -76,7 +76,23 @@ export const EVAL: CommandSpec = writing({ atLeast: 1 }, (draft, args, environme
     return result;
   };
   return draft.allOrNothing(() => bounded(draft, scripts.run(script, call)));
+};
+
+/** An engine whose scripts cannot write, whatever their first line says. */
+export const readOnlyEngine = (engine: ScriptEngine): ScriptEngine => ({
+  ...engine,
+  run: (script, call) =>
+    engine.run(script, (words, { charge }) => call(words, { isReadOnly: true, charge })),
 });
+
+export const EVAL_COMMANDS: CommandSpecs = {
+  eval: writing({ atLeast: 1 }, evaluate),
+  ...ofCollections({
+    evalro: reading({ atLeast: 1 }, (draft, args, { scripts, ...environment }) =>
+      evaluate(draft, args, { ...environment, scripts: scripts && readOnlyEngine(scripts) }),
+    ),
+  }),
+};
 
 /** EVAL with no key. It can read and write nothing, so any node may run it. */
 export const evalWithoutKey = (

@@ -5,8 +5,8 @@ import { flagOf, namesOf, reading, writing } from './spec.ts';
 import type { CommandSpecs } from './spec.ts';
 
 export const SET_COMMANDS: CommandSpecs = {
-  scard: reading(0, (draft) => BigInt(draft.memberCount())),
-  smembers: reading(0, (draft) => ({ type: 'set', items: draft.members().map(bytesOfString) })),
+  scard: reading(0, (draft) => BigInt(draft.count('set'))),
+  smembers: reading(0, (draft) => ({ type: 'set', items: draft.names('set').map(bytesOfString) })),
   sismember: reading(1, (draft, [member]) => flagOf(draft.hasMember(byteString(member!)))),
   smismember: reading({ atLeast: 1 }, (draft, members) => ({
     type: 'array',

@@ -1,7 +1,10 @@
 /** What the table holds for each command, and how commands read their arguments. */
 import { byteString } from '../../base/ids.ts';
+import type { CollectionType } from '../content.ts';
+import { ENTRY_STEPS } from '../draft.ts';
 import type { Draft } from '../draft.ts';
-import { integerIn } from '../integers.ts';
+import { INTEGER_MAX, integerIn } from '../integers.ts';
+import { checkReply } from '../limits.ts';
 import type { Environment } from '../operation.ts';
 import { CommandError, NO_INTEGER, TOO_LARGE, bytesIn } from '../results.ts';
 import type { Result } from '../results.ts';
@@ -16,6 +19,8 @@ export type CommandSpec = {
   readonly argsMin: number;
   readonly argsMax: number;
   readonly isWrite: boolean;
+  /** Whether it belongs to the cluster feature `collections`. */
+  readonly needsCollections?: true;
   /** May throw a CommandError, but only before it has changed the draft. */
   run(draft: Draft, args: Args, environment: Environment): Result;
 };
@@ -35,6 +40,22 @@ const specOf =
 export const reading = specOf(false);
 export const writing = specOf(true);
 
+const NO_COLLECTIONS =
+  "REFUSED this command needs the cluster feature 'collections': see `coterie features`";
+
+/** Makes `specs` a part of the cluster feature `collections`, also where a script calls them. */
+export const ofCollections = (specs: CommandSpecs): CommandSpecs =>
+  Object.fromEntries(
+    Object.entries(specs).map(([name, spec]) => {
+      const run: CommandSpec['run'] = (draft, args, environment) => {
+        if (draft.limits.lacksCollections === true) throw new CommandError(NO_COLLECTIONS);
+        return spec.run(draft, args, environment);
+      };
+      return [name, { ...spec, needsCollections: true, run }];
+    }),
+  );
+
+export const NO_FLOAT = 'ERR value is not a valid float';
 export const SYNTAX_ERROR = 'ERR syntax error';
 
 export const wrongArity = (name: string): string =>
@@ -44,6 +65,40 @@ export const integerOf = (arg: Uint8Array): bigint => {
   const value = integerIn(arg);
   if (value === undefined) throw new CommandError(NO_INTEGER);
   return value;
+};
+
+/** An integer that is not negative. */
+export const countOf = (
+  arg: Uint8Array,
+  error = 'ERR value is out of range, must be positive',
+): number => {
+  const value = integerIn(arg) ?? -1n;
+  if (value < 0n) throw new CommandError(error);
+  return Number(value);
+};
+
+/** A count whose sign has a meaning of its own. */
+export const signedCountOf = (arg: Uint8Array): number => {
+  const value = integerOf(arg);
+  if (value >= -INTEGER_MAX) return Number(value);
+  throw new CommandError(
+    `ERR value is out of range, value must between -${INTEGER_MAX} and ${INTEGER_MAX}`,
+  );
+};
+
+/** The indexes from `from` up to `to`, which is not below it. */
+export type Span = readonly [from: number, to: number];
+
+/** Reads a first and a last index, of which negative ones count from the end. */
+export const indexSpanOf = (
+  first: Uint8Array,
+  last: Uint8Array,
+): ((within: { readonly size: number }) => Span) => {
+  const [start, stop] = [Number(integerOf(first)), Number(integerOf(last))];
+  return ({ size }) => {
+    const from = start < 0 ? Math.max(0, size + start) : Math.min(size, start);
+    return [from, Math.max(from, stop < 0 ? size + stop + 1 : Math.min(size, stop + 1))];
+  };
 };
 
 const OPTION_BYTES_MAX = 128;
@@ -58,6 +113,25 @@ export const namesOf = (args: Args): string[] => args.map((arg) => byteString(ar
 export const bounded = ({ limits: { resultBytesMax } }: Draft, result: Result): Result => {
   if (bytesIn(result) <= resultBytesMax) return result;
   throw new CommandError(`${TOO_LARGE} a reply has at most ${resultBytesMax} bytes`);
+};
+
+export type ArrayResult = { readonly type: 'array'; readonly items: readonly Result[] };
+
+export const arrayOf = (items: readonly Result[]): ArrayResult => ({ type: 'array', items });
+
+/** The reply that lists a part of a collection. */
+export const listing = (
+  draft: Draft,
+  type: CollectionType,
+  items: readonly Uint8Array[],
+): ArrayResult => {
+  draft.charge(ENTRY_STEPS * items.length);
+  checkReply(
+    draft.limits,
+    type,
+    items.reduce((sum, { length }) => sum + length, 0),
+  );
+  return arrayOf(items);
 };
 
 export const flagOf = (isSo: boolean): bigint => (isSo ? 1n : 0n);

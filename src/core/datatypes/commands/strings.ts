@@ -1,14 +1,24 @@
 /** The commands of strings and counters. */
 import type { Draft } from '../draft.ts';
 import { INTEGER_MIN } from '../integers.ts';
+import { checkString } from '../limits.ts';
 import { CommandError, OK } from '../results.ts';
 import type { Result } from '../results.ts';
 import { TIME_FORMS, persist, positiveTimeOf } from './expiries.ts';
 import type { TimeForm } from './expiries.ts';
-import { SYNTAX_ERROR, flagOf, integerOf, optionOf, reading, writing } from './spec.ts';
+import {
+  SYNTAX_ERROR,
+  flagOf,
+  integerOf,
+  ofCollections,
+  optionOf,
+  reading,
+  writing,
+} from './spec.ts';
 import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
 
 const NO_BYTES = new Uint8Array(0);
+const COPIED_BYTES_PER_STEP = 16;
 
 /** Each option with its kind. An option may be repeated, but two of one kind exclude each other. */
 type OptionKinds = ReadonlyMap<string, 'condition' | 'get' | 'expiry'>;
@@ -99,7 +109,7 @@ const lastAppended = new WeakMap<Draft, Uint8Array>();
 const append = (draft: Draft, [end]: Args): Result => {
   const before = draft.string() ?? NO_BYTES;
   const length = before.length + end!.length;
-  draft.checkStringLength(length);
+  checkString(draft.limits, length);
   const isOwn = lastAppended.get(draft) === before;
   const hasRoom = isOwn && length <= before.buffer.byteLength;
   const buffer = hasRoom ? before.buffer : new ArrayBuffer(isOwn ? 2 * length : length);
@@ -118,6 +128,22 @@ const getRange = (draft: Draft, args: Args): Result => {
   if (first < 0n && first > last) return NO_BYTES;
   const indexOf = (end: bigint): number => Math.max(0, Number(end) + (end < 0n ? value.length : 0));
   return value.subarray(indexOf(first), indexOf(last) + 1);
+};
+
+/** A gap before the offset is filled with zero bytes. */
+const setRange = (draft: Draft, [start, part]: Args): Result => {
+  const offset = Number(integerOf(start!));
+  if (offset < 0) throw new CommandError('ERR offset is out of range');
+  const before = draft.string() ?? NO_BYTES;
+  if (part!.length === 0) return BigInt(before.length);
+  const length = Math.max(before.length, offset + part!.length);
+  checkString(draft.limits, length);
+  draft.charge(length / COPIED_BYTES_PER_STEP);
+  const value = new Uint8Array(length);
+  value.set(before);
+  value.set(part!, offset);
+  draft.setString(value, 'keep');
+  return BigInt(length);
 };
 
 const decrementBy = (draft: Draft, [amount]: Args): Result => {
@@ -142,4 +168,5 @@ export const STRING_COMMANDS: CommandSpecs = {
   decr: writing(0, (draft) => draft.increment(-1n)),
   incrby: writing(1, (draft, [amount]) => draft.increment(integerOf(amount!))),
   decrby: writing(1, decrementBy),
+  ...ofCollections({ substr: reading(2, getRange), setrange: writing(2, setRange) }),
 };

@@ -109,8 +109,10 @@ export class Entries {
     return this.bytes.subarray(this.#offsets[3 * from], this.#offsets[3 * to]);
   }
 
-  /** Orders two entries by their sort keys. */
+  /** Orders two entries by their sort keys. The end of either side comes after every entry. */
   compareAt(index: number, other: Entries, otherIndex: number): number {
+    if (index === this.length) return 1;
+    if (otherIndex === other.length) return -1;
     const [end, otherEnd] = [this.#offsets[3 * index + 2]!, other.#offsets[3 * otherIndex + 2]!];
     let at = this.#offsets[3 * index + 1]!;
     let otherAt = other.#offsets[3 * otherIndex + 1]!;

@@ -87,7 +87,7 @@ const mergeEntries = <T>(
       parts.push(a.slice(sameFrom, i));
       continue;
     }
-    const order = i === a.length ? 1 : j === b.length ? -1 : a.compareAt(i, b, j);
+    const order = a.compareAt(i, b, j);
     const left = order <= 0 ? kind.decode(a.bodyAt(i++)) : undefined;
     const right = order >= 0 ? kind.decode(b.bodyAt(j++)) : undefined;
     const merged = mergeEntry(left, right);

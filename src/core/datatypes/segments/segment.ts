@@ -15,7 +15,7 @@ export class MissingSegment extends CoterieError {
   readonly id: SegmentId;
 
   constructor(id: SegmentId) {
-    super('NOT_READY', 'a part of this large set or map is not at this node: try again');
+    super('NOT_READY', 'a part of this large collection is not at this node: try again');
     this.id = id;
   }
 }
@@ -81,6 +81,11 @@ export const changedRange = (from: string, entries: Entries | (() => Entries)): 
   segment: new Segment(entries),
 });
 
+export const joinedEntries = (segments: readonly Segment[]): Entries =>
+  segments.length === 1
+    ? segments[0]!.entries
+    : Entries.of(segments.map(({ entries }) => entries.bytes));
+
 /** Splits the changed ranges above `lengthMax`, and joins those far below it to a neighbour. */
 export const balanced = (ranges: readonly Range[], lengthMax: number): readonly Range[] => {
   const isSmall = ({ id, totals }: Segment): boolean =>
@@ -93,23 +98,28 @@ export const balanced = (ranges: readonly Range[], lengthMax: number): readonly 
     const { segment } = range;
     const last = result.at(-1);
     const isLarge = segment.id === undefined && segment.totals.length > lengthMax;
-    if (isLarge && segment.entries.length > 1) halves(range).forEach(add);
+    const parts = isLarge ? halves(range) : undefined;
+    if (parts !== undefined) parts.forEach(add);
     else if (last === undefined || !belongTogether(last.segment, segment)) result.push(range);
-    else {
-      const both = Entries.of([last.segment.entries.bytes, segment.entries.bytes]);
-      result[result.length - 1] = changedRange(last.from, both);
-    }
+    else
+      result[result.length - 1] = changedRange(last.from, joinedEntries([last.segment, segment]));
   };
   ranges.forEach(add);
   return result;
 };
 
+/** A longer bound is at most this share of the range that it splits, to keep directories small. */
+const [SHORT_BOUND_BYTES, BOUND_SHARE_MAX] = [256, 1 / 32];
+
 /** The second half begins at the shortest bound that separates the two. */
-const halves = ({ from, segment: { entries } }: Range): readonly Range[] => {
+const halves = ({ from, segment: { entries } }: Range): readonly Range[] | undefined => {
+  if (entries.length < 2) return undefined;
   const middle = entries.middle();
   const [below, above] = [entries.keyAt(middle - 1), entries.keyAt(middle)];
   let shared = 0;
   while (shared < below.length && below[shared] === above[shared]) shared++;
+  if (shared > Math.max(SHORT_BOUND_BYTES, BOUND_SHARE_MAX * entries.bytes.length))
+    return undefined;
   return [
     changedRange(from, Entries.of([entries.slice(0, middle)])),
     changedRange(above.slice(0, shared + 1), Entries.of([entries.slice(middle)])),

@@ -1,12 +1,12 @@
 /**
- * The members or fields of a large collection (RULES L1): a sorted map whose entries lie in
+ * The entries of a collection (RULES L1): a sorted map whose entries lie in
  * segments. Only a draft changes one, and only its own copy. Any method may throw MissingSegment.
  */
 import type { ByteReader } from '../../base/byte-reader.ts';
 import type { Dotted } from '../state.ts';
 import { Entries, firstIndex } from './entries.ts';
 import type { Totals } from './entries.ts';
-import { balanced, changedRange } from './segment.ts';
+import { balanced, changedRange, joinedEntries } from './segment.ts';
 import type { Range } from './segment.ts';
 
 /** How the entries of one kind of collection are ordered and encoded. */
@@ -98,6 +98,48 @@ export class SegmentedMap<T> {
         yield [entries.keyAt(at, kind.prefixBytes), kind.decode(entries.bodyAt(at))];
       }
     }
+  }
+
+  /** How many entries sort before `name`. Only for a kind that has no removed entries. */
+  rankOf(name: string): number {
+    const { ranges } = this;
+    const sortKey = this.kind.sortKeyOf(name);
+    const index = this.#indexOf(sortKey);
+    return totalOf(ranges.slice(0, index), 'count') + ranges[index]!.segment.entries.seek(sortKey);
+  }
+
+  /** The live entries from rank `from` up to `to`. */
+  slice(from: number, to: number): [string, T][] {
+    const { kind } = this;
+    const found: [string, T][] = [];
+    let rank = 0;
+    for (const { segment } of this.ranges) {
+      if (Math.max(rank, from) >= to) break;
+      const { count, removed } = segment.totals;
+      if (rank + count <= from) {
+        rank += count;
+        continue;
+      }
+      const { entries } = segment;
+      let at = removed === 0 ? Math.max(0, from - rank) : 0;
+      for (rank += at; at < entries.length && rank < to; at++) {
+        if (entries.isRemovedAt(at) || rank++ < from) continue;
+        found.push([entries.keyAt(at, kind.prefixBytes), kind.decode(entries.bodyAt(at))]);
+      }
+    }
+    return found;
+  }
+
+  /** All entries, as one segment would hold them. */
+  joined(): Entries {
+    return joinedEntries(this.ranges.map(({ segment }) => segment));
+  }
+
+  /** L5: in segments, or as one range without a dot, which its state embeds. */
+  settled(dotOf: () => Dotted, inlineBytesMax: number): SegmentedMap<T> {
+    const lengthMax = this.ranges.length > 1 ? inlineBytesMax / 2 : inlineBytesMax;
+    if (this.total('length') > lengthMax) return this.sealed(dotOf(), inlineBytesMax);
+    return new SegmentedMap(this.kind, [changedRange('', this.joined())]);
   }
 
   /** The map as the write `dot` stores it. Segments may have `lengthMin` bytes at any size. */

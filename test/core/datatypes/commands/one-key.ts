@@ -2,6 +2,7 @@
 import { byteString, bytesOfString } from '../../../../src/core/base/ids.ts';
 import { applyOperations } from '../../../../src/core/datatypes/operation.ts';
 import { EMPTY_STATE } from '../../../../src/core/datatypes/state.ts';
+import { randomStream } from '../../../../src/sim/runtime/random.ts';
 
 /** Bytes as byte strings, a status as `+OK`, an error as `-ERR …`, and any list as an array. */
 export const plain = (result) => {
@@ -13,6 +14,7 @@ export const plain = (result) => {
 
 export const oneKey = (environment = {}) => {
   let writes = 0;
+  const random = randomStream(1, 'picks');
   const key = {
     state: EMPTY_STATE,
     nowMs: 1_000_000,
@@ -30,7 +32,11 @@ export const oneKey = (environment = {}) => {
         limits: { valueBytesMax: 1 << 20, membersMax: 10_000, resultBytesMax: 4 << 20 },
       };
       const operations = [{ commands, stopsAtError: false }];
-      const outcome = applyOperations(key.state, operations, write, { key: 'k', ...environment });
+      const outcome = applyOperations(key.state, operations, write, {
+        key: 'k',
+        random,
+        ...environment,
+      });
       key.state = outcome.state;
       return outcome.results[0];
     },

@@ -1,68 +1,16 @@
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
-import { nodeDigest } from '../../../../src/adapters/node-digest.ts';
-import { bytesOfString } from '../../../../src/core/base/ids.ts';
 import { withoutContent } from '../../../../src/core/datatypes/draft.ts';
 import { hashOfName } from '../../../../src/core/datatypes/entry-bytes.ts';
-import { applyOperations } from '../../../../src/core/datatypes/operation.ts';
-import { CommandError } from '../../../../src/core/datatypes/results.ts';
-import { decodeState, encodeState } from '../../../../src/core/datatypes/state-bytes.ts';
-import { EMPTY_STATE, mergeStates } from '../../../../src/core/datatypes/state.ts';
-import { segmentIdOf } from '../../../../src/core/record/segment-list.ts';
+import { mergeStates } from '../../../../src/core/datatypes/state-merge.ts';
+import { EMPTY_STATE } from '../../../../src/core/datatypes/state.ts';
 import { suite } from '../../../suite.ts';
 import { plain } from '../commands/one-key.ts';
+import { storeOf } from './store.ts';
 
-const segments = suite('sets and maps in segments');
+const segments = suite('collections in segments');
 
-const idOf = (number) => number.toString(16).padStart(16, '0');
 const namesUpTo = (count, prefix = 'm') => Array.from({ length: count }, (_, at) => prefix + at);
-
-/** Its scripts run one command, list the key, and are then stopped, which takes the change back. */
-const scripts = {
-  run: ({ keys, argv: [name, ...args] }, call) => {
-    const caller = { isReadOnly: false, charge: () => undefined };
-    call([name, ...keys, ...args], caller);
-    for (const list of ['hkeys', 'smembers']) call([bytesOfString(list), ...keys], caller);
-    throw new CommandError('ERR stopped');
-  },
-};
-
-/** Applies writes, and passes each state through its binary form. Infinity makes no segments. */
-const storeOf = (inlineBytesMax, replyBytesMax = Infinity) => {
-  const stored = new Map();
-  const counts = { writes: 0, loads: 0, bytes: 0 };
-  const large = { bytesMax: 8 << 20, inlineBytesMax, replyBytesMax };
-  const limits = { valueBytesMax: 1000, membersMax: 1e6, resultBytesMax: 4 << 20, large };
-  const source = (id) => {
-    counts.loads += 1;
-    return stored.get(id);
-  };
-  const sink = (bytes) => {
-    const id = segmentIdOf(nodeDigest.md5, bytes);
-    counts.bytes += bytes.length;
-    stored.set(id, bytes);
-    return id;
-  };
-  const run = (before, writer, lines, nowMs = 1000) => {
-    const commands = lines.map(([name, ...args]) => ({
-      name,
-      args: args.map((arg) => bytesOfString(String(arg))),
-    }));
-    const write = { nowMs, id: idOf(++counts.writes), writer: idOf(writer), mark: '', limits };
-    const operations = [{ commands, stopsAtError: false }];
-    const { state, results } = applyOperations(before, operations, write, { key: 'k', scripts });
-    if (state === before) return { state, results: results[0] };
-    const bytes = encodeState(state, sink);
-    counts.bytes += bytes.length;
-    return { state: decodeState(bytes, source), results: results[0] };
-  };
-  return {
-    counts,
-    run,
-    after: (state, writer, ...lines) => run(state, writer, lines).state,
-    read: (state, ...line) => plain(run(state, 0, [line]).results[0]),
-  };
-};
 
 const unordered = (result) => {
   const shown = plain(result);
@@ -85,8 +33,29 @@ const ofMap = fc.oneof(
   fc.tuple(fc.constant('hincrby'), name, fc.integer({ min: -9, max: 9 })),
   fc.tuple(fc.constantFrom('hdel', 'hget'), name),
 );
-const ofKey = fc.constantFrom(['del'], ['set', 1], ['pexpire', 9], ['persist'], ['sadd', 'x']);
-const READS = [['type'], ['pttl'], ['get'], ['scard'], ['hlen'], ['smembers'], ['hgetall']];
+const index = fc.integer({ min: -9, max: 9 });
+const ofSortedSet = fc.oneof(
+  fc
+    .tuple(names, index)
+    .map(([all, it]) => ['zadd', ...all.flatMap((each, at) => [it * at, each])]),
+  names.map((all) => ['zrem', ...all]),
+  fc.tuple(fc.constant('zincrby'), fc.constantFrom(0.1, -3, 'inf'), name),
+  fc.tuple(fc.constantFrom('zrank', 'zscore'), name),
+  fc.tuple(fc.constantFrom('zrevrange', 'zcount', 'zremrangebyscore'), index, index),
+);
+const ofList = fc.oneof(
+  fc.tuple(fc.constantFrom('lpush', 'rpush'), names).map((words) => words.flat()),
+  fc.tuple(fc.constantFrom('lpop', 'rpop', 'lindex'), index),
+  fc.tuple(fc.constant('lrem'), index, name),
+  fc.tuple(fc.constantFrom('lrange', 'ltrim'), index, index),
+);
+const wordsOf = (text) => text.split(', ').map((line) => line.split(' '));
+const ofKey = fc.constantFrom(
+  ...wordsOf('del, set 1, pexpire 9, persist, sadd x, zincrby 1 x, lpush x'),
+);
+const READS = wordsOf(
+  'type, pttl, get, scard, hlen, zcard, smembers, hgetall, zrange 0 -1 withscores, lrange 0 -1',
+);
 
 const historyOf = (usual) => {
   const stopped = fc.oneof(usual, ofKey).map((line) => ['eval', '', ...line]);
@@ -121,12 +90,14 @@ const play = (steps, inlineBytesMax) => {
     return [...results, ...reads].map(unordered);
   });
   const counts = states.map(
-    ({ members, fields }) => (members.ranges ?? fields.ranges)?.length ?? 0,
+    ({ members, fields, sorted, list }) =>
+      (members.ranges ?? fields.ranges ?? (sorted?.scores ?? list?.elements)?.ranges)?.length ?? 0,
   );
   return { answers, segmentsMax: Math.max(0, ...counts) };
 };
 
-for (const [type, commands] of Object.entries({ sets: ofSet, maps: ofMap })) {
+const KINDS = { sets: ofSet, maps: ofMap, 'sorted sets': ofSortedSet, lists: ofList };
+for (const [type, commands] of Object.entries(KINDS)) {
   segments(`${type} answer as they do without segments, through any writes and merges`, () => {
     let segmentsMax = 0;
     const isSame = (steps, inlineBytesMax) => {
@@ -199,6 +170,35 @@ segments('a large map forgets deleted counters beyond the first thousand', () =>
     state = after(state, 2, ['hdel', ...all.slice(at, at + 50)]);
   const removed = state.fields.total('removed');
   assert.ok(removed >= 1000 && removed < 1200, `${removed}`);
+});
+
+segments('a rank or an end of a list takes a few segments, also beside a concurrent write', () => {
+  const { after, read, counts } = storeOf(16_384);
+  const all = namesUpTo(20_000);
+  const sorted = after(EMPTY_STATE, 1, ['zadd', ...all.flatMap((each, at) => [at, each])]);
+  const list = after(EMPTY_STATE, 1, ['rpush', ...all]);
+  const both = mergeStates(after(sorted, 1, ['zrem', 'm1']), after(sorted, 2, ['zrem', 'm2']));
+  counts.loads = 0;
+  assert.equal(read(both, 'zrank', 'm15000'), 14_998n);
+  assert.equal(read(after(list, 1, ['lpop']), 'lindex', -2), 'm19998');
+  assert.ok(counts.loads <= 7, `${counts.loads}`);
+});
+
+segments('members with a long common beginning do not fill the directory', () => {
+  const members = namesUpTo(200, 'x'.repeat(900));
+  const state = storeOf(100).after(EMPTY_STATE, 1, ['zadd', ...members.flatMap((it) => [0, it])]);
+  assert.ok(state.sorted.ranking.ranges.length <= 200 / 16);
+});
+
+segments('random picks reach every live entry, and a pop takes each once', () => {
+  const { after, read, run } = storeOf(100);
+  const all = namesUpTo(30);
+  const counted = after(EMPTY_STATE, 1, ...all.map((each) => ['hincrby', each, 1]));
+  const map = after(counted, 2, ['hdel', ...all.slice(20)]);
+  assert.deepEqual(new Set(read(map, 'hrandfield', -500)), new Set(all.slice(0, 20)));
+  const { results } = run(EMPTY_STATE, 1, [['sadd', ...all], ['spop', 12], ['spop'], ['smembers']]);
+  assert.deepEqual(results.slice(1).flatMap(plain).toSorted(), all.toSorted());
+  assert.notDeepEqual(plain(results[1]), all.slice(0, 12));
 });
 
 segments.run();

@@ -1,0 +1,33 @@
+/** The content of a collection of any type, as entries, and the words for them. */
+import { bytesOfString } from '../base/ids.ts';
+import type { CollectionType, Content } from './content.ts';
+import { textOfFloat } from './floats.ts';
+
+export type CollectionContent = Extract<Content, { readonly type: CollectionType }>;
+
+export const ENTRY_NOUNS: Readonly<Record<CollectionType, string>> = {
+  set: 'member',
+  map: 'field',
+  'sorted-set': 'member',
+  list: 'element',
+};
+
+export const isCollection = (type: string): type is CollectionType =>
+  Object.hasOwn(ENTRY_NOUNS, type);
+
+export const nounOf = (type: Content['type']): string => type.replace('-', ' ');
+
+export const countIn = (content: CollectionContent): number => {
+  if (content.type === 'set') return content.members.length;
+  if (content.type === 'map') return content.fields.length;
+  return (content.type === 'list' ? content.elements : content.scores).length;
+};
+
+/** Each member or element alone, a field with its value, or a member with the text of its score. */
+export const entriesIn = (content: CollectionContent): readonly (readonly Uint8Array[])[] => {
+  if (content.type === 'map') return content.fields;
+  if (content.type === 'sorted-set') {
+    return content.scores.map(([member, score]) => [member, bytesOfString(textOfFloat(score))]);
+  }
+  return (content.type === 'set' ? content.members : content.elements).map((each) => [each]);
+};

@@ -1,0 +1,132 @@
+/** The commands of sorted sets that name their members. */
+import { byteString } from '../../base/ids.ts';
+import type { Draft } from '../draft.ts';
+import { floatIn } from '../floats.ts';
+import { checkEntry } from '../limits.ts';
+import { CommandError } from '../results.ts';
+import type { Result } from '../results.ts';
+import type { Scored } from '../sorted-set.ts';
+import { bytesOfScore } from './named.ts';
+import { scanned } from './scans.ts';
+import {
+  NO_FLOAT,
+  SYNTAX_ERROR,
+  arrayOf,
+  namesOf,
+  optionOf,
+  reading,
+  writing,
+  wrongArity,
+} from './spec.ts';
+import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
+
+type Flags = ReadonlySet<string>;
+
+const FLAGS: Flags = new Set(['nx', 'xx', 'gt', 'lt', 'ch', 'incr']);
+
+/** Digits that are too large or too small for a float are no score. */
+const scoreIn = (arg: Uint8Array): number => {
+  const text = byteString(arg);
+  const score = floatIn(text);
+  const isOutOfRange = (score === 0 || !Number.isFinite(score)) && /^[^e]*[1-9]/i.test(text);
+  if (score === undefined || isOutOfRange) throw new CommandError(NO_FLOAT);
+  return score;
+};
+
+const checkFlags = (flags: Flags, pairs: number): void => {
+  if (pairs === 0 || !Number.isInteger(pairs)) throw new CommandError(SYNTAX_ERROR);
+  if (flags.has('nx') && flags.has('xx')) {
+    throw new CommandError('ERR XX and NX options at the same time are not compatible');
+  }
+  if (['nx', 'gt', 'lt'].filter((flag) => flags.has(flag)).length > 1) {
+    throw new CommandError('ERR GT, LT, and/or NX options at the same time are not compatible');
+  }
+  if (flags.has('incr') && pairs > 1) {
+    throw new CommandError('ERR INCR option supports a single increment-element pair');
+  }
+};
+
+const isRefused = (flags: Flags, before: number | undefined, score: number): boolean =>
+  before === undefined
+    ? flags.has('xx')
+    : flags.has('nx') ||
+      (flags.has('gt') && score <= before) ||
+      (flags.has('lt') && score >= before);
+
+const increment = (draft: Draft, flags: Flags, [member, by]: Scored): Result => {
+  const before = draft.sortedSet().scoreOf(member);
+  const score = before === undefined ? by : before + by;
+  if (isRefused(flags, before, score)) return null;
+  if (Number.isNaN(score)) throw new CommandError('ERR resulting score is not a number (NaN)');
+  draft.changeSortedSet((sorted, dot) =>
+    Number.isFinite(score)
+      ? sorted.incrementedTo(member, score, dot)
+      : sorted.withScores(new Map([[member, score]]), dot, draft.nowMs),
+  );
+  return bytesOfScore(score);
+};
+
+/** A member whose score stays is added again, which beats a concurrent remove. */
+const setScores = (draft: Draft, flags: Flags, pairs: readonly Scored[]): Result => {
+  const scores = new Map<string, number>();
+  let count = 0n;
+  for (const [member, score] of pairs) {
+    const before = scores.get(member) ?? draft.sortedSet().scoreOf(member);
+    if (isRefused(flags, before, score)) continue;
+    if (before === undefined || (flags.has('ch') && before !== score)) count += 1n;
+    scores.set(member, score);
+  }
+  if (scores.size > 0)
+    draft.changeSortedSet((sorted, dot) => sorted.withScores(scores, dot, draft.nowMs));
+  return count;
+};
+
+const add = (draft: Draft, args: Args, flags: Set<string>): Result => {
+  let at = 0;
+  while (at < args.length && FLAGS.has(optionOf(args[at]!))) flags.add(optionOf(args[at++]!));
+  checkFlags(flags, (args.length - at) / 2);
+  const pairs: Scored[] = [];
+  for (; at < args.length; at += 2) pairs.push([byteString(args[at + 1]!), scoreIn(args[at]!)]);
+  for (const [member] of pairs) checkEntry(draft.limits, 'sorted-set', member.length);
+  return flags.has('incr') ? increment(draft, flags, pairs[0]!) : setScores(draft, flags, pairs);
+};
+
+const remove = (draft: Draft, args: Args): Result => {
+  const held = [...new Set(namesOf(args))].filter(
+    (member) => draft.sortedSet().scoreOf(member) !== undefined,
+  );
+  if (held.length > 0) draft.changeSortedSet((sorted, dot) => sorted.without(held, dot));
+  return BigInt(held.length);
+};
+
+const scoreOf = (draft: Draft, member: Uint8Array): Result => {
+  const score = draft.sortedSet().scoreOf(byteString(member));
+  return score === undefined ? null : bytesOfScore(score);
+};
+
+const ranking = (name: 'zrank' | 'zrevrank'): CommandSpec =>
+  reading({ atLeast: 1 }, (draft, [arg, option, more]) => {
+    if (more !== undefined) throw new CommandError(wrongArity(name));
+    if (option !== undefined && optionOf(option) !== 'withscore')
+      throw new CommandError(SYNTAX_ERROR);
+    const [sorted, member] = [draft.sortedSet(), byteString(arg!)];
+    const score = sorted.scoreOf(member);
+    if (score === undefined) return null;
+    const below = sorted.countBelow(score, member);
+    const rank = BigInt(name === 'zrank' ? below : sorted.size - 1 - below);
+    return option === undefined ? rank : arrayOf([rank, bytesOfScore(score)]);
+  });
+
+export const SORTED_SET_COMMANDS: CommandSpecs = {
+  zcard: reading(0, (draft) => BigInt(draft.count('sorted-set'))),
+  zscore: reading(1, (draft, [member]) => scoreOf(draft, member!)),
+  zmscore: reading({ atLeast: 1 }, (draft, members) =>
+    arrayOf(members.map((member) => scoreOf(draft, member))),
+  ),
+  zrank: ranking('zrank'),
+  zrevrank: ranking('zrevrank'),
+  zscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'sorted-set')),
+  zadd: writing({ atLeast: 2 }, (draft, args) => add(draft, args, new Set())),
+  zincrby: writing(2, (draft, args) => add(draft, args, new Set(['incr']))),
+  zrem: writing({ atLeast: 1 }, remove),
+};

@@ -1,0 +1,89 @@
+/** The limits of a typed key. Each check throws a CommandError that names its limit. */
+import { ENTRY_NOUNS, nounOf } from './collections.ts';
+import type { CollectionType, Size } from './content.ts';
+import { CommandError, TOO_LARGE } from './results.ts';
+
+export type DatatypeLimits = {
+  /** Of a string, a member, or a field with its value. Without `large`, also of a whole key. */
+  readonly valueBytesMax: number;
+  /** The entries of a collection. */
+  readonly membersMax: number;
+  /** Once the results of one operation have this size, its other commands fail. */
+  readonly resultBytesMax: number;
+  /** True until the cluster has enabled the feature `collections` (RULES L5). */
+  readonly lacksCollections?: boolean;
+  /** Present where a collection may have segments (RULES L1). */
+  readonly large?: LargeLimits | undefined;
+};
+
+/** Each is a size of all the members, or fields and values, of one key together. */
+type LargeLimits = {
+  readonly bytesMax: number;
+  /** A larger collection lies in segments. */
+  readonly inlineBytesMax: number;
+  /** A larger collection can be listed only in pages. */
+  readonly replyBytesMax: number;
+};
+
+/** For a delete, and for a plain put, which has been checked against its own limits. */
+export const NO_LIMITS: DatatypeLimits = {
+  valueBytesMax: Infinity,
+  membersMax: Infinity,
+  resultBytesMax: Infinity,
+};
+
+/** It is a part of sort keys, which the directory may hold. */
+const SCORED_MEMBER_BYTES_MAX = 64 * 1024;
+
+export const checkString = ({ valueBytesMax }: DatatypeLimits, bytes: number): void => {
+  if (bytes <= valueBytesMax) return;
+  throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes`);
+};
+
+/** No segment can be smaller than its largest entry. */
+export const checkEntry = (
+  { valueBytesMax, large }: DatatypeLimits,
+  type: CollectionType,
+  bytes: number,
+): void => {
+  const bytesMax = Math.min(
+    valueBytesMax,
+    type === 'sorted-set' ? SCORED_MEMBER_BYTES_MAX : Infinity,
+  );
+  if (large === undefined || bytes <= bytesMax) return;
+  throw new CommandError(`${TOO_LARGE} one ${ENTRY_NOUNS[type]} has at most ${bytesMax} bytes`);
+};
+
+/** A collection that merges have taken past a limit may still change, but not grow. */
+export const checkGrowth = (
+  limits: DatatypeLimits,
+  type: CollectionType,
+  before: Size,
+  after: Size,
+): void => {
+  const [{ membersMax }, bytesMax] = [limits, limits.large?.bytesMax ?? limits.valueBytesMax];
+  const fitsCount = after.count <= Math.max(before.count, membersMax);
+  if (fitsCount && after.bytes <= Math.max(before.bytes, bytesMax)) return;
+  throw new CommandError(
+    `${TOO_LARGE} a ${nounOf(type)} is one record, of at most ${membersMax} ` +
+      `${ENTRY_NOUNS[type]}s and ${bytesMax} bytes: keep more as the rows of a group`,
+  );
+};
+
+/** Merges can take a collection so far past its limit that no message would hold it. */
+export const fitsReply = ({ large }: DatatypeLimits, bytes: number): boolean =>
+  bytes <= (large?.replyBytesMax ?? Infinity);
+
+const PAGED_BY: Readonly<Record<CollectionType, string>> = {
+  set: 'SSCAN',
+  map: 'HSCAN',
+  'sorted-set': 'smaller ranges',
+  list: 'smaller ranges',
+};
+
+export const checkReply = (limits: DatatypeLimits, type: CollectionType, bytes: number): void => {
+  if (fitsReply(limits, bytes)) return;
+  throw new CommandError(
+    `${TOO_LARGE} this ${nounOf(type)} does not fit one reply: use ${PAGED_BY[type]}`,
+  );
+};

@@ -1,0 +1,142 @@
+/**
+ * The merge of two typed states (RULES T2). It is commutative, associative and idempotent.
+ *
+ * Members, field values, runs of increments and expiries each carry the dot of the write that made
+ * them. One that only one side holds was either removed by the other side, which then has seen its
+ * dot, or is new to it. Strings need no dots: the later one wins, and `floor` hides those before it.
+ */
+import { mergeSegmented } from './segments/merge.ts';
+import type { MergeEntry, Side } from './segments/merge.ts';
+import { SegmentedMap } from './segments/segmented-map.ts';
+import { List } from './list.ts';
+import { SortedSet } from './sorted-set.ts';
+import {
+  EMPTY_STATE,
+  NO_ENTRIES,
+  NO_FIELD,
+  compareDotted,
+  compareStamps,
+  isLive,
+  longestRuns,
+} from './state.ts';
+import type { Collection, Counter, Dotted, Field, Stamp, State, StringValue } from './state.ts';
+
+export const mergeStates = (a: State, b: State): State => {
+  if (a === EMPTY_STATE) return b;
+  if (b === EMPTY_STATE) return a;
+  // Where the result is what one side holds, it is that very object, which need not be encoded again.
+  const dotted = <T extends Dotted>(left: readonly T[], right: readonly T[]): readonly T[] => {
+    const kept = left.filter((item) => !hasSeen(b, item) || holds(right, item));
+    const added = right.filter((item) => !hasSeen(a, item));
+    if (added.length === 0) return kept.length === left.length ? left : kept;
+    if (kept.length === 0) return added.length === right.length ? right : added;
+    return [...kept, ...added].sort(compareDotted);
+  };
+  const counter = (left: Counter, right: Counter): Counter => {
+    if (left === right) return left;
+    const runs = dotted(left.runs, right.runs);
+    if (runs === left.runs && right.removed.length === 0) return left;
+    if (runs === right.runs && left.removed.length === 0) return right;
+    return { runs, removed: longestRuns([...left.removed, ...right.removed]) };
+  };
+  const field = (left = NO_FIELD, right = NO_FIELD): Field | undefined => {
+    const values = dotted(left.values, right.values);
+    const merged = { values, counter: counter(left.counter, right.counter) };
+    if (values === left.values && merged.counter === left.counter && isLive(left)) return left;
+    if (values === right.values && merged.counter === right.counter && isLive(right)) return right;
+    return isLive(merged) || merged.counter.removed.length > 0 ? merged : undefined;
+  };
+  const floor = compareStamps(a.floor, b.floor) < 0 ? b.floor : a.floor;
+  return {
+    writers: mergeMaps(a.writers, b.writers, (left, right) =>
+      left === undefined || (right !== undefined && right.seq > left.seq) ? right : left,
+    ),
+    strings: stringsAbove(floor, [...a.strings, ...b.strings]),
+    floor,
+    counter: counter(a.counter, b.counter),
+    members: mergeCollections(a, b, membersOf, (left = NO_DOTS, right = NO_DOTS) => {
+      const dots = dotted(left, right);
+      return dots.length === 0 ? undefined : dots;
+    }),
+    fields: mergeCollections(a, b, fieldsOf, field),
+    sorted:
+      (a.sorted ?? b.sorted) &&
+      SortedSet.merged(a.sorted, b.sorted, (left, right) => mergeRanges(a, left, b, right, field)),
+    list:
+      (a.list ?? b.list) &&
+      new List(
+        mergeRanges(a, elementsOf(a), b, elementsOf(b), (left, right) =>
+          dotted(left ? [left] : [], right ? [right] : []).at(0),
+        ),
+      ),
+    expiries: dotted(a.expiries, b.expiries),
+  };
+};
+
+const hasSeen = ({ writers }: State, { writer, seq }: Dotted): boolean =>
+  (writers.get(writer)?.seq ?? 0) >= seq;
+
+const holds = (list: readonly Dotted[], dot: Dotted): boolean =>
+  list.some((item) => compareDotted(item, dot) === 0);
+
+/** Two copies of one SET (T7) may differ in their expiry, and the later one stays. */
+const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValue[] =>
+  strings
+    .sort((a, b) => compareStamps(a.stamp, b.stamp) || (b.expiresAt ?? 0) - (a.expiresAt ?? 0))
+    .filter(({ stamp }, at) => {
+      const isRepeat = at > 0 && compareStamps(stamp, strings[at - 1]!.stamp) === 0;
+      return !isRepeat && compareStamps(stamp, floor) > 0;
+    });
+
+const NO_DOTS: readonly Dotted[] = [];
+const membersOf = ({ members }: State): State['members'] => members;
+const fieldsOf = ({ fields }: State): State['fields'] => fields;
+const elementsOf = ({ list = List.EMPTY }: State): List['elements'] => list.elements;
+
+const mergeCollections = <T>(
+  a: State,
+  b: State,
+  collectionOf: (state: State) => Collection<T>,
+  mergeOne: MergeEntry<T>,
+): Collection<T> => {
+  const [left, right] = [collectionOf(a), collectionOf(b)];
+  if (!(left instanceof SegmentedMap || right instanceof SegmentedMap)) {
+    return mergeMaps(left, right, mergeOne);
+  }
+  const { kind } = left instanceof SegmentedMap ? left : (right as SegmentedMap<T>);
+  const segmented = (entries: Collection<T>): SegmentedMap<T> =>
+    entries instanceof SegmentedMap ? entries : SegmentedMap.of(kind, entries);
+  return mergeRanges(a, segmented(left), b, segmented(right), mergeOne);
+};
+
+const mergeRanges = <T>(
+  a: State,
+  left: SegmentedMap<T>,
+  b: State,
+  right: SegmentedMap<T>,
+  mergeOne: MergeEntry<T>,
+): SegmentedMap<T> => {
+  // A state without writers, such as a plain value, has neither added nor removed an entry.
+  if (a.writers.size === 0) return right;
+  if (b.writers.size === 0) return left;
+  return mergeSegmented(left.kind, sideOf(a, left), sideOf(b, right), mergeOne);
+};
+
+const sideOf = <T>(state: State, { ranges }: SegmentedMap<T>): Side => ({
+  ranges,
+  hasSeen: (dot) => hasSeen(state, dot),
+});
+
+const mergeMaps = <T>(
+  a: ReadonlyMap<string, T>,
+  b: ReadonlyMap<string, T>,
+  mergeOne: MergeEntry<T>,
+): ReadonlyMap<string, T> => {
+  if (a.size + b.size === 0) return NO_ENTRIES;
+  const merged = new Map<string, T>();
+  for (const name of new Set([...a.keys(), ...b.keys()])) {
+    const value = mergeOne(a.get(name), b.get(name));
+    if (value !== undefined) merged.set(name, value);
+  }
+  return merged;
+};
