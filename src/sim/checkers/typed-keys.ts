@@ -38,6 +38,8 @@ export type View = {
   readonly base?: number | undefined;
   /** Whether it has the shared member; for a field, the `add` change whose value it has. */
   readonly shared?: boolean | number | undefined;
+  /** Whether the order of `added` is that of a list. */
+  readonly isOrdered?: true;
 };
 
 export type TypedKey = { readonly name: string; readonly changes: Change[] };
@@ -54,14 +56,22 @@ export type Ending = {
 const SLACK_MS = 500;
 
 /** Holds for any read at any time. Throws InvariantBroken. */
-export const checkView = ({ name, changes }: TypedKey, { added, base }: View): void => {
+export const checkView = ({ name, changes }: TypedKey, view: View): void => {
+  const { added, base } = view;
   const twice = added.find((id, at) => added.indexOf(id) !== at);
   demand(twice === undefined, 'no change counts twice', name, () => `#${twice} is there twice`);
   const stranger =
     added.find((id) => changes[id]?.kind !== 'add') ??
     (base === undefined || changes[base]?.kind === 'set' ? undefined : base);
   demand(stranger === undefined, 'no invention', name, () => `nobody added #${stranger}`);
+  const other =
+    view.isOrdered && changes.find(({ saw }) => saw && orderIn(saw, view) !== orderIn(view, saw));
+  demand(other === undefined, 'a list has one order', name, () => `#${other!.id} saw another`);
 };
+
+/** The order that `view` gives to the changes which `other` holds too. */
+const orderIn = (view: View, other: View): string =>
+  view.added.filter((id) => holds(other, id)).join();
 
 /** Holds once the replicas have converged on `view`. Throws InvariantBroken. */
 export const checkFinalView = (key: TypedKey, view: View, ending: Ending): void => {

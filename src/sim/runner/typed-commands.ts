@@ -1,4 +1,5 @@
 /** For each type of key: the commands of its changes, and how its value tells which it holds. */
+import type { ArrayResult } from '../../core/datatypes/commands/spec.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Change, View } from '../checkers/typed-keys.ts';
 
@@ -26,8 +27,9 @@ export const stringOf = (id: number): string => `${BigInt(id + 1) * BASE_UNIT}`;
 const textOf = (result: Result): string =>
   result instanceof Uint8Array ? new TextDecoder().decode(result) : '';
 
-const textsOf = (result: Result): readonly string[] =>
-  (result as { readonly items: readonly Result[] }).items.map(textOf);
+const itemsOf = (result: Result): readonly Result[] => (result as ArrayResult).items;
+
+const textsOf = (result: Result): readonly string[] => itemsOf(result).map(textOf);
 
 const counterView = (result: Result): View => {
   const total = BigInt(textOf(result));
@@ -79,6 +81,40 @@ const MAP: Dialect = {
   },
 };
 
+/** Its reads go through the ranking, so they also show whether merges have kept that right. */
+const SORTED_SET: Dialect = {
+  ...MAP,
+  read: 'zrange 0 -1 withscores',
+  commandOf: (it) => {
+    if (it.kind === 'add') return `zadd ${it.id % 5} ${it.id} ${it.id} ${SHARED}`;
+    return it.kind === 'remove' ? `zrem ${SHARED}` : anyType(it);
+  },
+};
+
+/** Two members of a sorted set whose scores count. A float holds their sums exactly. */
+const SCORES: Dialect = {
+  kinds: COUNTER.kinds,
+  read: SORTED_SET.read,
+  commandOf: (it) => {
+    if (it.kind === 'add') return `zincrby ${amountOf(it.id)} m${it.id % 2}`;
+    return it.kind === 'delete' && it.id % 2 === 0 ? 'zpopmax 2' : anyType(it);
+  },
+  viewOf: (result) => ({
+    added: itemsOf(result).flatMap((score, at) => (at % 2 === 0 ? [] : counterView(score).added)),
+  }),
+};
+
+const LIST: Dialect = {
+  kinds: SET.kinds,
+  read: 'lrange 0 -1',
+  commandOf: (it) => {
+    if (it.kind === 'add') return `${it.id % 2 === 0 ? 'lpush' : 'rpush'} ${it.id} ${SHARED}`;
+    if (it.kind === 'remove') return `lrem 0 ${SHARED}`;
+    return it.kind === 'delete' && it.id % 2 === 0 ? `lpop ${2 * CHANGES_MAX}` : anyType(it);
+  },
+  viewOf: (result) => ({ ...SET.viewOf!(result), isOrdered: true }),
+};
+
 export const DIALECTS = {
   counter: COUNTER,
   /** A counter that is also given bases. */
@@ -94,12 +130,15 @@ export const DIALECTS = {
   },
   set: SET,
   map: MAP,
+  sorted: SORTED_SET,
+  scores: SCORES,
+  list: LIST,
   session: { ...COUNTER, kinds: ['set', 'touch', 'touch', 'touch', 'touch', 'delete'] },
   /** A set whose short lifetimes are often extended. */
   renewed: { ...SET, kinds: ['add', 'add', 'expire', 'touch'] },
   mixed: {
     kinds: ['add', 'add', 'add', 'set', 'delete'],
     read: 'type',
-    commandOf: (it) => [COUNTER, SET, MAP][it.id % 3]!.commandOf(it),
+    commandOf: (it) => [COUNTER, SET, MAP, SCORES, LIST][it.id % 5]!.commandOf(it),
   },
 } as const satisfies Readonly<Record<string, Dialect>>;

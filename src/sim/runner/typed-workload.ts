@@ -1,5 +1,5 @@
 /**
- * Simulated clients of counters, sets, maps and sessions. They meet on a few keys, each through any
+ * Simulated clients of counters, collections and sessions. They meet on a few keys, each through any
  * node and either port, and never repeat a request. A key that has had its share of changes gives
  * way to a new one.
  */
