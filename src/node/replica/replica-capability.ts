@@ -53,7 +53,8 @@ export const replication = (dependencies: Dependencies): Capability => {
       }),
       'round.at': (from, message, reply) => {
         // A node that has left holds nothing, so a missed round does not make its disk an old image.
-        if (state() !== 'left') rounds.hear(from, message, reply);
+        const hasLeft = state() === 'left' || map.ring.hasLeft(dependencies.self);
+        if (!hasLeft) rounds.hear(from, message, reply);
       },
     },
     on: {
