@@ -22,11 +22,15 @@ import { Nodes } from './nodes.ts';
 const PROGRAM = 'dist/src/cli/main.js';
 const LIBRARY = 'dist/src/client/index.js';
 
+/** GET reads what SET has written, so choose both. */
+const REDIS_COMMANDS: readonly string[] = ['SET', 'GET', 'INCR'];
+const REDIS = 'Redis ';
+
 const CASES = [
   { name: 'put dw=0', workload: 'put', dw: 0 },
   { name: 'put dw=1', workload: 'put', dw: 1 },
   { name: 'get', workload: 'get', dw: undefined },
-  { name: 'SET', workload: 'put', dw: undefined },
+  ...REDIS_COMMANDS.map((command) => ({ name: REDIS + command, workload: 'put', dw: undefined })),
 ];
 
 export type AgainstOptions = {
@@ -120,7 +124,7 @@ const inOneStart = async (
 ): Promise<readonly AgainstRow[]> => {
   // The first release has no Redis port.
   const hasRedis = existsSync(resolve(options.dir, 'dist/src/redis'));
-  const possible = CASES.filter(({ name }) => hasRedis || name !== 'SET');
+  const possible = CASES.filter(({ name }) => hasRedis || !name.startsWith(REDIS));
   const cases = chosen(possible, ({ name }) => name, options.only);
   const program = resolve(options.dir, PROGRAM);
   if (!existsSync(program))
@@ -162,7 +166,9 @@ const compared = async (
     ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
     ...YCSB[workload]!,
     ...{ keys, valueBytes, timeoutMs: 5000, dw },
-    redisUrls: name === 'SET' ? nodes.redisUrls : undefined,
+    redis: name.startsWith(REDIS)
+      ? { command: name.slice(REDIS.length), urls: nodes.redisUrls }
+      : undefined,
   });
   for (const { nodes, generator } of [first, second])
     await generator.run({ ...jobFor(nodes), seconds: warmSeconds });

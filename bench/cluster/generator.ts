@@ -198,8 +198,8 @@ class Generator {
         return this.#get(index, job);
       case 'update':
       case 'insert':
-        return job.redisUrls
-          ? this.#set(index, job.valueBytes, job.redisUrls)
+        return job.redis
+          ? this.#callRedis(index, job.valueBytes, job.redis)
           : this.#put(index, job);
       case 'readModifyWrite':
         await this.#get(index, job);
@@ -240,11 +240,18 @@ class Generator {
     this.#remember(index, done.context);
   }
 
-  /** SET has keys of its own, so that it does not outdate the contexts of the puts. */
-  async #set(index: number, valueBytes: number, urls: readonly string[]): Promise<void> {
+  /** These commands have keys of their own, so that they do not outdate the contexts of the puts. */
+  async #callRedis(
+    index: number,
+    valueBytes: number,
+    { command, urls }: NonNullable<Job['redis']>,
+  ): Promise<void> {
     const url = urls[this.#turn++ % urls.length]!;
     if (!this.#redis.has(url)) this.#redis.set(url, new Redis(url, { retryStrategy: () => null }));
-    await this.#redis.get(url)!.set(`set:${index}`, Buffer.from(valueOf(valueBytes).buffer));
+    const args = command === 'SET' ? [Buffer.from(valueOf(valueBytes).buffer)] : [];
+    await this.#redis
+      .get(url)!
+      .call(command, `${command === 'INCR' ? 'count' : 'set'}:${index}`, ...args);
   }
 
   #remember(index: number, context: Uint8Array): void {

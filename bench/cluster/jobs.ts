@@ -40,8 +40,8 @@ export type Job = {
   readonly dw?: number | undefined;
   /** Whether the result has `eachMs`: percentiles of several runs cannot be added up. */
   readonly tellsEach?: boolean;
-  /** Writes go to these Redis ports as SET, on one connection each. */
-  readonly redisUrls?: readonly string[] | undefined;
+  /** In place of each write, `command` goes to one of these Redis ports, on one connection each. */
+  readonly redis?: { readonly command: string; readonly urls: readonly string[] } | undefined;
 };
 
 /** A job as the generator gets it. */

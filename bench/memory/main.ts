@@ -1,10 +1,10 @@
-/** `npm run bench -- memory`: anonymous memory of three nodes at rest, empty and with keys. */
+/** `npm run bench -- memory`: resident memory of three nodes at rest, empty and with keys. */
 import { setTimeout as rest } from 'node:timers/promises';
 import { Command } from 'commander';
 import { integer } from '../../src/cli/shared/exit.ts';
 import { LoadGenerator } from '../cluster/load.ts';
 import { Nodes } from '../cluster/nodes.ts';
-import { anonymousMb } from '../support/processes.ts';
+import { residentMb } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 
 const REST_MS = 30_000;
@@ -14,11 +14,11 @@ const atRest = async (keys: number) => {
   const generator = new LoadGenerator();
   try {
     await rest(REST_MS);
-    const empty = nodes.pids.map(anonymousMb);
+    const empty = nodes.pids.map(residentMb);
     await generator.open(nodes.addresses, 8);
     await generator.fill(keys, 100);
     await rest(REST_MS);
-    return { empty, filled: nodes.pids.map(anonymousMb) };
+    return { empty, filled: nodes.pids.map(residentMb) };
   } finally {
     await generator.close();
     await nodes.stop();

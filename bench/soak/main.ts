@@ -18,7 +18,7 @@ import { Nodes } from '../cluster/nodes.ts';
 import { openLoop } from '../cluster/sizing.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { rounded, sum } from '../support/numbers.ts';
-import { anonymousMb, handles } from '../support/processes.ts';
+import { anonymousMb, handles, residentMb } from '../support/processes.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 
 const SHARE = 0.5;
@@ -38,6 +38,8 @@ type Minute = Disturbance & {
   /** CPU of all servers, the checked clients' share included, for each operation of the load. */
   readonly serverMicroseconds: number;
   /** Of each node, at the end of the minute. */
+  readonly residentMb: readonly number[];
+  /** The same without the pages of files. */
   readonly memoryMb: readonly number[];
   /** The part of it that cached rows have taken. */
   readonly rowCacheMb: readonly number[];
@@ -92,6 +94,7 @@ const minuteOf = async (
     startedLateMs: rounded(percentileMs(result.startedLate, 99), 1),
     ...disturbanceOf(result),
     serverMicroseconds: Math.round((1e6 * cpuSeconds) / (result.perSecond * result.seconds)),
+    residentMb: pids.map(residentMb),
     memoryMb: pids.map(anonymousMb),
     handles: pids.map(handles),
     rowCacheMb: await Promise.all(addresses.map(rowCacheMb)),
