@@ -31,6 +31,7 @@ export { addWinsMap, counter, observedRemoveSet } from './datatypes/causal-types
 export type { CounterFace, MapFace, MapState, SetFace } from './datatypes/causal-types.ts';
 export type { ClientEvent } from './transport/events.ts';
 export type { CounterHandle, MapHandle, SetHandle } from './api/handles.ts';
+export type { ListHandle, ListOptions, Scored, SortedSetHandle } from './api/ordered-handles.ts';
 export type { CommandInput, Operated, Result } from './api/operate.ts';
 export type { Lease } from './api/lease.ts';
 export type { GotOne, PutOne } from './api/many.ts';

@@ -21,6 +21,8 @@ import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
 import { CounterHandle, MapHandle, SetHandle } from './handles.ts';
 import type { Total } from './handles.ts';
+import { ListHandle, SortedSetHandle } from './ordered-handles.ts';
+import type { ListOptions } from './ordered-handles.ts';
 import { bytesToSend, keyOf } from './inputs.ts';
 import type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
 import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
@@ -246,6 +248,19 @@ export class Client {
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): MapHandle<T> {
     return new MapHandle(this.#executor, key, options);
+  }
+
+  /** The sorted set at `key`. Its members are text, or what `codec` encodes. */
+  sortedSetOf<T = string>(
+    key: KeyInput,
+    options: HandleOptions & { readonly codec?: Codec<T> } = {},
+  ): SortedSetHandle<T> {
+    return new SortedSetHandle(this.#executor, key, options);
+  }
+
+  /** The list at `key`. Its elements are text, or what `codec` encodes. */
+  listOf<T = string>(key: KeyInput, options: ListOptions<T> = {}): ListHandle<T> {
+    return new ListHandle(this.#executor, key, options);
   }
 
   /**

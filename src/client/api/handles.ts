@@ -27,7 +27,7 @@ import { watchKey } from './watches.ts';
 /** The type of the result of an increment by `By`. */
 export type Total<By> = By extends bigint ? bigint : number;
 
-type AllOptions<Item> = HandleOptions & {
+export type AllOptions<Item> = HandleOptions & {
   readonly codec?: Codec<Item> | undefined;
   readonly bigint?: boolean | undefined;
 };
@@ -38,8 +38,8 @@ const ONLY_TEXT: Codec<string> = {
   decode: text.decode,
 };
 
-/** What all three have. `Whole` is the content of the key, and `Item` a member or a field's value. */
-abstract class Handle<Whole, Item> {
+/** What all handles have. `Whole` is the content of the key, and `Item` what the codec encodes. */
+export abstract class Handle<Whole, Item> {
   readonly #executor: Executor;
   readonly #key: Key;
   readonly #options: OperateOptions;
@@ -91,8 +91,8 @@ abstract class Handle<Whole, Item> {
     return this.#run([command], true);
   }
 
-  protected change(command: CommandInput): Promise<Result> {
-    return this.#run([command, ...this.#expiry]);
+  protected change(...commands: CommandInput[]): Promise<Result> {
+    return this.#run([...commands, ...this.#expiry]);
   }
 
   /** Changes with `name`, and counts what was added or removed. Without arguments it sends nothing. */
@@ -100,18 +100,26 @@ abstract class Handle<Whole, Item> {
     return args.length === 0 ? 0 : Number(await this.change([name, ...args]));
   }
 
-  protected async readWith(name: string): Promise<Whole> {
-    return this.wholeOf({ values: [], content: contentOfResult(await this.ask([name])) });
+  protected async readWith(command: CommandInput, type?: TypedContent['type']): Promise<Whole> {
+    return this.wholeOf({ values: [], content: contentOfResult(await this.ask(command), type) });
   }
 
-  /** The result of the first command. The others only set the expiry, which cannot fail. */
+  protected encoded(items: readonly Item[]): readonly Uint8Array[] {
+    return items.map((item) => this.codec.encode(item));
+  }
+
+  protected decoded(result: Result): Item | undefined {
+    return result === null ? undefined : this.codec.decode(result as Uint8Array);
+  }
+
+  /** The result of the first command. The others only trim or set the expiry, which cannot fail. */
   async #run(commands: readonly CommandInput[], isRead = false): Promise<Result> {
     const { results } = await operate(this.#executor, this.#key, commands, this.#options, isRead);
     return succeeded(results[0]!);
   }
 }
 
-type Shown = Pick<Values, 'values' | 'content'>;
+export type Shown = Pick<Values, 'values' | 'content'>;
 
 /** Any time will do that PERSIST can then take away. */
 const A_DAY_MS = 86_400_000;
@@ -124,7 +132,7 @@ const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
 };
 
 /** The content if it is of `type`, or undefined if there is no key. Throws WRONG_TYPE. */
-const contentAs = <Type extends TypedContent['type']>(
+export const contentAs = <Type extends TypedContent['type']>(
   type: Type,
   { values, content }: Shown,
 ): Extract<TypedContent, { readonly type: Type }> | undefined => {
@@ -175,7 +183,7 @@ export class CounterHandle<N extends number | bigint = number> extends Handle<N,
 export class SetHandle<T = string> extends Handle<T[], T> {
   /** The members, in no order. */
   read(): Promise<T[]> {
-    return this.readWith('smembers');
+    return this.readWith(['smembers']);
   }
 
   async size(): Promise<number> {
@@ -188,16 +196,12 @@ export class SetHandle<T = string> extends Handle<T[], T> {
 
   /** Resolves to how many were new. */
   async add(...members: T[]): Promise<number> {
-    return this.count('sadd', this.#encoded(members));
+    return this.count('sadd', this.encoded(members));
   }
 
   /** Resolves to how many there were. */
   async delete(...members: T[]): Promise<number> {
-    return this.count('srem', this.#encoded(members));
-  }
-
-  #encoded(members: readonly T[]): readonly Uint8Array[] {
-    return members.map((member) => this.codec.encode(member));
+    return this.count('srem', this.encoded(members));
   }
 
   protected wholeOf(state: Shown): T[] {
@@ -211,7 +215,7 @@ const fieldOf = (field: KeyPart): Uint8Array => bytesOfPart(field, 'a field');
 export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
   /** All fields, in no order. */
   read(): Promise<Map<string, T>> {
-    return this.readWith('hgetall');
+    return this.readWith(['hgetall']);
   }
 
   async size(): Promise<number> {
@@ -223,8 +227,7 @@ export class MapHandle<T = string> extends Handle<Map<string, T>, T> {
   }
 
   async get(field: KeyPart): Promise<T | undefined> {
-    const value = (await this.ask(['hget', fieldOf(field)])) as Uint8Array | null;
-    return value === null ? undefined : this.codec.decode(value);
+    return this.decoded(await this.ask(['hget', fieldOf(field)]));
   }
 
   /** Resolves to whether the field was new. */
