@@ -128,11 +128,32 @@ importing('copies a large hash in pieces, with its expiry', async () => {
   assert.deepEqual(found, [':25000', '$value 24999', ':1']);
 });
 
+importing(
+  'copies sorted sets and lists, large ones in pieces, and replaces older ones',
+  async () => {
+    await target.pipeline(['RPUSH short old', 'RPUSH long old', 'ZADD many 1 old']);
+    await source.pipeline([
+      'ZADD few -inf a 0.1 nx 5e-324 c 1.7976931348623157e308 d inf e',
+      'RPUSH short b a b',
+      ['ZADD', 'many', ...numbers(11_000).flatMap((at) => [at / 8, `m${at}`])],
+      ['RPUSH', 'long', ...numbers(11_000)],
+      'EXPIRE few 1000',
+      'EXPIRE long 1000',
+    ]);
+    assert.equal((await reportOf(redis.url)).copied, 4);
+    const reads = [
+      ...['few', 'many'].flatMap((key) => [`ZRANGE ${key} 0 -1 WITHSCORES`, `PERSIST ${key}`]),
+      ...['short', 'long'].flatMap((key) => [`LRANGE ${key} 0 -1`, `PERSIST ${key}`]),
+    ];
+    assert.deepEqual(await target.pipeline(reads), await source.pipeline(reads));
+  },
+);
+
 importing('lists what it skips, and keeps what the cluster has under those names', async () => {
-  await target.call('SET heavy kept');
+  await target.call('MSET heavy kept ranks kept');
   await source.pipeline([
-    'LPUSH list\n 1',
-    'ZADD ranks 1 a',
+    'XADD log\n * a 1',
+    ['ZADD', 'ranks', 1, 'x'.repeat(65_537)],
     ['SET', '', 'v'],
     ['SET', 'long', 'x'.repeat(VALUE_BYTES_MAX + 1)],
     ['HSET', 'heavy', 'f', 'x'.repeat(VALUE_BYTES_MAX)],
@@ -145,12 +166,12 @@ importing('lists what it skips, and keeps what the cluster has under those names
     `1 key copied from ${redis.url}/0, 6 skipped`,
     'skipped "": a key has 1 to 1024 bytes, found 0',
     'skipped "heavy": one of its fields has over 200000 bytes',
-    'skipped "list\\n": the type list is not supported',
+    'skipped "log\\n": the type stream is not supported',
     'skipped "long": it has over 200000 bytes',
     'skipped "many": it has over 150000 members',
-    'skipped "ranks": the type zset is not supported',
+    'skipped "ranks": one of its members has over 65536 bytes',
   ]);
-  assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':2']);
+  assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':3']);
 });
 
 importing('takes one database and a pattern, and names the other databases', async () => {

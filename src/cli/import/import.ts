@@ -1,9 +1,10 @@
-/** `coterie import`: copies the strings, hashes and sets of a running Redis into the cluster. */
+/** `coterie import`: copies the strings and collections of a running Redis into the cluster. */
 import type { Command } from 'commander';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
+import { COLLECTIONS } from '../../core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { statusOf } from '../admin/operator.ts';
@@ -41,7 +42,7 @@ export const addImportCommand = (program: Command): void => {
     "import --from rediss://cache.example:6380/1 --match 'sess:*'",
   )
     .description(
-      'copy the strings, hashes and sets of a running Redis, replacing keys of the same name',
+      'copy the strings and collections of a running Redis, replacing keys of the same name',
     )
     .requiredOption(
       '--from <url>',
@@ -89,15 +90,17 @@ const copyKeys = async (
   report: Report,
 ): Promise<void> => {
   const total = Number(await source.call(['DBSIZE']));
-  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax, collections } = await statusOf(client);
+  const status = await statusOf(client);
+  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax, collections, features } = status;
+  const hasCollections = collections !== undefined && features.enabled.includes(COLLECTIONS);
   const { strong = [] } = await client.ring();
-  const small = { valueBytesMax, membersMax: MEMBERS_MAX, bytesMax: valueBytesMax };
+  const small = { valueBytesMax, membersMax: MEMBERS_MAX, bytesMax: valueBytesMax, hasCollections };
   const progress = new Progress('keys', total, json !== true);
   const writer = new KeyWriter(client, valueBytesMax);
   const copy = async (key: Uint8Array): Promise<void> => {
     const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));
     const found = await readKey(source, key, isStrong ? small : { ...small, ...collections });
-    const outcome = 'items' in found ? await writer.write(key, found) : found;
+    const outcome = 'entries' in found ? await writer.write(key, found) : found;
     if (outcome.type === 'copied') {
       report.copied += 1;
       report.bytes += outcome.bytes;

@@ -1,5 +1,6 @@
 /** Lists and reads the keys of a Redis server, with commands that change nothing there. */
 import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
+import { entryBytesMax } from '../../core/datatypes/limits.ts';
 import { TOO_LARGE, isError } from '../../core/datatypes/results.ts';
 import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
 import { counted } from '../shared/counted.ts';
@@ -7,31 +8,43 @@ import type { SourceConnection } from './source-connection.ts';
 
 /** For each supported type, the commands that measure and read it, and the unit of its size. */
 const TYPES = {
-  string: { measure: 'STRLEN', read: 'GET', unit: 'bytes' },
-  hash: { measure: 'HLEN', read: 'HGETALL', unit: 'fields' },
-  set: { measure: 'SCARD', read: 'SMEMBERS', unit: 'members' },
+  string: { measure: 'STRLEN', read: ['GET'], unit: 'bytes' },
+  hash: { measure: 'HLEN', read: ['HGETALL'], unit: 'fields' },
+  set: { measure: 'SCARD', read: ['SMEMBERS'], unit: 'members' },
+  zset: { measure: 'ZCARD', read: ['ZRANGE', '0', '-1', 'WITHSCORES'], unit: 'members' },
+  list: { measure: 'LLEN', read: ['LRANGE', '0', '-1'], unit: 'elements' },
 } as const;
+
+/** A string, member or element alone, a field and its value, or a score and its member. */
+export type Entry = readonly Uint8Array[];
 
 export type SourceValue = {
   readonly type: keyof typeof TYPES;
-  /** The string, the members, or the names and values of the fields in turn. */
-  readonly items: readonly Uint8Array[];
+  readonly entries: readonly Entry[];
   /** When it expires, by `performance.now()`, so that the servers' clocks need not agree. */
   readonly dueMs: number | undefined;
 };
 
-/** What the cluster takes under a key: of one string, member or field, and of a set or hash. */
-export type KeyLimits = Readonly<Record<'valueBytesMax' | 'membersMax' | 'bytesMax', number>>;
+/** What the cluster takes under a key: of one string or entry, and of a collection. */
+export type KeyLimits = Readonly<Record<'valueBytesMax' | 'membersMax' | 'bytesMax', number>> & {
+  /** Whether the cluster has enabled the feature `collections`. */
+  readonly hasCollections: boolean;
+};
 
 export type Skipped = { readonly type: 'skipped'; readonly reason: string };
 /** The key expired or was deleted after it was listed. */
 export type Gone = { readonly type: 'gone' };
 
 const SCAN_COUNT = '1000';
+/** No score that Redis prints is longer. */
+const SCORE_BYTES_MAX = 32;
 /** What PTTL answers instead of a time. */
 const [NO_EXPIRY, NO_KEY] = [-1n, -2n];
 
 export const skipped = (reason: string): Skipped => ({ type: 'skipped', reason });
+
+export const bytesIn = (items: readonly Uint8Array[]): number =>
+  items.reduce((sum, { length }) => sum + length, 0);
 
 const itemsOf = (reply: Result = null): readonly Result[] =>
   typeof reply === 'object' && reply !== null && 'items' in reply ? reply.items : [reply];
@@ -54,8 +67,9 @@ export async function* keysOf(source: SourceConnection): AsyncGenerator<Uint8Arr
 export const readKey = async (
   source: SourceConnection,
   key: Uint8Array,
-  { valueBytesMax, membersMax, bytesMax }: KeyLimits,
+  limits: KeyLimits,
 ): Promise<SourceValue | Skipped | Gone> => {
+  const { valueBytesMax, membersMax, bytesMax, hasCollections } = limits;
   if (key.length === 0 || key.length > KEY_BYTES_MAX) {
     return skipped(`a key has 1 to ${KEY_BYTES_MAX} bytes, found ${key.length}`);
   }
@@ -64,6 +78,9 @@ export const readKey = async (
   const { text: type } = named as { readonly text: string };
   if (type === 'none') return { type: 'gone' };
   if (!isSupported(type)) return skipped(`the type ${type} is not supported`);
+  if ((type === 'zset' || type === 'list') && !hasCollections) {
+    return skipped(`the type ${type} needs the cluster feature 'collections'`);
+  }
 
   const { measure, read, unit } = TYPES[type];
   const size = await source.send([measure, key]);
@@ -71,24 +88,41 @@ export const readKey = async (
   const sizeMax = type === 'string' ? valueBytesMax : membersMax;
   if (Number(size) > sizeMax) return skipped(`it has over ${sizeMax} ${unit}`);
 
+  const [command, ...args] = read;
+  const scoreBytes = type === 'zset' ? SCORE_BYTES_MAX * Number(size) : 0;
   const [value, ttlMs] = await Promise.all([
-    source.send([read, key], type === 'string' ? valueBytesMax : bytesMax),
+    source.send([command, key, ...args], type === 'string' ? valueBytesMax : bytesMax + scoreBytes),
     source.send(['PTTL', key]),
   ]);
   const error = [value, ttlMs].find(isError);
   if (error !== undefined) return skippedFor(error, source);
   const items = stringsOf(value);
   if (items.length === 0 || ttlMs === NO_KEY) return { type: 'gone' };
-  const sizeAt = (at: number): number =>
-    items[at]!.length + (type === 'hash' && at % 2 === 1 ? items[at - 1]!.length : 0);
-  if (items.some((_, at) => sizeAt(at) > valueBytesMax)) {
-    return skipped(`one of its ${unit} has over ${valueBytesMax} bytes`);
+  const dueMs = ttlMs === NO_EXPIRY ? undefined : performance.now() + Number(ttlMs);
+  return withinLimits({ type, entries: entriesOf(type, items), dueMs }, limits);
+};
+
+const entriesOf = (type: SourceValue['type'], items: readonly Uint8Array[]): readonly Entry[] => {
+  if (type !== 'hash' && type !== 'zset') return items.map((item) => [item]);
+  const pairs = Array.from({ length: items.length / 2 }, (_, at) =>
+    items.slice(2 * at, 2 * at + 2),
+  );
+  return type === 'hash' ? pairs : pairs.map((pair) => pair.toReversed());
+};
+
+/** The cluster would refuse a value only after it has deleted the old key. Scores do not count. */
+const withinLimits = (
+  value: SourceValue,
+  { valueBytesMax, bytesMax }: KeyLimits,
+): SourceValue | Skipped => {
+  const isScored = value.type === 'zset';
+  const sizes = value.entries.map((entry) => bytesIn(isScored ? entry.slice(1) : entry));
+  const sizeMax = isScored ? entryBytesMax(valueBytesMax, 'sorted-set') : valueBytesMax;
+  if (sizes.some((size) => size > sizeMax)) {
+    return skipped(`one of its ${TYPES[value.type].unit} has over ${sizeMax} bytes`);
   }
-  return {
-    type,
-    items,
-    dueMs: ttlMs === NO_EXPIRY ? undefined : performance.now() + Number(ttlMs),
-  };
+  const total = sizes.reduce((sum, size) => sum + size, 0);
+  return total > bytesMax ? skipped(`it has over ${bytesMax} bytes`) : value;
 };
 
 const isSupported = (type: string): type is SourceValue['type'] => Object.hasOwn(TYPES, type);

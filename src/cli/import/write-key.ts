@@ -1,6 +1,6 @@
 /**
- * Writes imported keys. One operation replaces a key, and further ones add the rest of a large set
- * or hash. A repeat of either does no harm.
+ * Writes imported keys. One operation replaces a key, and further ones add the rest of a large
+ * collection. A repeat of either does no harm, except to a list, which could get its elements twice.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { succeeded } from '../../client/api/operate.ts';
@@ -8,13 +8,14 @@ import type { CommandInput } from '../../client/api/operate.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
-import { skipped } from './source-keys.ts';
-import type { Gone, Skipped, SourceValue } from './source-keys.ts';
+import { bytesIn, skipped } from './source-keys.ts';
+import type { Entry, Gone, Skipped, SourceValue } from './source-keys.ts';
 
 export type Copied = { readonly type: 'copied'; readonly bytes: number };
 
 const ATTEMPTS_MAX = 4;
 const RETRY_AFTER_MS = 500;
+const ADDED_BY = { hash: 'hset', set: 'sadd', zset: 'zadd', list: 'rpush' } as const;
 
 type Outcome = Copied | Skipped | Gone;
 
@@ -51,23 +52,18 @@ export class KeyWriter {
 }
 
 const piecesOf = (value: SourceValue, bytesMax: number): readonly SourceValue[] => {
-  const step = value.type === 'hash' ? 2 : 1;
-  const pieces: Uint8Array[][] = [];
+  const pieces: Entry[][] = [];
   let bytes = Infinity;
-  for (let at = 0; at < value.items.length; at += step) {
-    const entry = value.items.slice(at, at + step);
-    if (bytes + bytesIn(entry) > bytesMax || pieces.at(-1)!.length === step * MEMBERS_MAX) {
+  for (const entry of value.entries) {
+    if (bytes + bytesIn(entry) > bytesMax || pieces.at(-1)!.length === MEMBERS_MAX) {
       pieces.push([]);
       bytes = 0;
     }
-    pieces.at(-1)!.push(...entry);
+    pieces.at(-1)!.push(entry);
     bytes += bytesIn(entry);
   }
-  return pieces.map((items) => ({ ...value, items }));
+  return pieces.map((entries) => ({ ...value, entries }));
 };
-
-const bytesIn = (items: readonly Uint8Array[]): number =>
-  items.reduce((sum, { length }) => sum + length, 0);
 
 /** Writes `value` with one operation, which it repeats if that may help. */
 export const writeKey = async (
@@ -82,12 +78,12 @@ export const writeKey = async (
     try {
       const { results } = await client.operate(key, commandsOf(value, ttlMs, how));
       results.forEach(succeeded);
-      return { type: 'copied', bytes: bytesIn(value.items) };
+      return { type: 'copied', bytes: bytesIn(value.entries.flat()) };
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
       if (error.code === 'VALUE_TOO_LARGE') return skipped(error.message);
-      const mayPass = error.retryable || error.outcome === 'unknown';
-      if (!mayPass || attempt === ATTEMPTS_MAX) throw error;
+      const mayRepeat = error.outcome === 'unknown' ? value.type !== 'list' : error.retryable;
+      if (!mayRepeat || attempt === ATTEMPTS_MAX) throw error;
       await sleep(attempt * RETRY_AFTER_MS);
     }
   }
@@ -98,12 +94,13 @@ const ttlMsUntil = (dueMs: number): number =>
   Math.min(Math.ceil(dueMs - performance.now()), Number.MAX_SAFE_INTEGER);
 
 const commandsOf = (
-  { type, items }: SourceValue,
+  { type, entries }: SourceValue,
   ttlMs: number | undefined,
   how: 'replace' | 'add',
 ): CommandInput[] => {
+  const items = entries.flat();
   if (type === 'string') return [['set', ...items, ...(ttlMs === undefined ? [] : ['px', ttlMs])]];
-  const add: CommandInput = [type === 'hash' ? 'hset' : 'sadd', ...items];
+  const add: CommandInput = [ADDED_BY[type], ...items];
   const commands: CommandInput[] = how === 'add' ? [add] : [['del'], add];
   return ttlMs === undefined ? commands : [...commands, ['pexpire', ttlMs]];
 };

@@ -40,16 +40,16 @@ export const checkString = ({ valueBytesMax }: DatatypeLimits, bytes: number): v
   throw new CommandError(`${TOO_LARGE} a string has at most ${valueBytesMax} bytes`);
 };
 
+export const entryBytesMax = (valueBytesMax: number, type: CollectionType): number =>
+  Math.min(valueBytesMax, type === 'sorted-set' ? SCORED_MEMBER_BYTES_MAX : Infinity);
+
 /** No segment can be smaller than its largest entry. */
 export const checkEntry = (
   { valueBytesMax, large }: DatatypeLimits,
   type: CollectionType,
   bytes: number,
 ): void => {
-  const bytesMax = Math.min(
-    valueBytesMax,
-    type === 'sorted-set' ? SCORED_MEMBER_BYTES_MAX : Infinity,
-  );
+  const bytesMax = entryBytesMax(valueBytesMax, type);
   if (large === undefined || bytes <= bytesMax) return;
   throw new CommandError(`${TOO_LARGE} one ${ENTRY_NOUNS[type]} has at most ${bytesMax} bytes`);
 };

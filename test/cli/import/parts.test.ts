@@ -41,19 +41,25 @@ parts('replies are read from chunks of any size, also after one that is too larg
   }
 });
 
-parts('a write is repeated if its outcome is unknown, but not if it is forbidden', async () => {
-  const failures = [
-    new CoterieError('FORBIDDEN', 'no'),
-    new CoterieError('TIMEOUT', 'late', { outcome: 'unknown' }),
-  ];
-  const client = {
-    operate: async () => (failures.length > 0 ? Promise.reject(failures.shift()) : { results: [] }),
-  };
-  const write = (dueMs) =>
-    writeKey(client, Uint8Array.of(1), { type: 'set', items: [Uint8Array.of(2)], dueMs });
-  assert.deepEqual(await write(performance.now()), { type: 'gone' });
-  await assert.rejects(write(), { code: 'FORBIDDEN' });
-  assert.deepEqual(await write(), { type: 'copied', bytes: 1 });
-});
+parts(
+  'a write is repeated if its outcome is unknown, unless it is forbidden or a list',
+  async () => {
+    const failures = [
+      new CoterieError('FORBIDDEN', 'no'),
+      new CoterieError('TIMEOUT', 'late', { outcome: 'unknown' }),
+      new CoterieError('TIMEOUT', 'late', { outcome: 'unknown' }),
+    ];
+    const client = {
+      operate: async () =>
+        failures.length > 0 ? Promise.reject(failures.shift()) : { results: [] },
+    };
+    const write = (dueMs, type = 'set') =>
+      writeKey(client, Uint8Array.of(1), { type, entries: [[Uint8Array.of(2)]], dueMs });
+    assert.deepEqual(await write(performance.now()), { type: 'gone' });
+    await assert.rejects(write(), { code: 'FORBIDDEN' });
+    await assert.rejects(write(undefined, 'list'), { code: 'TIMEOUT' });
+    assert.deepEqual(await write(), { type: 'copied', bytes: 1 });
+  },
+);
 
 parts.run();
