@@ -19,6 +19,7 @@ export type {
   RangeBounds,
   RangeOptions,
   ScanOptions,
+  SetOptions,
   SiteReadOptions,
   UpdateOptions,
   ValueInput,

@@ -164,10 +164,12 @@ export type WatchGroupRequest = Omit<RangeRequest, 'type' | 'limit'> & {
 /** Applies commands to one typed key, with nothing in between (RULES T1). */
 export type OperateRequest = OperationCommand & {
   readonly type: 'operate';
-  /** As in a put. Only a strong key recognises a repeat by them. */
+  /** As in a put. Only a strong key recognises a repeat by them, unless it is `stamped`. */
   readonly putId?: PutCommand['putId'] | undefined;
   readonly writtenAt?: number | undefined;
   readonly attempt?: number | undefined;
+  /** A plain SET is to take `writtenAt` and `putId` as the stamp of its string (T7). */
+  readonly stamped?: boolean | undefined;
 };
 export type RingRequest = { readonly type: 'ring' };
 /** Asks what this very node holds of a key, for clients that coordinate their own reads. */
@@ -239,6 +241,8 @@ export type ValueReply = {
   readonly degraded?: true;
   /** Only of a strong key. It grows with each change. */
   readonly version?: number;
+  /** When the last of the values expires, ms since 1970; absent if it never does. */
+  readonly expiresAt?: number;
 };
 export type AppliedReply = {
   /** Only of a strong key: its version with this write. */

@@ -62,6 +62,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
         Number(reply.node !== undefined) +
           Number(reply.degraded === true) +
           Number(reply.content !== undefined) +
+          Number(reply.expiresAt !== undefined) +
           Number(reply.version !== undefined),
       );
       if (reply.node !== undefined) {
@@ -75,6 +76,10 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       if (reply.content !== undefined) {
         writer.ascii('content');
         writer.item(encodeCbor(itemOfContent(reply.content)));
+      }
+      if (reply.expiresAt !== undefined) {
+        writer.ascii('expires');
+        writer.uint(reply.expiresAt);
       }
       return writeVersion(writer, reply.version);
     case 'applied':
@@ -324,7 +329,8 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
       };
     }
     case OPS.value: {
-      const { node, degraded, content } = optionsAt(fields, 5);
+      const { node, degraded, content, expires } = optionsAt(fields, 5);
+      const expiresAt = uintOf(expires);
       return {
         type: 'value',
         state: stateAt(fields, 2),
@@ -333,6 +339,7 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
         ...(isNodeId(node) ? { node } : {}),
         ...(degraded === true ? { degraded } : {}),
         ...contentIn(content),
+        ...(expiresAt !== undefined && { expiresAt }),
         ...versionIn(fields),
       };
     }

@@ -223,6 +223,7 @@ const operateOf = (fields: Fields, limits: RequestLimits): OperateRequest => {
     scope: scopeIn(options),
     timeoutMs: timeoutOf(options, limits),
     ...operationIdIn(options),
+    ...(flagOf(options, 'stamped') && { stamped: true }),
   };
 };
 

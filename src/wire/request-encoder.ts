@@ -74,6 +74,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'operate': {
       setOptions(options, request);
       if (request.stopsAtError) options['stopsAtError'] = true;
+      if (request.stamped) options['stamped'] = true;
       const { putId, writtenAt = 0, attempt = 1 } = request;
       if (putId !== undefined) options['id'] = [bytesOfHex(putId), BigInt(writtenAt), attempt];
       const commands = request.commands.map(({ name, args }) => [name, ...args]);

@@ -43,6 +43,7 @@ import type {
   PutOptions,
   RangeOptions,
   ScanOptions,
+  SetOptions,
   SiteReadOptions,
   UpdateOptions,
   WatchGroupOptions,
@@ -63,6 +64,7 @@ import type { Lease } from './lease.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
+import { Setter } from './setter.ts';
 import { repeated } from './repeated.ts';
 import type { Transport } from '../transport/transport.ts';
 import { TypedClient } from './typed.ts';
@@ -86,6 +88,7 @@ export class Client {
   readonly #executor: Executor;
   readonly #reader: Reader;
   readonly #writer: Writer;
+  readonly #setter: Setter;
   readonly #updater: Updater;
   readonly #ranges: Ranges;
   readonly [INTERNALS]: Internals;
@@ -97,6 +100,7 @@ export class Client {
     this.#reader = new Reader(this.#executor, session);
     this.#writer = new Writer(this.#executor, session);
     this[INTERNALS] = { executor: this.#executor, reader: this.#reader, writer: this.#writer };
+    this.#setter = new Setter(this.#executor);
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
   }
@@ -141,6 +145,14 @@ export class Client {
   /** Like `get`, with each sibling parsed as JSON. */
   async getJson<T = unknown>(key: KeyInput, options: GetOptions = {}): Promise<TypedValues<T>> {
     return this.as(json<T>()).get(key, options);
+  }
+
+  /**
+   * Overwrites `key`, whatever its type, and its expiry. Of concurrent sets the later one stays, so
+   * they leave no siblings.
+   */
+  async set(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<void> {
+    return this.#setter.set(keyOf(key), bytesToSend(value), options);
   }
 
   /** Writes one value, replacing exactly what `context` has seen. */

@@ -125,7 +125,7 @@ export type Shown = Pick<Values, 'values' | 'content'>;
 const A_DAY_MS = 86_400_000;
 
 /** Throws CoterieError BAD_ARGUMENT. A prefix's time-to-live spares only a key that lost its expiry. */
-const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
+export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
   timesOf({ ttlMs }, 0);
   if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
   return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];

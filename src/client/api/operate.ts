@@ -1,16 +1,17 @@
-/** Sends operations on typed keys. Only a strong key recognises a repeat: others get a write once. */
+/** Sends operations on typed keys. A write is sent once, unless the nodes can recognise its repeat. */
 import { CoterieError } from '../../core/base/errors.ts';
-import { hexOf, putId } from '../../core/base/ids.ts';
+import { hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { OperateRequest } from '../../wire/client-messages.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { commandsOf } from '../../wire/operation-codec.ts';
-import type { BuildRequest, Executor } from './executor.ts';
+import type { BuildRequest, Executor, Timed } from './executor.ts';
 import { bytesOf } from './inputs.ts';
 import type { ValueInput } from './inputs.ts';
 import type { OperateOptions } from './options.ts';
 import { expected } from './requests.ts';
+import { ranked } from './stamps.ts';
 
 export type { Result };
 
@@ -34,26 +35,39 @@ export const operate = async (
   { stopsAtError = true, ...options }: OperateOptions,
   isRead = false,
 ): Promise<Operated> => {
-  const commands = commandsOf(Array.isArray(inputs) ? inputs.map(itemOfCommand) : inputs);
-  const reply = await executor.whole(options, (timed) => {
-    const { r, w, dw, scope } = timed;
-    const request = { type: 'operate', key, commands, stopsAtError, r, w, dw, scope } as const;
-    const more = { key, isUnrepeatable: !isRead };
-    let id: Pick<OperateRequest, 'putId' | 'writtenAt'> | undefined;
-    const build: BuildRequest = (timeoutMs, attempt) => {
-      if (!isRead && executor.isStrong(key)) {
-        id ??= {
-          putId: putId(hexOf(executor.random.bytes(8))),
-          writtenAt: executor.stamps.nowMs(),
-        };
-      }
-      return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
-    };
-    return executor.run(build, timed, more);
-  });
+  const operation = { key, commands: checkedCommands(inputs), stopsAtError };
+  return executor.whole(options, (timed) =>
+    sendCommands(executor, operation, timed, isRead ? 'read' : 'write'),
+  );
+};
+
+/** A `write` is repeated only if its key is strong. A `stamped` SET always is. */
+export const sendCommands = async (
+  executor: Executor,
+  operation: Pick<OperateRequest, 'key' | 'commands' | 'stopsAtError'>,
+  timed: Timed<OperateOptions>,
+  kind: 'read' | 'write' | 'stamped',
+): Promise<Operated> => {
+  const { key } = operation;
+  const { r, w, dw, scope } = timed;
+  const request = { type: 'operate', ...operation, r, w, dw, scope } as const;
+  const stamped = kind === 'stamped';
+  let id: Pick<OperateRequest, 'putId' | 'writtenAt' | 'stamped'> | undefined;
+  const build: BuildRequest = (timeoutMs, attempt) => {
+    if (!id && (stamped || (kind === 'write' && executor.isStrong(key)))) {
+      const { atMs, rank } = executor.stamps.next(key);
+      id = { putId: ranked(hexOf(executor.random.bytes(8)), rank), writtenAt: atMs, stamped };
+    }
+    return { timeoutMs, ...request, ...(id && { ...id, attempt }) };
+  };
+  const reply = await executor.run(build, timed, { key, isUnrepeatable: kind !== 'read' });
   const { results, node, degraded } = expected(reply, 'operated');
   return { results, node, degraded };
 };
+
+/** Throws CoterieError BAD_ARGUMENT or VALUE_TOO_LARGE. */
+export const checkedCommands = (inputs: readonly CommandInput[]): OperateRequest['commands'] =>
+  commandsOf(Array.isArray(inputs) ? inputs.map(itemOfCommand) : inputs);
 
 const itemOfCommand = (command: unknown): unknown =>
   Array.isArray(command)

@@ -130,6 +130,7 @@ const checkBy =
 export const checkConnectOptions = checkBy(OF_CONNECT);
 export const checkOperationOptions = checkBy(OF_OPERATIONS);
 export const checkOperateOptions = checkBy({ ...OF_TYPED_KEYS, stopsAtError: FLAG });
+export const checkSetOptions = checkBy({ ...OF_TYPED_KEYS, ttlMs: CHECKED_WHERE_USED });
 export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),

@@ -95,6 +95,7 @@ export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' |
   /** `false`: the commands after one that failed run all the same. */
   readonly stopsAtError?: boolean | undefined;
 };
+export type SetOptions = Omit<OperateOptions, 'stopsAtError'> & Pick<PutOptions, 'ttlMs'>;
 /** Of each operation on a counter, a set or a map. */
 export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /**

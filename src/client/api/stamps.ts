@@ -3,7 +3,8 @@
  * of a key comes after the one before, even within one millisecond; otherwise last-write-wins might
  * keep the earlier (A8). It gets a greater time, or the same time and a greater put id.
  */
-import type { Key } from '../../core/base/ids.ts';
+import { putId } from '../../core/base/ids.ts';
+import type { Key, PutId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 /** Nodes refuse times further ahead than this: a wrong clock gave them, and was set since. */
@@ -20,6 +21,10 @@ const RANK_MAX = 0xffff;
 
 /** `rank` orders the writes that share a time, from 1 on; it is 0 if the time is not shared. */
 export type Stamp = { readonly atMs: number; readonly rank: number };
+
+/** The put id of a write with this rank, made of random hex digits. */
+export const ranked = (random: string, rank: number): PutId =>
+  putId(rank === 0 ? random : rank.toString(16).padStart(4, '0') + random.slice(4));
 
 export class Stamps {
   readonly #clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;

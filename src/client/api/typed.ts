@@ -5,6 +5,7 @@ import type { KeyInput, KeyPart } from './inputs.ts';
 import type {
   DeleteRangeOptions,
   RangeOptions,
+  SetOptions,
   SiteReadOptions,
   WatchGroupOptions,
 } from './options.ts';
@@ -17,7 +18,7 @@ import type { GroupChange } from './watches.ts';
 /** The fields of what a get returns, with all siblings decoded. */
 export type TypedValues<T> = Pick<
   Values,
-  'state' | 'content' | 'context' | 'node' | 'degraded' | 'version'
+  'state' | 'content' | 'context' | 'node' | 'degraded' | 'version' | 'expiresAtMs'
 > & { readonly values: readonly T[] };
 
 /** A row of a group, with its siblings decoded. */
@@ -74,6 +75,10 @@ export class TypedClient<T> {
 
   #typed<Read extends Values>(read: Read): Omit<Read, keyof Values> & TypedValues<T> {
     return { ...read, values: read.decoded(this.#codec) };
+  }
+
+  async set(key: KeyInput, value: T, options: SetOptions = {}): Promise<void> {
+    return this.#client.set(key, this.#codec.encode(value), options);
   }
 
   async put(key: KeyInput, value: T, options: WriteOptions = {}): Promise<Applied> {

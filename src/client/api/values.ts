@@ -28,13 +28,16 @@ export class Values {
   readonly degraded: boolean;
   /** Only of a strong key. It grows with each change, also after a delete. */
   declare readonly version?: number;
+  /** Only from a get, of a value that expires: when, in ms since 1970. Of siblings, the last. */
+  declare readonly expiresAtMs?: number;
 
-  constructor({ state, values, content, context, node, degraded, version }: ValueReply) {
+  constructor({ state, values, content, context, node, degraded, version, expiresAt }: ValueReply) {
     this.state = state;
     this.values = values;
     if (content !== undefined) this.content = content;
     this.context = context;
     if (version !== undefined) this.version = version;
+    if (expiresAt !== undefined) this.expiresAtMs = expiresAt;
     this.node = node;
     this.degraded = degraded === true;
   }

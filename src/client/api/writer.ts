@@ -10,6 +10,7 @@ import type { Applied, PutOptions, WriteOptions } from './options.ts';
 import { expected, modeOf, timesOf } from './requests.ts';
 import type { NewPut } from './requests.ts';
 import type { Session } from './session.ts';
+import { ranked } from './stamps.ts';
 import type { Stamps } from './stamps.ts';
 
 export class Writer {
@@ -82,9 +83,7 @@ export class Writer {
       Object.assign(each, timesOf(options, atMs));
       // A strong key needs the true time to recognise a repeat (S5), and orders no write by it.
       if (this.#executor.isStrong(each.key)) Object.assign(each, { writtenAt: atMs });
-      if (rank === 0) continue;
-      const ranked = rank.toString(16).padStart(4, '0') + each.putId.slice(4);
-      Object.assign(each, { putId: ranked });
+      if (rank > 0) Object.assign(each, { putId: ranked(each.putId, rank) });
     }
     // Not cleared, which would keep old puts alive (core/number-map.ts).
     this.#untimed = new Map();

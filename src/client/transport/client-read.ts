@@ -8,7 +8,14 @@ import type { GetEvent, GetInput, GetPorts, GetReply } from '../../../actors/get
 import type { NodeId } from '../../core/base/ids.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
 import { decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
-import { UNLIMITED, keyStateOf, sameRecord, shownValues } from '../../core/record/record.ts';
+import {
+  UNLIMITED,
+  keyStateOf,
+  lastExpiryOf,
+  sameRecord,
+  shownSiblings,
+  shownValues,
+} from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { chartOf } from '../../host/chart.ts';
 import { LightLife } from '../../host/light-host.ts';
@@ -116,13 +123,16 @@ const readOf = (
   get: GetRequest,
   answers: ReadonlyMap<NodeId, { context: Uint8Array; record: RecordOfKey | undefined }>,
 ): ClientRead => {
-  const values = shownValues(record, get.mode ?? 'causal');
+  const { mode = 'causal' } = get;
+  const values = shownValues(record, mode);
   const all = [...answers.values()];
   const whole = all.find((answer) => answer.record && sameRecord(answer.record, record));
   const contexts = whole === undefined ? all.map(({ context }) => context) : [whole.context];
   const state = keyStateOf(record, values);
   const context = bundled(contexts);
-  return { fastest, value: { type: 'value', state, values, context, node: fastest } };
+  const value: ValueReply = { type: 'value', state, values, context, node: fastest };
+  const expiresAt = lastExpiryOf(shownSiblings(record, mode));
+  return { fastest, value: expiresAt === undefined ? value : { ...value, expiresAt } };
 };
 
 const recordOf = ({ record }: ReplicaReplyToClient): RecordOfKey | undefined | 'malformed' => {

@@ -3,6 +3,7 @@ import { isDead } from '../record/reap.ts';
 import {
   expired,
   hasTyped,
+  lastExpiryOf,
   newestOf,
   shownSiblings,
   shownValues,
@@ -109,6 +110,22 @@ export const shownOf = (
   const own = state.strings.filter(({ stamp }) => plain.every(({ putId }) => putId !== stamp.id));
   const typed = content.type === 'string' ? own.at(-1) : undefined;
   return { values: typed === undefined ? values : [typed.value, ...values] };
+};
+
+/** When a record that shows something stops doing so; undefined if it never does. */
+export const shownUntil = (
+  record: RecordOfKey,
+  mode: Mint['mode'],
+  nowMs: number,
+  source = NO_SEGMENTS,
+): number | undefined => {
+  if (record.siblings.length === 1) return record.siblings[0]!.expiresAt;
+  if (!hasTyped(record)) return lastExpiryOf(shownSiblings(record, mode));
+  const state = stateOf(record, nowMs, source);
+  const type = contentTypeOf(state, nowMs);
+  const showsPlain = mode === 'causal' && (type === 'none' || type === 'string');
+  const plain = showsPlain ? shownSiblings(record, mode).filter((it) => !isTyped(it)) : [];
+  return lastExpiryOf(type === 'none' ? plain : [...plain, { expiresAt: expiryOf(state) }]);
 };
 
 /**

@@ -269,6 +269,15 @@ export const shownValues = (
   return values;
 };
 
+/** When the last of `siblings` expires; undefined if there is none, or one never does. */
+export const lastExpiryOf = (
+  siblings: readonly Pick<Sibling, 'expiresAt'>[],
+): number | undefined => {
+  let last: number | undefined;
+  for (const { expiresAt = Infinity } of siblings) last = Math.max(last ?? 0, expiresAt);
+  return last === Infinity ? undefined : last;
+};
+
 export type KeyState = 'found' | 'deleted' | 'never-seen';
 
 /** What a reader is told of a key whose record shows `values`. */

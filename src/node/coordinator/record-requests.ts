@@ -4,7 +4,7 @@ import type { RangeReply } from '../../../actors/range.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
-import { shownOf } from '../../core/datatypes/record-state.ts';
+import { shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, keyStateOf } from '../../core/record/record.ts';
@@ -74,9 +74,9 @@ const valueReply = (
   if (reply.type === 'failed') return reply;
   const { fastest } = reply;
   const { record } = reply;
-  const shown = orMissing(() =>
-    shownOf(record, mode, clocks.nowMs(), store.segments.sourceOf(key)),
-  );
+  const nowMs = clocks.nowMs();
+  const source = store.segments.sourceOf(key);
+  const shown = orMissing(() => shownOf(record, mode, nowMs, source));
   if (shown instanceof MissingSegment) return failedReply(shown);
   const { values, content } = shown;
   if (content !== undefined && content.type !== 'counter' && typed !== true) {
@@ -91,7 +91,9 @@ const valueReply = (
     node: self,
   };
   const value: ValueReply = content === undefined ? plain : { ...plain, state: 'found', content };
-  return reply.degraded === true ? { ...value, degraded: true } : value;
+  const expiresAt = value.state === 'found' ? shownUntil(record, mode, nowMs, source) : undefined;
+  const timed = expiresAt === undefined ? value : { expiresAt, ...value };
+  return reply.degraded === true ? { ...timed, degraded: true } : timed;
 };
 
 const rowsReply = (

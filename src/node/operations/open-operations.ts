@@ -227,7 +227,9 @@ export class OpenOperations {
     if (lost !== undefined) return knowsStamps ? { node, stamp: lost.stamp } : 'nowhere';
     // The SETs of a busy key would overtake each other, and each would travel twice.
     const isAlone = ofKey.count === 1 && wasOvertaken === undefined;
-    const isStamped = node !== self && knowsStamps && isAlone && isPlainSet(operation);
+    // A client that has stamped its SET repeats it itself.
+    const needsStamp = node !== self && operation.stamp === undefined && isPlainSet(operation);
+    const isStamped = needsStamp && knowsStamps && isAlone;
     ofKey.stamped = isStamped ? open : undefined;
     return { node, stamp: isStamped ? this.#nextStamp() : undefined };
   }

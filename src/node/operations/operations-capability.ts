@@ -5,13 +5,17 @@ import type { Capability } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import { failed } from '../coordinator/refusals.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
+import { operateStamped } from './client-stamps.ts';
+import type { ClientStampsDependencies } from './client-stamps.ts';
 import { OpenOperations } from './open-operations.ts';
 import { Operations } from './operations.ts';
 import type { OperationsDependencies } from './operations.ts';
 
 const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
 
-export const operating = (dependencies: OperationsDependencies): Capability => {
+export const operating = (
+  dependencies: OperationsDependencies & ClientStampsDependencies,
+): Capability => {
   const { ring } = dependencies;
   const open = new OpenOperations(dependencies);
   const operations = new Operations(dependencies, open);
@@ -23,8 +27,11 @@ export const operating = (dependencies: OperationsDependencies): Capability => {
           if (needsCollections(request)) return COLLECTIONS;
           return operations.isReadHere(request) ? undefined : DATATYPES;
         },
-        handle: (request, answer) =>
-          (request.attempt ?? 1) === 1 ? operations.operate(request, answer) : answer(REPEATED),
+        handle: (request, answer) => {
+          if (request.stamped) operateStamped(dependencies, operations, request, answer);
+          else if ((request.attempt ?? 1) === 1) operations.operate(request, answer);
+          else answer(REPEATED);
+        },
       },
     },
     messages: {

@@ -183,7 +183,7 @@ export class Operations {
         scope,
         header,
         beginByMs,
-        stamp,
+        stamp: stamp ?? operation.stamp,
       });
     },
     reply: (request, reply) => this.#replies.answer(request, reply),

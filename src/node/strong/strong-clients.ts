@@ -96,6 +96,7 @@ export class StrongClients {
         context: replica.sealed(key, contextOfVersion(version, value !== undefined)),
         node: self,
         version,
+        ...(value?.expiresAt !== undefined && { expiresAt: value.expiresAt }),
       };
       answer(content === undefined ? shown : { ...shown, content });
     });

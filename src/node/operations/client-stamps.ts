@@ -1,0 +1,52 @@
+/** Serves a SET whose stamp the client has chosen, so that it can repeat it at any node (RULES T7). */
+import { isOvertaken, isPlainSet } from '../../core/datatypes/stamped-set.ts';
+import type { Stamp } from '../../core/datatypes/state.ts';
+import { COLLECTIONS } from '../../core/ring/features.ts';
+import type { OperateRequest } from '../../wire/client-messages.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
+import type { Config } from '../config/config.ts';
+import { failed } from '../coordinator/refusals.ts';
+import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Operations } from './operations.ts';
+
+export type ClientStampsDependencies = {
+  readonly config: Config;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly features: Pick<ClusterFeatures, 'enabled'>;
+};
+
+/** A stamp beats concurrent writes for as long as it is ahead. Clients keep within half of this. */
+const AHEAD_MS_MAX = 10_000;
+
+const NOT_WRITTEN = failed('CONDITION_NOT_MET', 'the set cannot be written under its stamp');
+const NOT_REPEATED = failed(
+  'RETRY_TOO_OLD',
+  'the set may have been applied, and was not repeated, since that could undo a later write',
+);
+
+const usableStamp = (
+  request: OperateRequest,
+  { config, clocks, features }: ClientStampsDependencies,
+): Stamp | undefined => {
+  const { putId: id, writtenAt: time = 0 } = request;
+  const aheadMs = time - clocks.nowMs();
+  if (aheadMs > AHEAD_MS_MAX || -aheadMs > config.replica.retryHorizonMs) return undefined;
+  // A node without this feature would ignore the stamp.
+  if (!features.enabled.includes(COLLECTIONS)) return undefined;
+  return id !== undefined && isPlainSet(request) ? { time, count: 0, id } : undefined;
+};
+
+export const operateStamped = (
+  dependencies: ClientStampsDependencies,
+  operations: Operations,
+  request: OperateRequest,
+  answer: (reply: OperationReply) => void,
+): void => {
+  const failure = (request.attempt ?? 1) === 1 ? NOT_WRITTEN : NOT_REPEATED;
+  const stamp = usableStamp(request, dependencies);
+  if (stamp === undefined) return answer(failure);
+  operations.operate({ stamp, ...request }, (reply) =>
+    answer(reply.type === 'operated' && isOvertaken(reply.results) ? failure : reply),
+  );
+};
