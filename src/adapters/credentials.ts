@@ -61,8 +61,8 @@ const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefin
   if (tlsCert === undefined || tlsKey === undefined) {
     throw new RangeError('tls.cert and tls.key must be set together');
   }
-  const ca = tlsCa === undefined ? {} : { ca: textOf('tls.ca', tlsCa) };
-  const tls = { cert: textOf('tls.cert', tlsCert), key: textOf('tls.key', tlsKey), ...ca };
+  const ca = tlsCa === undefined ? {} : { ca: pemOf('tls.ca', tlsCa) };
+  const tls = { cert: pemOf('tls.cert', tlsCert), key: pemOf('tls.key', tlsKey), ...ca };
   try {
     checkTls(tls);
   } catch (error) {
@@ -71,6 +71,10 @@ const tlsOf = ({ tlsCert, tlsKey, tlsCa }: SecurityFiles): TlsMaterial | undefin
   }
   return tls;
 };
+
+/** OpenSSL does not take a lone CR for the end of a line. */
+const pemOf = (setting: string, path: string): string =>
+  textOf(setting, path).replace(/\r(?!\n)/g, '\n');
 
 const secretsOf = (path: string): readonly Uint8Array[] => {
   const lines = textOf('secretFile', path)

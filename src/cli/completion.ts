@@ -25,17 +25,19 @@ export const addCompletionCommand = (program: Command): void => {
 /** What may follow each command: `ring` → `show owners --help`. */
 type Words = ReadonlyMap<string, readonly string[]>;
 
+const namesOf = (command: Command): readonly string[] => [command.name(), ...command.aliases()];
+
 const wordsOf = (program: Command): Words => {
   const words = new Map<string, readonly string[]>();
   const walk = (command: Command, path: string): void => {
     const options = command.options.filter(({ hidden }) => !hidden);
     words.set(path, [
-      ...command.commands.map((each) => each.name()),
+      ...command.commands.flatMap(namesOf),
       ...options.flatMap(({ long }) => (long == null ? [] : [long])),
       '--help',
     ]);
     for (const each of command.commands)
-      walk(each, path === '' ? each.name() : `${path} ${each.name()}`);
+      for (const name of namesOf(each)) walk(each, path === '' ? name : `${path} ${name}`);
   };
   walk(program, '');
   return words;

@@ -10,67 +10,95 @@ type Home = {
   readonly load: () => Promise<(program: Command) => void>;
 };
 
-/** In the order of the help. Loading all takes three times as long as a client's command needs. */
-const HOMES: readonly Home[] = [
-  { names: ['start'], load: async () => (await import('./run/start.ts')).addStartCommand },
-  { names: ['cluster'], load: async () => (await import('./run/cluster.ts')).addClusterCommand },
-  {
-    names: ['get', 'put', 'delete', 'scan'],
-    load: async () => (await import('./data/data.ts')).addDataCommands,
-  },
-  {
-    names: ['increment', 'set', 'map'],
-    load: async () => (await import('./data/typed-keys.ts')).addTypedKeyCommands,
-  },
-  { names: ['range'], load: async () => (await import('./data/range.ts')).addRangeCommand },
-  { names: ['watch'], load: async () => (await import('./data/watch.ts')).addWatchCommand },
-  { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
-  { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
-  {
-    names: ['plan', 'node', 'site'],
-    load: async () => (await import('./admin/membership.ts')).addMembershipCommands,
-  },
-  {
-    names: ['transfers'],
-    load: async () => (await import('./admin/transfers.ts')).addTransfersCommand,
-  },
-  {
-    names: ['features'],
-    load: async () => (await import('./admin/features.ts')).addFeaturesCommand,
-  },
-  { names: ['strong'], load: async () => (await import('./admin/strong.ts')).addStrongCommand },
-  { names: ['repair'], load: async () => (await import('./admin/repair.ts')).addRepairCommand },
-  { names: ['ring'], load: async () => (await import('./admin/ring.ts')).addRingCommand },
-  {
-    names: ['hints', 'top-keys', 'explain'],
-    load: async () => (await import('./admin/explain.ts')).addExplainCommands,
-  },
-  { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
-  { names: ['backup'], load: async () => (await import('./backup/backup.ts')).addBackupCommand },
-  { names: ['restore'], load: async () => (await import('./backup/restore.ts')).addRestoreCommand },
-  { names: ['import'], load: async () => (await import('./import/import.ts')).addImportCommand },
-  {
-    names: ['verify', 'compact'],
-    load: async () => (await import('./backup/verify.ts')).addVerifyCommands,
-  },
-  { names: ['config'], load: async () => (await import('./admin/config.ts')).addConfigCommand },
-  {
-    names: ['token', 'secret'],
-    load: async () => (await import('./admin/token.ts')).addTokenCommand,
-  },
-  { names: ['fault'], load: async () => (await import('./admin/fault.ts')).addFaultCommand },
-  { names: ['simulate'], load: async () => (await import('./run/simulate.ts')).addSimulateCommand },
-  { names: ['inspect'], load: async () => (await import('./run/inspect.ts')).addInspectCommand },
-];
+/** By heading of the help. Loading all takes three times as long as a client's command needs. */
+const HOMES: Readonly<Record<string, readonly Home[]>> = {
+  'For developers:': [
+    { names: ['cluster'], load: async () => (await import('./run/cluster.ts')).addClusterCommand },
+    {
+      names: ['get', 'put', 'delete', 'del', 'scan'],
+      load: async () => (await import('./data/data.ts')).addDataCommands,
+    },
+    {
+      names: ['increment', 'set', 'map'],
+      load: async () => (await import('./data/typed-keys.ts')).addTypedKeyCommands,
+    },
+    {
+      names: ['ttl', 'expire'],
+      load: async () => (await import('./data/expire.ts')).addExpiryCommands,
+    },
+    { names: ['range'], load: async () => (await import('./data/range.ts')).addRangeCommand },
+    { names: ['watch'], load: async () => (await import('./data/watch.ts')).addWatchCommand },
+    { names: ['lease'], load: async () => (await import('./data/lease.ts')).addLeaseCommand },
+    { names: ['shell'], load: async () => (await import('./data/shell.ts')).addShellCommand },
+  ],
+  'For operators, to run a cluster:': [
+    { names: ['start'], load: async () => (await import('./run/start.ts')).addStartCommand },
+    { names: ['config'], load: async () => (await import('./admin/config.ts')).addConfigCommand },
+    {
+      names: ['token', 'secret'],
+      load: async () => (await import('./admin/token.ts')).addTokenCommand,
+    },
+    {
+      names: ['plan', 'node', 'site'],
+      load: async () => (await import('./admin/membership.ts')).addMembershipCommands,
+    },
+    {
+      names: ['transfers'],
+      load: async () => (await import('./admin/transfers.ts')).addTransfersCommand,
+    },
+    {
+      names: ['features'],
+      load: async () => (await import('./admin/features.ts')).addFeaturesCommand,
+    },
+    { names: ['strong'], load: async () => (await import('./admin/strong.ts')).addStrongCommand },
+  ],
+  'For operators, to find a problem:': [
+    { names: ['status'], load: async () => (await import('./admin/status.ts')).addStatusCommand },
+    { names: ['ring'], load: async () => (await import('./admin/ring.ts')).addRingCommand },
+    {
+      names: ['hints', 'top-keys', 'explain'],
+      load: async () => (await import('./admin/explain.ts')).addExplainCommands,
+    },
+    { names: ['story'], load: async () => (await import('./admin/story.ts')).addStoryCommand },
+  ],
+  'For operators, to copy and repair data:': [
+    { names: ['backup'], load: async () => (await import('./backup/backup.ts')).addBackupCommand },
+    {
+      names: ['restore'],
+      load: async () => (await import('./backup/restore.ts')).addRestoreCommand,
+    },
+    { names: ['import'], load: async () => (await import('./import/import.ts')).addImportCommand },
+    {
+      names: ['verify', 'compact'],
+      load: async () => (await import('./backup/verify.ts')).addVerifyCommands,
+    },
+    { names: ['repair'], load: async () => (await import('./admin/repair.ts')).addRepairCommand },
+  ],
+  'For testers:': [
+    { names: ['fault'], load: async () => (await import('./admin/fault.ts')).addFaultCommand },
+    {
+      names: ['simulate'],
+      load: async () => (await import('./run/simulate.ts')).addSimulateCommand,
+    },
+    { names: ['inspect'], load: async () => (await import('./run/inspect.ts')).addInspectCommand },
+  ],
+};
 
 /** The program with the commands in the file of `name`; with all if there is no such command. */
 export const programFor = async (name?: string): Promise<Command> => {
-  const home = HOMES.find(({ names }) => name !== undefined && names.includes(name));
+  const home = Object.values(HOMES)
+    .flat()
+    .find(({ names }) => name !== undefined && names.includes(name));
   const program = new Command('coterie').description(
     'An always-writable, replicated key-value store (Dynamo, in Node.js).',
   );
-  for (const { load } of home === undefined ? HOMES : [home]) (await load())(program);
-  if (home === undefined) {
+  if (home !== undefined) (await home.load())(program);
+  else {
+    for (const [heading, homes] of Object.entries(HOMES)) {
+      program.commandsGroup(heading);
+      for (const { load } of homes) (await load())(program);
+    }
+    program.commandsGroup('For everybody:').helpCommand(true);
     // It needs to see all the others.
     const { addCompletionCommand } = await import('./completion.ts');
     addCompletionCommand(program);

@@ -171,6 +171,11 @@ test('a file that cannot be used is refused with the cause', async () => {
   assert.match(stderr, /c\.json: line 3, column 3: expected a comma/);
 });
 
+test('the lines of a certificate may end in CR', () => {
+  const tlsCert = file('cert', N1_CERT.replaceAll('\n', '\r'));
+  assert.equal(openCredentials({ tlsCert, tlsKey: file('key', N1_KEY) }).tls().cert, N1_CERT);
+});
+
 test('a secret file that is read otherwise than it looks is pointed out', () => {
   const secret = 's'.repeat(32);
   const doubtsOf = (text) =>

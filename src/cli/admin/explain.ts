@@ -4,7 +4,8 @@ import type { Command } from 'commander';
 import type { Client, KeyInput } from '../../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';
-import { escapedOption, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import { expiryText } from '../shared/expiry-text.ts';
+import { keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import {
   answered,
@@ -44,12 +45,10 @@ export const addExplainCommands = (program: Command): void => {
         (nodes) => topText(nodes) ?? nothing('no key stands out', nodes, flags),
       ),
     );
-  shows(program.command('explain').argument('<key>'), 'explain cart:alice')
+  shows(withKeyOrRow(program.command('explain')).argument('<key>'), 'explain cart:alice')
     .description(
       'show where a key is stored, its versions on each node and its recent requests, but not its value',
     )
-    .addOption(sortOption())
-    .addOption(escapedOption())
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(
         flags,
@@ -234,9 +233,11 @@ const requestsText = (found: readonly Explained[]): string => {
 
 const siblingsText = (siblings: NonNullable<Explained['record']>['siblings']): string =>
   siblings
-    .map(({ actor, n, kind, bytes, typed }) => {
+    .map(({ actor, n, kind, bytes, typed, expiresAt }) => {
       const what = typed === undefined ? `${bytes} B` : `${typed} in ${bytes} B`;
-      return `${kind === 'value' ? what : kind} by ${dotText({ actor, n })}`;
+      // A deleted typed key has the expiry 0.
+      const expiry = expiresAt ? ` (${expiryText(expiresAt)})` : '';
+      return `${kind === 'value' ? what : kind} by ${dotText({ actor, n })}${expiry}`;
     })
     .join(', ');
 

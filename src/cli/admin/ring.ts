@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import type { RingOwners, RingShown } from '../../node/admin/operator-commands.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import { keyFrom, withKey } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
@@ -21,10 +21,9 @@ export const addRingCommand = (program: Command): void => {
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<RingShown>(client, 'ring.show'), ringText),
     );
-  shows(ring.command('owners'), 'ring owners --key cart:alice')
+  shows(withKey(ring.command('owners')), 'ring owners --key cart:alice')
     .description('show the nodes that store a key, a partition, or each partition')
     .option('--key <key>', 'only this key')
-    .addOption(escapedOption())
     .option('--partition <p>', 'only this partition', integer)
     .action((flags: OwnersFlags) => {
       const { partition } = flags;

@@ -3,12 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import { bytesOfKey, showBytes } from '../../core/base/ids.ts';
+import { parseList } from '../../core/input/words.ts';
 import type { Declaring } from '../../node/strong/declarations.ts';
 import type { Recovery, StrongStatus } from '../../node/strong/strong-commands.ts';
 import { parseStrongPrefixes } from '../../server/strong-prefixes.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
-import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import { keyFrom, keyOrRowFrom, withKey, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { asUsage } from '../shared/settings.ts';
@@ -33,23 +34,20 @@ export const addStrongCommand = (program: Command): void => {
     .action((flags: OperatorFlags) =>
       showing(flags, (client) => ask<StrongStatus>(client, 'strong.status'), statusText),
     );
-  withConnection(strong.command('add').argument('<prefixes...>'), 'strong add lock: user:')
+  withConnection(withKey(strong.command('add')).argument('<prefixes...>'), 'strong add lock: user:')
     .description('make prefixes strong, for good; all nodes must be up and hold no value there')
     .option('--site <site>', 'their home site; required in a cluster of several')
-    .addOption(escapedOption())
     .action((texts: readonly string[], flags: AddFlags) => {
       const prefixes = prefixesIn(texts, flags);
       return withClient(flags, async (client) => {
         for (const prefix of prefixes) await add(client, prefix, flags);
       });
     });
-  withConnection(strong.command('recover'), 'strong recover', 'strong recover --yes')
+  withConnection(withKeyOrRow(strong.command('recover')), 'strong recover', 'strong recover --yes')
     .description(
       'say what may be lost where a majority is gone for good; with --yes, go on without it',
     )
     .option('--key <key>', 'also the partition of this key, if most copies of it are damaged')
-    .addOption(sortOption())
-    .addOption(escapedOption())
     .option('--yes', 'accept that acknowledged writes may be lost')
     .action((flags: RecoverFlags) => withClient(flags, (client) => recover(client, flags)));
 };
@@ -57,7 +55,8 @@ export const addStrongCommand = (program: Command): void => {
 /** As after `--strong`, commas part them. With `--escaped` each is taken exactly. */
 const prefixesIn = (texts: readonly string[], flags: KeyFlags): readonly Uint8Array[] => {
   if (flags.escaped === true) return texts.map((text) => keyFrom(text, flags));
-  const parted = texts.flatMap((text) => text.split(','));
+  const parted = parseList(texts.join(','), 'phrases')!;
+  if (parted.length === 0) throw usage('strong add: expected prefixes such as lock:,user:');
   return asUsage(() => parseStrongPrefixes(parted, 'strong add')).map((each) => bytesOfKey(each));
 };
 

@@ -112,8 +112,11 @@ const list = ({ file, json }: Flags): void => {
 
 const remove = (which: string, { file, json }: Flags): void => {
   const entries = entriesOf(file);
+  // The list shows neither the spaces around a name nor how its accents are encoded.
+  const isExact = entries.some(({ name }) => name === which);
   const fits = ({ name, hash }: Entry) =>
-    name === which || (which.length >= 6 && hash.startsWith(which));
+    (isExact ? name === which : name.trim().normalize() === which.normalize()) ||
+    (which.length >= 6 && hash.startsWith(which));
   const gone = entries.filter(fits);
   if (gone.length === 0) throw new CommandFailure(`no token ${which} in ${file}`, EXIT.notFound);
   save(

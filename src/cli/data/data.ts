@@ -11,16 +11,19 @@ import { parseChoice, parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import {
-  escapedOption,
   keyFrom,
   keyOrRowFrom,
   keyPrintedAs,
-  sortOption,
+  keyText,
+  withKey,
+  withKeyOrRow,
 } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
+import { expiryText } from '../shared/expiry-text.ts';
 import { Progress } from '../shared/progress.ts';
 import { note, printable, utf8Of, writeValue } from '../shared/terminal.ts';
 import { collectionAsJson, collectionAsLines, collectionOf } from './content-text.ts';
+import { refuseRedisAddress, refuseRedisPort } from './wrong-port.ts';
 
 type DataFlags = KeyFlags & {
   readonly url?: string;
@@ -51,7 +54,7 @@ type ScanFlags = DataFlags & {
 const DEFAULT_URL = 'ws://127.0.0.1:7400';
 
 export const addDataCommands = (program: Command): void => {
-  withConnection(program.command('get').argument('<key>'), 'get cart:alice --json')
+  withConnection(withKeyOrRow(program.command('get')).argument('<key>'), 'get cart:alice --json')
     .description(
       'print the value of a key, its concurrent values (siblings), or a set or map; exit 1 if there is none',
     )
@@ -63,8 +66,6 @@ export const addDataCommands = (program: Command): void => {
       '--raw',
       'print the bytes of the one value and no newline; exit 3 if there are siblings',
     )
-    .addOption(sortOption())
-    .addOption(escapedOption())
     .action((key: string, flags: DataFlags) =>
       withClient(flags, (client) => get(client, key, flags)),
     );
@@ -84,12 +85,13 @@ export const addDataCommands = (program: Command): void => {
     .action(async (text: string, argument: string | undefined, flags: DataFlags) => {
       const key = keyOrRowFrom(text, flags);
       const { valueFrom } = await import('./value-input.ts');
-      const value = await valueFrom(argument, flags.file);
+      const value = await valueFrom('put', argument, flags.file);
       await withClient(flags, (client) => write(flags, client.put(key, value, putOptions(flags))));
       if (argument === '-') note('the value "-" was stored as it is; --file - reads stdin');
     });
 
   withConnection(writeOptions(program.command('delete').argument('<key>')), 'delete cart:alice')
+    .alias('del')
     .description(
       'delete the current values of a key, or with --context those that an earlier get returned',
     )
@@ -99,12 +101,11 @@ export const addDataCommands = (program: Command): void => {
       if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
     });
 
-  withConnection(program.command('scan').argument('[prefix]'), 'scan cart: --json')
+  withConnection(withKey(program.command('scan')).argument('[prefix]'), 'scan cart: --json')
     .description('print the keys, in no order; with a prefix only those that begin with it')
     .option('--groups', 'print the groups that have rows, not the plain keys')
     .option('--partition <p>', 'only this partition', integer)
     .option('--limit <n>', 'stop after this many', integer)
-    .addOption(escapedOption())
     .action((prefix: string | undefined, flags: ScanFlags) =>
       withClient(flags, (client) => scan(client, prefix, flags)),
     );
@@ -137,6 +138,7 @@ export const withClient = async (
     await task(client);
   } catch (error) {
     if (!(error instanceof CoterieError)) throw error;
+    await refuseRedisPort(urlsOf(flags), error);
     throw failure(error, flags.json === true);
   } finally {
     await client.close('now');
@@ -146,6 +148,7 @@ export const withClient = async (
 /** The addresses that the flags or the environment name. */
 export const urlsOf = (flags: ConnectionFlags): readonly string[] => {
   const text = flags.url ?? process.env['COTERIE_URL'] ?? DEFAULT_URL;
+  refuseRedisAddress(text);
   const typed = parseList(text) ?? [];
   return (typed.length === 0 ? [text] : typed).map((each) => {
     const url = parseNodeAddress(each);
@@ -182,7 +185,9 @@ export const openClient = (
 const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
   if (tokenFile === undefined) return process.env['COTERIE_TOKEN'];
   try {
-    return textOfFile(tokenFile).trim();
+    const token = textOfFile(tokenFile).trim();
+    if (token === '') note(`--token-file: ${tokenFile} is empty`);
+    return token;
   } catch (error) {
     throw usage(`--token-file: ${(error as Error).message}`);
   }
@@ -199,9 +204,7 @@ export const scopeOption = (): Option =>
   });
 
 const writeOptions = (command: Command): Command =>
-  command
-    .addOption(sortOption())
-    .addOption(escapedOption())
+  withKeyOrRow(command)
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
@@ -273,15 +276,39 @@ export const valuesAsJson = (read: Values): object => {
   const encoding = texts.every((text) => text !== undefined) ? undefined : 'base64';
   const values = encoding === undefined ? texts : read.values.map(base64);
   const degraded = read.degraded ? true : undefined;
-  const { state, content, version } = read;
+  const { state, content, version, expiresAtMs } = read;
   const collection = collectionOf(read);
   const typed = { type: content?.type, ...(collection && collectionAsJson(collection)) };
-  return { values, encoding, ...typed, state, context: base64(read.context), degraded, version };
+  return {
+    values,
+    encoding,
+    ...typed,
+    state,
+    context: base64(read.context),
+    degraded,
+    version,
+    expiresAtMs,
+  };
 };
 
 const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
   if (flags.raw === true && flags.json === true) throw usage('give --raw or --json, not both');
-  printRead(text, await readKey(client, text, flags), flags);
+  const read = await readKey(client, text, flags);
+  const mayBeGroup = read.state !== 'found' && flags.sort === undefined;
+  if (mayBeGroup && (await hasRows(client, keyFrom(text, flags)))) {
+    note(`${text} is a group: coterie range prints its rows, and get --sort prints one`);
+  }
+  printRead(text, read, flags);
+};
+
+/** The answer only decides on a hint, so a failure counts as no. */
+const hasRows = async (client: Client, group: Uint8Array): Promise<boolean> => {
+  try {
+    const rows = client.range(group, { limit: 1, timeoutMs: 1000 });
+    return (await rows[Symbol.asyncIterator]().next()).done !== true;
+  } catch {
+    return false;
+  }
 };
 
 /** Prints what a get of the key `text` returned. Throws a CommandFailure if that is nothing. */
@@ -290,7 +317,7 @@ export const printRead = (
   read: Values,
   flags: Pick<DataFlags, 'sort' | 'raw' | 'json'>,
 ): void => {
-  const key = flags.sort === undefined ? text : `${text} --sort ${flags.sort}`;
+  const key = keyText(text, flags);
   const collection = collectionOf(read);
   if (flags.raw === true && collection !== undefined) {
     const message = `${key} is a ${collection.type}, and --raw prints one value: use --json`;
@@ -316,6 +343,7 @@ export const printRead = (
       process.stderr.write(`${read.values.length} siblings: merge them and put with --context\n`);
     }
   }
+  if (read.expiresAtMs !== undefined && flags.json !== true) note(expiryText(read.expiresAtMs));
   if (read.state !== 'found') throw new CommandFailure(`${key}: ${read.state}`, EXIT.notFound);
 };
 

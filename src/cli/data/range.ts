@@ -1,10 +1,10 @@
 /** `coterie range`: the rows of a group, in order. */
 import { once } from 'node:events';
 import type { Command } from 'commander';
+import { showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import type { Client, Row } from '../../client/index.ts';
-import { showBytes } from '../../core/base/ids.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { escapedOption, keyFrom } from '../shared/key-input.ts';
+import { keyFrom, sortFrom, sortText, withGroup } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { note, utf8Of } from '../shared/terminal.ts';
 import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
@@ -29,8 +29,12 @@ type RangeFlags = ConnectionFlags &
   };
 
 export const addRangeCommand = (program: Command): void => {
-  const examples = ['range room:7', 'range readings:42 --reverse --limit 50 --json'];
-  withConnection(withBounds(program.command('range').argument('<group>')), ...examples)
+  const examples = [
+    'range room:7',
+    'range readings:42 --reverse --limit 50 --json',
+    'range chat:7 --parts --from 2030-01-31',
+  ];
+  withConnection(withBounds(withGroup(program.command('range')).argument('<group>')), ...examples)
     .description('print the rows of a group in the order of their sort keys, a line for each value')
     .option('--reverse', 'from the highest sort key to the lowest')
     .option('--limit <n>', 'stop after this many rows, and print a cursor if more follow', integer)
@@ -38,7 +42,6 @@ export const addRangeCommand = (program: Command): void => {
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count only the owners of the group, not fallback nodes')
     .option('--no-degraded', 'fail rather than answer from one owner while the others are down')
-    .addOption(escapedOption())
     .action((group: string, flags: RangeFlags) =>
       withClient(flags, (client) => printRange(client, group, flags)),
     );
@@ -54,7 +57,7 @@ export const boundsFrom = (
   flags: BoundFlags,
 ): Readonly<Record<'from' | 'to' | 'prefix', Uint8Array | undefined>> => {
   const bytesOf = (text?: string): Uint8Array | undefined =>
-    text === undefined ? undefined : keyFrom(text, flags);
+    text === undefined ? undefined : sortFrom(text, flags);
   return { from: bytesOf(flags.from), to: bytesOf(flags.to), prefix: bytesOf(flags.prefix) };
 };
 
@@ -64,29 +67,41 @@ const printRange = async (client: Client, group: string, flags: RangeFlags): Pro
   const options = { ...boundsFrom(flags), reverse, limit, cursor, r, strict, degraded };
   const rows = client.range(keyFrom(group, flags), options);
   let isDegraded = false;
+  let first: Row | undefined;
   for await (const row of rows) {
+    first ??= row;
     isDegraded ||= row.degraded;
-    if (json === true) print(rowAsJson(row));
-    else process.stdout.write(rowAsText(row));
+    if (json === true) print(rowAsJson(row, flags));
+    else process.stdout.write(rowAsText(row, flags));
     // A slow reader must not make a large group pile up in memory.
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
   }
   if (isDegraded) note('degraded: too few owners answered, so newer writes may be missing');
+  if (flags.parts !== true) hintAtParts(first, flags);
   if (rows.cursor === undefined) return;
   if (json === true) print({ cursor: rows.cursor });
   else note(`more rows may follow: --cursor ${rows.cursor}`);
 };
 
-/** A line for each sibling: the sort key, a tab and the value, both escaped. A set or a map is one line. */
-export const rowAsText = (row: Row): string => {
-  const collection = collectionOf(row);
-  const texts = collection ? [collectionAsLine(collection)] : row.values.map(valueAsLine);
-  return texts.map((text) => `${showBytes(row.sort)}\t${text}\n`).join('');
+const hintAtParts = (first: Row | undefined, { from, to, prefix }: BoundFlags): void => {
+  if (first === undefined && (from ?? to ?? prefix) !== undefined) {
+    note('no rows within these bounds; if sortKey() made the sort keys, add --parts');
+  } else if (first !== undefined && process.stdout.isTTY && showSortKey(first.sort) !== undefined) {
+    note('--parts prints these sort keys as dates, numbers and text');
+  }
 };
 
-export const rowAsJson = (row: Row): object => {
+/** A line for each sibling: the sort key, a tab and the value, both escaped. A set or a map is one line. */
+const rowAsText = (row: Row, flags: KeyFlags): string => {
+  const collection = collectionOf(row);
+  const texts = collection ? [collectionAsLine(collection)] : row.values.map(valueAsLine);
+  return texts.map((text) => `${sortText(row.sort, flags)}\t${text}\n`).join('');
+};
+
+export const rowAsJson = (row: Row, flags: KeyFlags): object => {
   const text = utf8Of(row.sort);
   const sort =
     text === undefined ? { sort: base64(row.sort), sortEncoding: 'base64' } : { sort: text };
-  return { ...sort, ...valuesAsJson(row) };
+  const parts = flags.parts === true ? showSortKey(row.sort) : undefined;
+  return { ...sort, parts, ...valuesAsJson(row) };
 };

@@ -35,6 +35,7 @@ const converse = async (client: Client, { history }: ShellFlags): Promise<void> 
   const server = start({
     prompt: isTerminal ? 'coterie> ' : '',
     writer: shown,
+    useColors: hasColors(),
     ...(isTerminal ? {} : piped),
   });
   const furnish = (context: object): void => void Object.assign(context, library, { db: client });
@@ -111,9 +112,11 @@ const inTurn = (server: REPLServer): (() => Promise<void>) => {
 const keepHistory = (server: REPLServer, file: string): Promise<void> =>
   new Promise((resolve) => server.setupHistory(file, () => resolve()));
 
+const hasColors = (): boolean => process.stdout.isTTY === true && !process.env['NO_COLOR'];
+
 /** Siblings, members and fields as text if they are UTF-8, else as bytes. */
 const shown = (value: unknown): string => {
-  const colors = process.stdout.isTTY === true;
+  const colors = hasColors();
   if (!(value instanceof Values)) return inspect(value, { colors });
   const sort = value instanceof Row ? `${showBytes(value.sort)}: ` : '';
   return `${sort}${value.content?.type ?? value.state} ${inspect(heldIn(value), { colors })}`;

@@ -6,11 +6,12 @@ import { bytes } from '../../client/index.ts';
 import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
-import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import { keyFrom, keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { utf8Of, writeValue } from '../shared/terminal.ts';
 import { base64, print, printRead, scopeOption, withClient, withConnection } from './data.ts';
 import type { ConnectionFlags } from './data.ts';
+import { addSetValueCommand } from './set-value.ts';
 
 type TypedFlags = ConnectionFlags &
   KeyFlags &
@@ -32,7 +33,11 @@ export const addTypedKeyCommands = (program: Command): void => {
         printTotal(await client.increment(name, by ?? 1n, options), flags);
       }),
     );
-  addSetCommands(program.command('set').description('change and read a set; put writes a value'));
+  const set = program
+    .command('set')
+    .description('overwrite a key with a value; or change and read a set');
+  addSetValueCommand(set);
+  addSetCommands(set);
   addMapCommands(program.command('map').description('change and read a map of fields'));
 };
 
@@ -46,7 +51,7 @@ const addSetCommands = (set: Command): void => {
         printCount('added', await setOf(target).add(...allFrom(texts, flags)), flags);
       }),
     );
-  changing(members('remove'), 'set remove online bob')
+  changing(members('remove').alias('delete'), 'set delete online bob')
     .description('remove members, and print how many there were')
     .action((key: string, texts: string[], flags: TypedFlags) =>
       on(key, flags, async (target) => {
@@ -68,7 +73,7 @@ const addSetCommands = (set: Command): void => {
 
 const addMapCommands = (map: Command): void => {
   const keyed = (name: string): Command => map.command(name).argument('<key>');
-  changing(keyed('put').argument('<pairs...>'), 'map put user:7 name Alice theme dark')
+  changing(keyed('put').alias('set').argument('<pairs...>'), 'map set user:7 name Alice theme dark')
     .description('set fields, each given as a name and a value, and print how many were new')
     .action((key: string, texts: string[], flags: TypedFlags) => {
       if (texts.length % 2 !== 0) throw usage(`the field ${texts.at(-1)} needs a value`);
@@ -80,7 +85,7 @@ const addMapCommands = (map: Command): void => {
         printCount('added', await mapOf(target).setAll(pairs), flags);
       });
     });
-  changing(keyed('remove').argument('<fields...>'), 'map remove user:7 theme')
+  changing(keyed('remove').alias('delete').argument('<fields...>'), 'map delete user:7 theme')
     .description('remove fields, and print how many there were')
     .action((key: string, texts: string[], flags: TypedFlags) =>
       on(key, flags, async (target) => {
@@ -132,9 +137,7 @@ const amount = (text: string): bigint => {
 };
 
 const reading = (command: Command, ...examples: readonly string[]): Command =>
-  withConnection(command, ...examples)
-    .addOption(sortOption())
-    .addOption(escapedOption())
+  withKeyOrRow(withConnection(command, ...examples))
     .option('--r <r>', 'replicas that must answer, even while owners are down', integer)
     .addOption(scopeOption());
 

@@ -1,4 +1,4 @@
-/** The value of `coterie put`: its argument, a file, or stdin. */
+/** The value of `coterie put` and `set`: its argument, a file, or stdin. */
 import { createReadStream } from 'node:fs';
 import { LIMITS } from '../../node/config/config.ts';
 import { usage } from '../shared/exit.ts';
@@ -10,14 +10,15 @@ const BYTES_MAX = LIMITS.valueBytesMax.max;
 
 /** Throws a usage failure unless exactly one of the two is given, and can be read. */
 export const valueFrom = async (
+  command: 'put' | 'set',
   argument: string | undefined,
   file: string | undefined,
 ): Promise<string | Uint8Array> => {
   if (file === undefined) {
     if (argument !== undefined) return argument;
-    throw usage('put needs a value: an argument, --file FILE, or --file - for stdin');
+    throw usage(`${command} needs a value: an argument, --file FILE, or --file - for stdin`);
   }
-  if (argument !== undefined) throw usage('put takes a value or --file, not both');
+  if (argument !== undefined) throw usage(`${command} takes a value or --file, not both`);
   if (file === '-' && process.stdin.isTTY) note('reading the value from stdin; Ctrl-D ends it');
   try {
     return await bytesOf(file === '-' ? process.stdin : createReadStream(file));

@@ -2,9 +2,8 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Client, GetOptions, Values } from '../../client/index.ts';
-import { showBytes } from '../../core/base/ids.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { escapedOption, keyFrom, keyOrRowFrom, sortOption } from '../shared/key-input.ts';
+import { keyFrom, keyOrRowFrom, sortText, withKeyOrRow } from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
 import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
 import { print, valuesAsJson, withClient, withConnection } from './data.ts';
@@ -27,17 +26,14 @@ const RESET = '(reset)';
 
 export const addWatchCommand = (program: Command): void => {
   const examples = ['watch cart:alice', 'watch room:7 --sort alice', 'watch room:7 --group --json'];
-  const command = program
-    .command('watch')
+  const command = withKeyOrRow(program.command('watch'))
     .argument('<key>')
-    .addOption(sortOption())
     .option('--group', 'all rows of the group <key>, or those within --from, --to and --prefix');
   withConnection(withBounds(command), ...examples)
     .description('print a line for the present state and for each newer one, until interrupted')
     .option('--r <r>', 'replicas that must answer the first read', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')
     .option('--no-degraded', 'fail rather than begin with one owner while the others are down')
-    .addOption(escapedOption())
     .action((key: string, flags: WatchFlags) => {
       checkFlags(flags);
       return withClient(flags, (client) => printLines(client, key, flags));
@@ -105,8 +101,8 @@ async function* linesOfGroup(
     else if (change.caughtUp)
       yield { json: change, text: '(caught up)', degraded: change.degraded === true };
     else {
-      const text = `${showBytes(change.sort)}\t${textOf(change)}`;
-      yield { json: rowAsJson(change), text, degraded: change.degraded };
+      const text = `${sortText(change.sort, flags)}\t${textOf(change)}`;
+      yield { json: rowAsJson(change, flags), text, degraded: change.degraded };
     }
   }
 }

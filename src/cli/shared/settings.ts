@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { userPath } from '../../adapters/user-path.ts';
 import { parseJson } from '../../core/input/json.ts';
+import { parseList } from '../../core/input/words.ts';
 import { SETTINGS, effectiveSettings, flagOf, isLimitSetting } from '../../node/config/settings.ts';
 import type { Effective, Setting } from '../../node/config/settings.ts';
 import { usage } from './exit.ts';
@@ -75,4 +76,4 @@ const jsonOf = (path: string): unknown => {
 export const collect = (
   value: string,
   earlier: readonly string[] | undefined,
-): readonly string[] => [...(earlier ?? []), ...value.split(',')];
+): readonly string[] => [...(earlier ?? []), ...parseList(value, 'phrases')!];

@@ -30,3 +30,9 @@ export const parseList = (
     .flatMap((text) => (items === 'words' ? text.split(/[\s,;]/) : [text.trim()]))
     .filter((item) => item !== '');
 };
+
+/** The items of a list such as `eu=3, us = 2`, each split at `=`. */
+export const parsePairs = (raw: unknown): readonly (readonly string[])[] | undefined =>
+  parseList(typeof raw === 'string' ? raw.replace(/\s*=\s*/g, '=') : raw)?.map((item) =>
+    item.split('='),
+  );

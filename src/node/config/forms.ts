@@ -50,7 +50,14 @@ const SITE: Form = {
 export const FORMS: Readonly<Record<string, Form>> = {
   listen: { expected: 'host:port with a port up to 65535', read: place },
   admin: PLACE_OR_OFF,
-  redis: PLACE_OR_OFF,
+  redis: {
+    expected: `${PLACE_OR_OFF.expected}, or redis://host:port (rediss:// needs tls.cert)`,
+    read: (raw, scheme) => {
+      const [, tls, rest] = /^\s*redis(s)?:\/\/([^@]*:[^@]*)$/i.exec(String(raw)) ?? [];
+      if (rest === undefined) return PLACE_OR_OFF.read(raw, scheme);
+      return tls === undefined || scheme === 'wss' ? place(rest) : undefined;
+    },
+  },
   advertise: {
     ...NODE_ADDRESS,
     // A port alone means loopback, where no other machine finds this node.

@@ -1,7 +1,7 @@
 /** Reads the N of each site as people write it: `eu=3,us=2`, or `{ eu: 3, us: 2 }`. */
 import { isSiteName } from '../../core/ring/sites.ts';
 import { parseCount } from '../../core/input/quantities.ts';
-import { parseList } from '../../core/input/words.ts';
+import { parsePairs } from '../../core/input/words.ts';
 
 export type SiteN = Readonly<Record<string, number>>;
 
@@ -12,9 +12,7 @@ export const parseSiteN = (raw: unknown): SiteN | undefined => {
   const isObject = typeof raw === 'object' && raw !== null && !Array.isArray(raw);
   const entries: readonly (readonly unknown[])[] | undefined = isObject
     ? Object.entries(raw)
-    : parseList(typeof raw === 'string' ? raw.replace(/\s*=\s*/g, '=') : raw)?.map((entry) =>
-        entry.split('='),
-      );
+    : parsePairs(raw);
   if (entries === undefined) return undefined;
   const bySite = new Map<string, number>();
   for (const [site, count, ...more] of entries) {

@@ -1,0 +1,87 @@
+/** `coterie lease`: runs a program while it holds a lock. */
+import { once } from 'node:events';
+import type { Command } from 'commander';
+import type { Client, CoterieError, Lease } from '../../client/index.ts';
+import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { keyOrRowFrom, keyText, withKeyOrRow } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { note } from '../shared/terminal.ts';
+import { withClient, withConnection } from './data.ts';
+import type { ConnectionFlags } from './data.ts';
+import { startProcessGroup } from './process-group.ts';
+
+type LeaseFlags = ConnectionFlags & KeyFlags & { readonly ttl: number; readonly wait?: number };
+
+/** A lease that is not renewed aborts with a quarter of its time left. The program gets half of that. */
+const GRACE_SHARE = 1 / 8;
+
+export const addLeaseCommand = (program: Command): void => {
+  const command = withKeyOrRow(program.command('lease').argument('<key>').argument('<command...>'));
+  withConnection(command, 'lease lock:report --wait 0 -- ./report.sh --daily')
+    .usage('[options] <key> -- <command...>')
+    .description(
+      'run a program under a lock on a strong key, with its token in FENCING_TOKEN; end it if the lock is lost',
+    )
+    .option(
+      '--ttl <duration>',
+      'how long the lock outlasts a holder that has died: 30s, or ms',
+      durationIn('ms'),
+      15_000,
+    )
+    .option(
+      '--wait <duration>',
+      'how long to wait for another holder; 0 tries once (default: --timeout, or for ever)',
+      durationIn('ms'),
+    )
+    .action((text: string, words: readonly string[], flags: LeaseFlags) => {
+      if (process.platform === 'win32')
+        throw usage('lease needs process groups, which Windows lacks');
+      if (!process.argv.slice(0, -words.length).includes('--')) {
+        throw usage(
+          'write -- before the program, so that it keeps its flags: lease KEY -- COMMAND',
+        );
+      }
+      return withClient(flags, async (client) => {
+        const lease = await acquire(client, text, flags);
+        try {
+          process.exitCode = await runUnder(lease, words, flags.ttl * GRACE_SHARE);
+        } finally {
+          await lease.release();
+        }
+      });
+    });
+};
+
+/** The first try does not wait, so that a wrong address fails and a wait is announced. */
+const acquire = async (client: Client, text: string, flags: LeaseFlags): Promise<Lease> => {
+  const { ttl: ttlMs, wait: timeoutMs = flags.timeout } = flags;
+  const key = keyOrRowFrom(text, flags);
+  try {
+    return await client.lease(key, { ttlMs, timeoutMs: 0 });
+  } catch (error) {
+    if (timeoutMs === 0 || (error as CoterieError).details?.['held'] !== true) throw error;
+    note(`waiting for ${keyText(text, flags)}, which has another holder`);
+    return client.lease(key, { ttlMs, timeoutMs });
+  }
+};
+
+/** Resolves to the program's exit code, once the children that it left behind are ended too. */
+const runUnder = async (
+  { token, signal }: Lease,
+  words: readonly string[],
+  graceMs: number,
+): Promise<number> => {
+  signal.throwIfAborted();
+  const lost = once(signal, 'abort').then(() => signal.reason as CoterieError);
+  const group = await startProcessGroup(words, { ...process.env, FENCING_TOKEN: String(token) });
+  const ending = await Promise.race([group.exited, lost]);
+  if (typeof ending === 'number') {
+    await group.end(graceMs);
+    return ending;
+  }
+  // If the key was deleted or overwritten, the next holder may be running already.
+  await group.end(ending.code === 'TIMEOUT' ? graceMs : 0);
+  await group.exited;
+  throw new CommandFailure(`${ending.message}, so ${words[0]} was ended`, EXIT.unknown);
+};

@@ -1,0 +1,72 @@
+/** `coterie set KEY VALUE`, which shares its name with the subcommands for sets. */
+import type { Command } from 'commander';
+import type { HandleOptions } from '../../client/index.ts';
+import { integer, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
+import { keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
+import type { KeyFlags } from '../shared/key-input.ts';
+import { print, scopeOption, withClient, withConnection } from './data.ts';
+import type { ConnectionFlags } from './data.ts';
+
+type SetFlags = ConnectionFlags &
+  KeyFlags &
+  Pick<HandleOptions, 'w' | 'dw' | 'scope'> & { readonly ttl?: number; readonly file?: string };
+
+/** What Redis, the client and other tools call the operations on a set. */
+const LIKE_A_SUBCOMMAND =
+  /^(?:s?(?:members?|ismember|card|rem|pop|scan)|del|rm|ls|get|put|show|size|values|clear|contains)$/;
+
+export const addSetValueCommand = (set: Command): void => {
+  const example = 'set session:7 alice --ttl 30m';
+  set
+    .usage('<key> <value> [options] | <command>')
+    .addHelpText('after', `\nExample:\n  coterie ${example}\n`);
+  const command = set.command('string', { isDefault: true }).argument('<key>').argument('[value]');
+  withConnection(withKeyOrRow(command), example, 'set string list milk')
+    .description('overwrite a key of any type; the word "string" may be left out')
+    .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
+    .option('--ttl <duration>', 'expire the key after this time: 30m, 2h, or ms', durationIn('ms'))
+    .option('--w <w>', 'replicas that must acknowledge the write', integer)
+    .option('--dw <dw>', 'replicas that must have the write on disk', integer)
+    .addOption(scopeOption())
+    .allowExcessArguments()
+    .action(async (text: string, argument: string | undefined, flags: SetFlags) => {
+      if (set.args[0] !== command.name())
+        refuseNearMiss(
+          text,
+          set.commands.filter((each) => each !== command),
+        );
+      if (command.args.length > 2) {
+        throw usage(
+          'set takes a key and one value: quote a value with spaces, and write EX 60 as --ttl 60s',
+        );
+      }
+      const { w, dw, scope, ttl: ttlMs } = flags;
+      const key = keyOrRowFrom(text, flags);
+      const { valueFrom } = await import('./value-input.ts');
+      const value = await valueFrom('set', argument, flags.file);
+      await withClient(flags, async (client) => {
+        await client.set(key, value, { w, dw, scope, ttlMs });
+        if (flags.json === true) print({ outcome: 'applied' });
+        else process.stdout.write('OK\n');
+      });
+    });
+};
+
+const refuseNearMiss = (key: string, subcommands: readonly Command[]): void => {
+  const word = key.toLowerCase();
+  const names = subcommands.flatMap((each) => [each.name(), ...each.aliases()]);
+  if (!LIKE_A_SUBCOMMAND.test(word) && !names.some((name) => isTypoOf(word, name))) return;
+  throw usage(
+    `${key} looks like a subcommand, so nothing was written. For a set, begin with: set ${names.join('|')}. ` +
+      `For a key of this name: set string ${key} VALUE`,
+  );
+};
+
+/** Whether at most one letter is added, missing, changed or moved. */
+const isTypoOf = (word: string, name: string): boolean =>
+  /^[a-z]+$/.test(word) && shortened(word).some((each) => shortened(name).includes(each));
+
+/** The word itself, and the word without each of its letters. */
+const shortened = (word: string): readonly string[] =>
+  Array.from({ length: word.length + 1 }, (_, at) => word.slice(0, at) + word.slice(at + 1));

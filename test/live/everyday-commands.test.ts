@@ -1,0 +1,202 @@
+/** `set`, expiries, the parts of sort keys, and `lease`, typed at one real node. */
+import * as assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expire } from '../../src/cli/data/expire.ts';
+import { programFor } from '../../src/cli/program.ts';
+import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
+import { sortKey } from '../../src/client/index.ts';
+import { startNode } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
+import { launch } from '../launch.ts';
+import { suite } from '../suite.ts';
+import { cli } from './harness.ts';
+
+const commands = suite('everyday commands');
+const dataDir = mkdtempSync(join(tmpdir(), 'coterie-everyday-'));
+const options = { id: 'a', dataDir, partitions: 16, logLevel: 'silent', strong: ['lock:'] };
+let node;
+let db;
+
+commands.before(async () => {
+  node = await startNode({ ...options, redis: 'redis://127.0.0.1:0' });
+  db = node.client();
+});
+
+commands.after(async () => {
+  await node.stop();
+  rmSync(dataDir, { recursive: true, force: true });
+});
+
+const says = async (line, code, stdout, stderr = /^$/) => {
+  const ran = await cli(Array.isArray(line) ? line : line.split(' '), node.url);
+  assert.equal(ran.code, code, `${line}: ${ran.stderr}`);
+  (stdout instanceof RegExp ? assert.match : assert.equal)(ran.stdout, stdout);
+  assert.match(ran.stderr, stderr);
+};
+
+commands('set overwrites, and get and explain tell the expiry', async () => {
+  await db.put('k', 'old');
+  await says('set k -5 --ttl 10h', 0, 'OK\n');
+  await says('get k', 0, '-5\n', /expires in 10 h, at 2/);
+  await says('get k --json', 0, /"expiresAtMs":\d{13}/);
+  await says('explain k', 0, /expires in 10 h/);
+  await says('del k', 0, /^applied/);
+  await says('ttl k', 1, '-2\n', /not found/);
+});
+
+commands('subcommands win, and a near miss writes nothing', async () => {
+  await db.setOf('s').add('a', 'b');
+  await says('set delete s a --json', 0, /"removed":1/);
+  await says('map set m a 1', 0, '1 added\n');
+  for (const words of ['members', 'lsit', '--json list']) {
+    await says(`set ${words} s`, 2, '', /looks like a subcommand/);
+    assert.equal((await db.get(words.split(' ').at(-1))).state, 'never-seen');
+  }
+  await says('set k v EX 60', 2, '', /--ttl 60s/);
+  await says('set string list milk', 0, 'OK\n');
+  assert.equal((await db.get('list')).text(), 'milk');
+});
+
+commands('expire takes seconds, and keys of every type', async () => {
+  await db.put('plain', 'v');
+  await says('ttl plain', 0, '-1\n');
+  await says('expire plain 3599', 0, 'OK\n');
+  await says('ttl plain', 0, /^35\d\d\n$/);
+  await Promise.all([
+    db.set('text', 'v'),
+    db.set('lock:e', 'v'),
+    db.increment('n'),
+    db.setOf('all').add('a'),
+  ]);
+  for (const key of ['text', 'lock:e', 'n', 'all']) {
+    const before = await db.get(key, { typed: true });
+    assert.equal(await expire(db, key, 3_599_000), true);
+    const { values, content, expiresAtMs } = await db.get(key, { typed: true });
+    assert.deepEqual(
+      [values, content, expiresAtMs > Date.now()],
+      [before.values, before.content, true],
+    );
+  }
+  await says('ttl all', 0, /^35\d\d\n$/);
+  assert.equal(await expire(db, 'absent', 1000), false);
+});
+
+commands('expire loses no value that is written after its read', async () => {
+  for (const [write, kept] of Object.entries({ put: ['a', 'b'], set: ['b'] })) {
+    await db[write](write, 'a');
+    const overtaken = {
+      get: (...args) => db.get(...args),
+      put: (...args) => db[write](write, 'b').then(() => db.put(...args)),
+    };
+    await assert.rejects(expire(overtaken, write, 1), { code: 'CONDITION_NOT_MET' });
+    assert.deepEqual((await db.get(write)).texts().toSorted(), kept);
+  }
+  await says('expire put 1', 3, '', /has 2 values/);
+});
+
+commands('--parts takes and prints sort keys, and hints lead to it', async () => {
+  for (const day of ['27', '28'])
+    await db.put(['chat', sortKey(new Date(`2026-12-${day}`), 'al')], day);
+  await says('get chat', 1, '', /is a group: coterie range/);
+  await says('range chat --from 2026-12-28', 0, '', /add --parts/);
+  await says('range chat --from 2026-12-28 --parts', 0, '2026-12-28T00:00:00.000Z · al\t28\n');
+  await says('get chat --sort 2026-12-27,al --parts', 0, '27\n');
+});
+
+commands('the Redis port is told from the other one', async () => {
+  const { url } = node.status().redis;
+  await says(`get k --url ${url.replace('//', '//:secret@')}`, 2, '', /\*\*\*@.* is a Redis port/);
+  await says(`get k --timeout 2s --url ${new URL(url).host}`, 2, '', /is a Redis port/);
+  await assert.rejects(startNode({ ...options, redis: 'rediss://127.0.0.1:0' }), /needs tls.cert/);
+});
+
+commands('lists may have spaces', async () => {
+  await says(['strong', 'add', 'a:, b:'], 0, 'a: is strong\nb: is strong\n');
+  assert.deepEqual(siteOfEachNode('eu = 2; us=1,'), ['eu', 'eu', 'us']);
+});
+
+commands('a token is removed by its name as the list shows it', async () => {
+  const file = join(dataDir, 'tokens.json');
+  const tokens = [{ name: ' Zoe\u0308 ', hash: 'a'.repeat(64), roles: ['read'] }];
+  writeFileSync(file, JSON.stringify({ tokens }));
+  await says(['token', 'remove', 'Zo\u00eb', '--file', file], 0, /^1 removed/);
+});
+
+commands('an empty token file is pointed out', async () => {
+  const file = join(dataDir, 'token');
+  writeFileSync(file, '\n');
+  await says(['scan', 'none', '--token-file', file], 0, '', /token is empty/);
+});
+
+commands('the shell obeys NO_COLOR', async () => {
+  const execArgv = ['--import', 'data:text/javascript,process.stdout.isTTY=true'];
+  for (const [NO_COLOR, shown] of [
+    ['', '\u001b[33m7\u001b[39m\n'],
+    ['1', '7\n'],
+  ]) {
+    const shell = launch(['shell', '--url', node.url], {
+      stdin: 'pipe',
+      stdout: 'pipe',
+      execArgv,
+      env: { NO_COLOR },
+    });
+    shell.child.stdin.end('7\n');
+    assert.equal(await shell.printed(), shown);
+    await shell.exited;
+  }
+});
+
+commands('the help has every command under a heading', async () => {
+  const help = (await programFor()).helpInformation();
+  assert.match(help, /For developers:.*\n {2}lease .*For operators.*\n {2}start /s);
+  assert.doesNotMatch(help, /^Commands:/m);
+});
+
+/** `exited` waits for stdout to close, and so for every child of the script too. */
+const leasing = (key, script) =>
+  launch(['lease', key, '--ttl', '4s', '--url', node.url, '--', 'sh', '-c', script], {
+    stdout: 'pipe',
+  });
+const STUBBORN = 'trap "" TERM; (sleep 40; echo survived >&2) & echo started; wait';
+
+commands('lease runs one program at a time, with its token, signals and exit code', async () => {
+  const first = leasing(
+    'lock:a',
+    'trap "exit 7" INT; (sleep 40; echo survived >&2) & echo $FENCING_TOKEN; wait',
+  );
+  const token = Number(await first.printed());
+  await says('lease lock:a --wait 0 -- echo ran', 3, '', /another holder/);
+  const second = leasing('lock:a', 'echo $FENCING_TOKEN; kill $$');
+  await eventually('the second waits', () => second.log().includes('waiting for lock:a'));
+  const next = second.printed();
+  assert.deepEqual([await first.end('SIGINT'), first.log()], [7, '']);
+  assert.ok(token > 0 && Number(await next) > token);
+  assert.equal((await second.exited)[0], 143);
+  await says('lease lock:a -- ./absent', 127, '', /no such program/);
+  assert.equal((await db.get('lock:a')).text(), undefined);
+  await says('lease lock:a echo --json', 2, '', /write -- before/);
+});
+
+// Last, since it stops the node.
+commands('a program and its children end with the command, the key or the node', async () => {
+  for (const [key, fault, code, log] of [
+    ['lock:b', ({ child }) => child.kill('SIGKILL'), null, /^$/],
+    [
+      'lock:c',
+      () => db.set('lock:c', 'other'),
+      4,
+      /^coterie: the lease was lost, so sh was ended\n$/,
+    ],
+    ['lock:d', () => node.stop(), 4, /^coterie: the lease was not renewed in time.*\n$/],
+  ]) {
+    const holder = leasing(key, STUBBORN);
+    await holder.printed();
+    await fault(holder);
+    assert.equal((await holder.exited)[0], code);
+    assert.match(holder.log(), log);
+  }
+});
+
+commands.run();
