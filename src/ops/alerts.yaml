@@ -91,7 +91,7 @@ groups:
           summary: '{{ $labels.node }} refuses puts of keys with too many siblings'
           description: 'Their writers do not pass the context of a get. coterie story names the keys; one put with --context merges the siblings of a key.'
       - alert: CoterieSlowPuts
-        # Reads and writes of Redis clients, and of counters, sets and maps, count as operate.
+        # Reads and writes of Redis clients, and of counters and collections, count as operate.
         expr: histogram_quantile(0.99, sum by (le, node, op) (rate(coterie_request_duration_seconds_bucket{op=~"put|operate"}[5m]))) > 0.3
         for: 10m
         labels:

@@ -99,7 +99,7 @@ export type GetRequest = {
   readonly timeoutMs: number;
   /** Absent: the default of the key's prefix. */
   readonly mode?: PutCommand['mode'] | undefined;
-  /** A set or a map is answered with its content, and not refused. */
+  /** A collection is answered with its content, and not refused. */
   readonly typed?: boolean | undefined;
   /** W3C Trace Context, for the inspector; ignored if invalid. */
   readonly traceparent?: string | undefined;
@@ -226,12 +226,12 @@ export type WelcomeReply = {
   /** The time, ms since the epoch; absent unless most nodes agree on it. */
   readonly nowMs?: number | undefined;
 };
-/** What a counter, a set or a map holds. */
+/** What a counter or a collection holds. */
 export type TypedContent = Exclude<Content, { readonly type: 'none' | 'string' }>;
 export type ValueReply = {
   readonly type: 'value';
   readonly state: KeyState;
-  /** The siblings; empty unless found. A counter has its decimal text, a set or a map nothing. */
+  /** The siblings; empty unless found. A counter has its decimal text, a collection nothing. */
   readonly values: readonly Uint8Array[];
   readonly content?: TypedContent;
   readonly context: Uint8Array;

@@ -94,6 +94,7 @@ export const checkedInteger = (value: number | bigint): number | bigint => {
 /** By the words of Redis, which the nodes use. */
 const CODES = [
   [/^WRONGTYPE/, 'WRONG_TYPE'],
+  [/^REFUSED/, 'NOT_READY'],
   [/^TOOLARGE/, 'VALUE_TOO_LARGE'],
   [/not an integer/, 'NOT_AN_INTEGER'],
   [/overflow/, 'OVERFLOW'],

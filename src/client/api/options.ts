@@ -19,7 +19,7 @@ export type ScopeOptions = {
 };
 export type GetOptions = SiteReadOptions &
   ScopeOptions & {
-    /** Return a set or a map in `content`, rather than fail with WRONG_TYPE. */
+    /** Return a collection in `content`, rather than fail with WRONG_TYPE. */
     readonly typed?: boolean | undefined;
   };
 /** Of reads that stay in the client's site: ranges and watches. */
@@ -96,7 +96,7 @@ export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' |
   readonly stopsAtError?: boolean | undefined;
 };
 export type SetOptions = Omit<OperateOptions, 'stopsAtError'> & Pick<PutOptions, 'ttlMs'>;
-/** Of each operation on a counter, a set or a map. */
+/** Of each operation on a counter or a collection. */
 export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /**
    * A change gives the key this lifetime, ms, unless it has one. `Infinity`: a change takes the

@@ -16,8 +16,8 @@ export class Values {
   /** The siblings, in no particular order; empty unless the state is `found`. */
   readonly values: readonly Uint8Array[];
   /**
-   * Only of a counter, a set or a map. `values` then holds the counter's decimal text, or else
-   * nothing, and the methods throw CoterieError WRONG_TYPE for a set or a map.
+   * Only of a counter or a collection. `values` then holds the counter's decimal text, or else
+   * nothing, and the methods throw CoterieError WRONG_TYPE for a collection.
    */
   declare readonly content?: TypedContent;
   /** Opaque; pass it to the put that replaces what was read here. */

@@ -1,5 +1,6 @@
 /** The content of a collection of any type, as entries, and the words for them. */
-import { bytesOfString } from '../base/ids.ts';
+import { bytesOfString, showKey } from '../base/ids.ts';
+import type { Key } from '../base/ids.ts';
 import type { CollectionType, Content } from './content.ts';
 import { textOfFloat } from './floats.ts';
 
@@ -16,6 +17,17 @@ export const isCollection = (type: string): type is CollectionType =>
   Object.hasOwn(ENTRY_NOUNS, type);
 
 export const nounOf = (type: Content['type']): string => type.replace('-', ' ');
+
+const HANDLES: Readonly<Record<CollectionType, string>> = {
+  set: 'setOf',
+  map: 'mapOf',
+  'sorted-set': 'sortedSetOf',
+  list: 'listOf',
+};
+
+/** Why a plain get of a collection fails, and what to call instead. */
+export const whyNoGet = (key: Key, type: CollectionType): string =>
+  `${showKey(key)} is a ${nounOf(type)}, which a get cannot show: use ${HANDLES[type]}(key).read()`;
 
 export const countIn = (content: CollectionContent): number => {
   if (content.type === 'set') return content.members.length;

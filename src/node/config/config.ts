@@ -145,22 +145,22 @@ export const LIMITS = {
     membersMax: live.count(
       150_000,
       [10_000, 250_000],
-      'Most members of a set, or fields of a map. Listing all of them at once keeps the node from other work, and for longer with higher values.',
+      'Most entries of a collection: a set, map, sorted set or list. Listing all of them at once keeps the node from other work, and for longer with higher values.',
     ),
     bytesMax: live.bytes(
       8 * MiB,
       [1, 16 * MiB],
-      'Largest total size of the members of a set, or of the names and values of a map. `valueBytesMax` applies instead if it is higher.',
+      'Largest total size of the entries of a collection, without scores. `valueBytesMax` applies instead if it is higher.',
     ),
     inlineBytesMax: live.bytes(
       16 * 1024,
       [1, MiB],
-      'A larger set or map is stored in segments, so that a change rewrites only a part of it. Each member counts 16 bytes more than its size. Higher values also make segments larger.',
+      'A larger collection is stored in segments, so that a change rewrites only a part of it. Each entry counts at least 16 bytes more than its size. Higher values also make segments larger.',
     ),
     cacheBytes: bytes(
       64 * MiB,
       [32 * MiB, 64 * GiB],
-      'Memory for segments of large sets and maps that were recently read, received or replaced. Raise it if fetches of segments fail while the nodes are healthy.',
+      'Memory for segments of large collections that were recently read, received or replaced. Raise it if fetches of segments fail while the nodes are healthy.',
     ),
   },
   inFlightMax: live.count(128, [1, 65_536], 'Most unanswered requests on one client connection.'),

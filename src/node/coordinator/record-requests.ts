@@ -1,9 +1,9 @@
 /** The client requests that read or write plain records, and what their replies show of them. */
 import type { GetReply } from '../../../actors/get.ts';
 import type { RangeReply } from '../../../actors/range.ts';
-import { showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
+import { whyNoGet } from '../../core/datatypes/collections.ts';
 import { shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
@@ -80,7 +80,7 @@ const valueReply = (
   if (shown instanceof MissingSegment) return failedReply(shown);
   const { values, content } = shown;
   if (content !== undefined && content.type !== 'counter' && typed !== true) {
-    const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
+    const message = whyNoGet(key, content.type);
     return failed('WRONG_TYPE', message, { found: content.type });
   }
   const plain: ValueReply = {

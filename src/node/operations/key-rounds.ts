@@ -227,7 +227,7 @@ const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
   outcome: 'refused',
 });
 
-const STILL_FETCHING = failed('NOT_READY', 'this node is still fetching this large set or map', {
+const STILL_FETCHING = failed('NOT_READY', 'this node is still fetching this large collection', {
   outcome: 'refused',
 });
 

@@ -79,7 +79,7 @@ export const siblingRefusal = (
   );
 };
 
-/** T6: a plain value must not replace a counter, a set or a map. */
+/** T6: a plain value must not replace a counter or a collection. */
 export const typeRefusal = (key: Key, found: string): MintRefusal =>
   refuse('WRONG_TYPE', `${showKey(key)} is a ${found}: delete it before you put a value`, {
     found,

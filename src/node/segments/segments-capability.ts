@@ -1,4 +1,4 @@
-/** Hands out and takes in the segments of large sets and maps (RULES L4). */
+/** Hands out and takes in the segments of large collections (RULES L4). */
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
@@ -41,7 +41,7 @@ export const segmentExchange = ({
   metrics: () => [
     counter(
       'coterie_segment_fetches_total',
-      'Messages and reads that waited for segments of a large set or map, by whether all came.',
+      'Messages and reads that waited for segments of a large collection, by whether all came.',
       (['complete', 'failed'] as const).map((outcome) => ({
         labels: { outcome },
         value: segmentFetches.counts[outcome],

@@ -2,6 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { whyNoGet } from '../../core/datatypes/collections.ts';
 import { shownOf, stateOf } from '../../core/datatypes/record-state.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
 import { typedValueOf } from '../../core/datatypes/typed-writes.ts';
@@ -86,7 +87,7 @@ export class StrongClients {
       // At time 0, since only a round lets a value expire.
       const { values, content } = shownOf(recordOfState(state), 'last-write-wins', 0);
       if (content !== undefined && content.type !== 'counter' && typed !== true) {
-        const message = `${showKey(key)} is a ${content.type}, which a get cannot show`;
+        const message = whyNoGet(key, content.type);
         return answer(failed('WRONG_TYPE', message, { found: content.type }));
       }
       const shown: ValueReply = {

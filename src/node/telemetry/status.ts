@@ -55,7 +55,7 @@ export type Status = {
   readonly clients: number;
   /** The largest value that it takes. Older releases do not say. */
   readonly valueBytesMax?: number;
-  /** The largest set or map that it takes now, outside strong prefixes. */
+  /** The largest collection that it takes now, outside strong prefixes. */
   readonly collections?: { readonly membersMax: number; readonly bytesMax: number };
   /** Its Redis port, if it has one. */
   readonly redis?: { readonly url: string; readonly connections: number };

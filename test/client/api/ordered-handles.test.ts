@@ -62,6 +62,8 @@ handles('a mistake or a limit has its own code, and changes nothing', () =>
     ]) {
       await assert.rejects(mistake, { code, outcome: 'refused' }, String(mistake));
     }
+    await assert.rejects(client.get('scores'), /is a sorted set, .*use sortedSetOf/);
+    await assert.rejects(client.get('s:list'), /is a list, .*use listOf/);
     assert.deepEqual([await scores.read(), await list.read()], [[['a', 1]], ['a']]);
   }),
 );
