@@ -1,5 +1,6 @@
 /**
  * A lock on a strong key. The key holds a random name of its holder, and expires by the nodes' clocks.
+ * A renewal changes the key's version, so it appends the token to the name, for the inspector.
  *
  *   waiting ──the key is absent, and our write wins──▶ held ──release()──▶ released
  *                                            renewing ◀─┘ └─ another value, or no renewal in time ─▶ lost
@@ -149,7 +150,8 @@ const writeOfNewHolder = (
   key: Key,
   ttlMs: number,
 ): Write => {
-  const name = hexOf(executor.random.bytes(16));
+  const name = `lease ${hexOf(executor.random.bytes(16))}`;
+  let renewal = name;
   return (step, options) =>
     executor.whole({ ...options, scope: 'site' as const }, async (timed) => {
       for (;;) {
@@ -160,9 +162,11 @@ const writeOfNewHolder = (
             'a lease needs a strong key: see `coterie strong add`',
           );
         }
-        if (values[0] ? byteString(values[0]) !== name : step !== 'acquire') return undefined;
+        if (values[0] ? !byteString(values[0]).startsWith(name) : step !== 'acquire')
+          return undefined;
         const untilMs = executor.clock.monotonicMs() + ttlMs * TRUSTED_FOR;
-        const value = step === 'release' ? 'tombstone' : bytesOfString(name);
+        const value =
+          step === 'release' ? 'tombstone' : bytesOfString(step === 'renew' ? renewal : name);
         try {
           // Without the signal: a cancelled write could leave the lock taken, and held by nobody.
           const applied = await writer.write(key, value, {
@@ -171,6 +175,7 @@ const writeOfNewHolder = (
             context,
             ttlMs,
           });
+          if (step === 'acquire') renewal = `${name} ${applied.version}`;
           return { version: applied.version!, untilMs };
         } catch (error) {
           if (!isConflict(error)) throw error;
