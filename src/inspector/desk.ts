@@ -5,7 +5,7 @@
  *   page ⇄ feed of the serving node ⇄ desk there, and by peer links the desks of all other nodes
  *
  * A lease lasts a few seconds and says how many records the viewer can take; further ones are
- * dropped here and counted. Without a lease nothing is observed, sampled or timed.
+ * dropped here and counted. Without a lease no actor is observed and no request is sampled.
  */
 import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
@@ -29,6 +29,7 @@ import type {
   Usage,
 } from './data/records.ts';
 import { base64Of, bytesOfBase64 } from './data/value-text.ts';
+import type { HealthHistory } from './health-history.ts';
 import type { Recorder } from './recorder/recorder.ts';
 
 export type DeskParts = {
@@ -41,6 +42,7 @@ export type DeskParts = {
   /** Only where a node may be broken on purpose. */
   readonly faults?: Faults | undefined;
   readonly usage?: () => Usage;
+  readonly history?: HealthHistory;
   readonly address?: () => InspectorAddress | undefined;
 };
 
@@ -110,6 +112,8 @@ export class Desk {
     switch (ask.type) {
       case 'ring':
         return answer(picturedRing(node));
+      case 'history':
+        return answer(this.#parts.history?.read());
       case 'key':
         return answer(picturedKey(node, keyAsked(ask), values));
       case 'story':

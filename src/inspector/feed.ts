@@ -11,7 +11,8 @@ import type { Clock, Timer } from '../ports/clock.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { DataSession } from './data-session.ts';
 import type { Desk } from './desk.ts';
-import type { Ask, FeedMessage, PageMessage, Tell } from './data/records.ts';
+import type { Ask, FeedMessage, Gauges, PageMessage, Tell } from './data/records.ts';
+import { verdictOf } from './data/verdict.ts';
 import { mayGuestAsk, toldToGuest } from './guests.ts';
 
 export type FeedParts = {
@@ -38,6 +39,8 @@ type Viewer = {
 };
 
 const LEASE_RENEWAL_MS = 1000;
+/** Older gauges have no part in the verdict. */
+const REPORT_AGE_MS_MAX = 4000;
 /** Records under way to one viewer; a page draws this many in about a second. */
 const WINDOW_RECORDS = 6000;
 const SOCKET_BYTES_MAX = 4 * 1024 * 1024;
@@ -48,6 +51,7 @@ export const FEED_CLOSE = { malformed: 1008, tooMany: 1013, full: 4413, flood: 4
 export class Feed {
   readonly #parts: FeedParts;
   readonly #viewers = new Map<string, Viewer>();
+  readonly #reports = new Map<NodeId, { readonly gauges: Gauges; readonly atMs: number }>();
   #timer: Timer | undefined;
   #named = 0;
 
@@ -190,8 +194,22 @@ export class Feed {
     }, LEASE_RENEWAL_MS);
   }
 
+  /** Keeps the gauges of each node, and adds the verdict on all of them to those of this one. */
+  #withVerdict(node: NodeId, tell: Tell): Tell {
+    if (tell.type !== 'gauges') return tell;
+    const { self, clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    this.#reports.set(node, { gauges: tell.gauges, atMs: nowMs });
+    if (node !== self) return tell;
+    for (const [id, { atMs }] of this.#reports) {
+      if (nowMs - atMs > REPORT_AGE_MS_MAX) this.#reports.delete(id);
+    }
+    const reports = [...this.#reports.values()].map(({ gauges }) => gauges);
+    return { ...tell, verdict: verdictOf(tell.gauges.status, reports) };
+  }
+
   #tell(viewer: Viewer, node: NodeId, told: Tell): void {
-    const tell = viewer.socket.role === 'guest' ? toldToGuest(told) : told;
+    const tell = this.#withVerdict(node, viewer.socket.role === 'guest' ? toldToGuest(told) : told);
     const { valuesShown } = this.#parts;
     const full = viewer.socket.bufferedBytes() > SOCKET_BYTES_MAX;
     if (tell.type === 'gauges' && full) return;

@@ -7,7 +7,7 @@ import type { Ask, Facts, InspectionRecord, Tell } from './data/records.ts';
 const HIDDEN = '(hidden)';
 
 /** The other questions read keys or values. The context of an actor holds the keys that it works on. */
-const OPEN_QUESTIONS: ReadonlySet<Ask['type']> = new Set(['ring', 'story', 'fault']);
+const OPEN_QUESTIONS: ReadonlySet<Ask['type']> = new Set(['ring', 'history', 'story', 'fault']);
 
 /** The facts whose text never holds a key. All other text is hidden, since errors quote keys. */
 const OPEN_FACTS: ReadonlySet<string> = new Set(

@@ -8,13 +8,16 @@ import type { Random } from '../ports/random.ts';
 import type { ClientHandler } from '../wire/client-messages.ts';
 import { DataSession } from './data-session.ts';
 import { Desk } from './desk.ts';
+import { measuresOf } from './data/measures.ts';
 import type { InspectorAddress } from './data/records.ts';
 import type { Faults } from './faults.ts';
 import { Feed } from './feed.ts';
+import { HealthHistory } from './health-history.ts';
 import { Recorder } from './recorder/recorder.ts';
 import type { RecorderLimits } from './recorder/recorder.ts';
 import { StatelyFeed } from './stately.ts';
 import { usageSampler } from './usage.ts';
+import type { UsageSources } from './usage.ts';
 
 export type InspectorParts = {
   readonly self: NodeId;
@@ -31,8 +34,7 @@ export type InspectorParts = {
 export type InspectorHost = {
   /** Undefined until the admin listener is open. */
   readonly address: () => InspectorAddress | undefined;
-  readonly keys: () => number;
-  readonly memoryBytes: () => number;
+  readonly resources: UsageSources['resources'];
 };
 
 export type Inspector = {
@@ -63,9 +65,19 @@ export const createInspector = (parts: InspectorParts): Inspector => {
   const recorder = new Recorder({ self, clock, limits });
   return {
     recorder,
-    attach: (node, { address, keys, memoryBytes }) => {
-      const usage = usageSampler({ clock, metrics: () => node.metrics(), keys, memoryBytes });
-      const desk = new Desk({ ...parts, node, recorder, usage, address });
+    attach: (node, { address, resources }) => {
+      const sources = { clock, durations: () => node.requestDurations, resources };
+      // Each sampler gives the rates since its own last sample.
+      const [usage, keptUsage] = [usageSampler(sources), usageSampler(sources)];
+      const history = new HealthHistory(clock, (max) =>
+        measuresOf({
+          status: node.status(),
+          usage: keptUsage(),
+          latencies: recorder.latencies(),
+          loopDelay: { max },
+        }),
+      );
+      const desk = new Desk({ ...parts, node, recorder, usage, history, address });
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
       const writes = shown.mayFault ? 'allowed' : 'refused';
       const openData = (name: string): DataSession => {
@@ -84,6 +96,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
           stately.close();
           feed.close();
           desk.close();
+          history.close();
         },
       };
     },

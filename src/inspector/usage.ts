@@ -1,13 +1,12 @@
 /** Request rates and resource use of one node, for the Health view. */
+import type { Meters } from '../node/telemetry/meters.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Metric } from '../ports/metric.ts';
 import type { Usage } from './data/records.ts';
 
 export type UsageSources = {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly metrics: () => readonly Metric[];
-  readonly keys: () => number;
-  readonly memoryBytes: () => number;
+  readonly durations: () => Meters['durations'];
+  readonly resources: () => Omit<Usage, 'requestsPerSecond' | 'errorsPerSecond'>;
 };
 
 type Sample = {
@@ -17,28 +16,18 @@ type Sample = {
   readonly usage: Usage;
 };
 
-/** Collecting the metrics also asks each peer for its time, so it is done at most this often. */
+/** Rates over a shorter time would jump too much. */
 const SAMPLE_MS = 900;
 /** An older sample is from before a time when nobody watched, and gives no current rate. */
-const STALE_MS = 5000;
+const STALE_MS = 10_000;
 
 /** Returns a function that gives the current usage. Rates are known from its second sample on. */
-export const usageSampler = ({
-  clock,
-  metrics,
-  keys,
-  memoryBytes,
-}: UsageSources): (() => Usage) => {
+export const usageSampler = ({ clock, durations, resources }: UsageSources): (() => Usage) => {
   let last: Sample | undefined;
   return () => {
     const atMs = clock.monotonicMs();
     if (last !== undefined && atMs - last.atMs < SAMPLE_MS) return last.usage;
-    const all = metrics();
-    const valuesOf = (name: string): Metric['values'] =>
-      all.find((metric) => metric.name === name)?.values ?? [];
-    const counts = valuesOf('coterie_request_duration_seconds').filter(({ name }) =>
-      name?.endsWith('_count'),
-    );
+    const counts = durations();
     const requests = sumOf(counts);
     const errors = sumOf(counts.filter(({ labels }) => labels['outcome'] !== 'ok'));
     const rates =
@@ -48,17 +37,11 @@ export const usageSampler = ({
             requestsPerSecond: ((requests - last.requests) * 1000) / (atMs - last.atMs),
             errorsPerSecond: ((errors - last.errors) * 1000) / (atMs - last.atMs),
           };
-    const usage: Usage = {
-      ...rates,
-      memoryBytes: memoryBytes(),
-      fileBytes: sumOf(valuesOf('coterie_storage_file_bytes')),
-      freeBytes: sumOf(valuesOf('coterie_storage_free_bytes')),
-      keys: keys(),
-    };
+    const usage: Usage = { ...rates, ...resources() };
     last = { atMs, requests, errors, usage };
     return usage;
   };
 };
 
-const sumOf = (values: Metric['values']): number =>
-  values.reduce((sum, { value }) => sum + value, 0);
+const sumOf = (series: Meters['durations']): number =>
+  series.reduce((sum, { buckets }) => sum + buckets.count, 0);

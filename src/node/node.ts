@@ -198,6 +198,11 @@ export class Node {
     return this.#capabilities.metrics();
   }
 
+  /** The answered client requests, by operation and outcome. */
+  get requestDurations(): Components['meters']['durations'] {
+    return this.#components.meters.durations;
+  }
+
   /** The time, for clients in this process, as WELCOME tells it to others. */
   readonly agreedMs = (): number | undefined => this.#components.clocks.agreedMs();
 

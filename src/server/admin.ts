@@ -43,8 +43,11 @@ export const openAdmin = async (
   let address: InspectorAddress | undefined;
   const viewers = inspector.attach(node, {
     address: () => address,
-    keys: () => storage.recordCount?.() ?? 0,
-    memoryBytes: () => process.memoryUsage.rss(),
+    resources: () => ({
+      ...storage.usage(),
+      keys: storage.recordCount?.() ?? 0,
+      memoryBytes: process.memoryUsage.rss(),
+    }),
   });
   const pages = staticRoutes(INSPECTOR_PAGE, '/inspector');
   const listener = await openAdminListener({
@@ -64,6 +67,9 @@ export const openAdmin = async (
     ...(token === undefined ? {} : { token }),
     // On all addresses health checks come by address, whatever the names are.
     ...(isWildcard(host) ? {} : hostsOf(host, options)),
+  }).catch((error: unknown) => {
+    viewers.close();
+    throw error;
   });
   address = {
     url: `${isWildcard(host) ? advertisedOrigin(node, listener.port) : listener.address()}/inspector`,

@@ -266,7 +266,7 @@ data(
   },
 );
 
-data('an operation that is passed to its owner is one request, with its steps', async () => {
+data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);
   const rows = panel('requests').locator('tr', { hasText: 'passed on' });
   // The list stands still under the pointer.
@@ -275,8 +275,13 @@ data('an operation that is passed to its owner is one request, with its steps', 
     await db.increment('passed on');
     return (await rows.count()) > 0;
   });
-  await rows.filter({ hasText: 'operation' }).filter({ hasText: 'operated' }).first().click();
+  await rows.filter({ hasText: 'incrby' }).filter({ hasText: 'operated' }).first().click();
   await page.getByText('operation coordinator').first().waitFor();
+  await page.mouse.move(0, 0);
+  await page.getByLabel('filter requests').fill('passed on');
+  await page.locator('.part', { hasText: 'put' }).first().click();
+  await says('story', 'put coordinator');
+  assert.equal(await rows.filter({ hasNotText: 'incrby' }).count(), 0);
 });
 
 data('a strong key shows its version, and refuses an edit that was overtaken', async () => {
@@ -302,10 +307,7 @@ data('a strong put leads to its round, with both phases and their ballot', async
   const phases = /prepare · ballot \d+.*promised.*accept · ballot \d+.*accepted/s;
   const openRoundOf = async (key) => {
     const timeout = 3000;
-    await panel('requests')
-      .locator('tr', { hasText: `strong put${key}` })
-      .click({ timeout });
-    await button('open round 1', panel('story').filter({ hasText: key })).click({ timeout });
+    await page.locator(`tr:has-text("strong put${key}") + .part`).click({ timeout });
     await panel('story').filter({ hasText: phases }).waitFor({ timeout });
   };
   // The page may not be connected to all nodes yet. Each try has a new key, since a second put of
@@ -322,6 +324,10 @@ data('a strong put leads to its round, with both phases and their ballot', async
   }
   await says('story', 'votes 2 of majority = 2');
   assert.ok(!frames.join().includes('its secret'));
+  const isCutOff = () => page.locator('.chart').evaluate((it) => it.scrollWidth > it.clientWidth);
+  assert.equal(await isCutOff(), false);
+  await button('150%', panel('story')).click();
+  assert.equal(await isCutOff(), true);
 });
 
 data("with a tokens file, keys show only while the page has an admin's token", async () => {

@@ -110,6 +110,7 @@ const CONTRASTS = `(() => {
 inspector('ring, nodes and owners are what the cluster says of itself', async () => {
   const { nodes, partitions, n } = await statusNow();
   await says(panel('ring'), `${partitions} partitions, N = ${n}`);
+  await says(page.locator('.verdict'), '3 of 3 up');
   const legend = await page.locator('.legend').innerText();
   for (const { id, partitions: owned } of nodes) {
     assert.match(legend, new RegExp(`${id}\\s+zone default ${owned} partitions`));
@@ -200,6 +201,21 @@ inspector('Health charts requests, errors, memory, disk and keys', async () => {
   await eventually('errors are counted', async () => {
     await assert.rejects(client.get('counted:0', { r: 7 }));
     return (await latest('errors a second')) > 0;
+  });
+});
+
+inspector('Health shows what the nodes measured before the page was opened', async () => {
+  await view('health');
+  const start = async () => {
+    const path = await panel('memory, MiB').locator('[data-line=n2]').getAttribute('d');
+    return parseFloat(path.slice(1));
+  };
+  await eventually('the hour begins before the live line', async () => {
+    await page.reload();
+    await page.getByRole('button', { name: 'live' }).click();
+    const live = await start();
+    await page.getByRole('button', { name: 'last hour' }).click();
+    return (await start()) < live - 10;
   });
 });
 
@@ -479,6 +495,7 @@ inspector('a node killed from the page: hints rise, and drain when it is back', 
   await says(row, 'dead');
   await view('ring');
   await page.waitForSelector('[data-chip=n3].silent');
+  await says(page.locator('.verdict'), /2 of 3 up.*n3 (is down|has stopped)/);
   for (let i = 0; i < 24; i++) await client.put(`hinted:${i}`, 'x');
   const kept = page.locator('[data-hints]:not([data-hints="0"])');
   await kept.first().waitFor();
@@ -738,7 +755,7 @@ inspector('of fifty nodes the silent come first, and what is alike is told toget
   assert.ok(height < 860, `${height} px`);
   await view('health');
   await says(page.locator('[data-debts=n1]'), '49 in sync');
-  assert.equal(await panel('put, ms').locator('[data-latest]').count(), 8);
+  assert.equal(await panel('put p99, ms').locator('[data-latest]').count(), 8);
 });
 
 inspector('on a phone and at 1280 px nothing sticks out', async () => {

@@ -2,7 +2,6 @@
 import * as assert from 'node:assert/strict';
 import { usageSampler } from '../../src/inspector/usage.ts';
 import { Meters } from '../../src/node/telemetry/meters.ts';
-import { histogram } from '../../src/node/telemetry/metric-kinds.ts';
 import { suite } from '../suite.ts';
 
 const usage = suite('the usage of a node');
@@ -12,9 +11,8 @@ usage('rates count the answers between two samples, and start anew after a pause
   const meters = new Meters();
   const sample = usageSampler({
     clock: { monotonicMs: () => nowMs },
-    metrics: () => [histogram('coterie_request_duration_seconds', '', meters.durations)],
-    keys: () => 0,
-    memoryBytes: () => 0,
+    durations: () => meters.durations,
+    resources: () => ({}),
   });
   const ratesAt = (atMs) => {
     nowMs = atMs;

@@ -3,6 +3,7 @@ import ElkConstructor from 'elkjs/lib/elk.bundled.js';
 import type { ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk-api.js';
 import { MACHINES } from '../data/machines.ts';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
+import { ANY_STATE } from '../data/packed-charts.ts';
 import { inPlainWords } from '../data/words.ts';
 
 type StateNode = {
@@ -34,8 +35,6 @@ const OPTIONS = {
   'elk.layered.spacing.edgeNodeBetweenLayers': '14',
   'elk.layered.considerModelOrder.strategy': 'NODES_AND_EDGES',
 } as const;
-/** The name of the box where the transitions start that all states share. */
-const ANY_STATE = 'any state';
 const TEXT_PX = 6.3;
 const LINE_PX = 14;
 /** Regions of a parallel machine fill rows of this width. */

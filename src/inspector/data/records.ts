@@ -42,6 +42,8 @@ export type StorySummary = {
   readonly replyMs?: number;
   readonly outcome: string;
   readonly why: RequestSeen['why'];
+  /** The causes of the reads, writes and rounds that were made for it, if any. */
+  readonly batches?: readonly string[];
 };
 
 export type ActorGauge = {
@@ -121,6 +123,13 @@ export type Gauges = {
   /** Nodes of older releases send neither of these. */
   readonly usage?: Usage;
   readonly inspector?: InspectorAddress;
+};
+
+export type Verdict = {
+  /** Such as "3 of 3 up, nothing to do". */
+  readonly headline: string;
+  /** What needs doing, in sentences. Commands stand between backticks. */
+  readonly findings: readonly string[];
 };
 
 export type RingPicture = {
@@ -228,7 +237,7 @@ export type Ask =
   | { readonly type: 'lease'; readonly sampleEvery: number; readonly recordsMax: number }
   /** The viewer is gone. */
   | { readonly type: 'leave' }
-  | { readonly type: 'ring'; readonly id: number }
+  | { readonly type: 'ring' | 'history'; readonly id: number }
   /** `hex`: the bytes of the key, if known; `key` is then only how it is shown. */
   | { readonly type: 'key'; readonly id: number; readonly key: string; readonly hex?: string }
   | { readonly type: 'story'; readonly id: number; readonly cause: string }
@@ -263,7 +272,8 @@ export type Tell =
       /** Records made but not sent since the last batch. */
       readonly dropped: number;
     }
-  | { readonly type: 'gauges'; readonly gauges: Gauges }
+  /** The node that serves the page adds the verdict to its own gauges. */
+  | { readonly type: 'gauges'; readonly gauges: Gauges; readonly verdict?: Verdict }
   | { readonly type: 'answer'; readonly id: number; readonly answer: unknown }
   | { readonly type: 'refused'; readonly id: number; readonly reason: string };
 

@@ -11,6 +11,8 @@ export type StoryRow = {
   /** The summaries of its machines, from which `summary` is made. */
   readonly parts: { own?: StorySummary; forward?: StorySummary; allSites?: StorySummary };
   readonly records: InspectionRecord[];
+  /** The causes of the reads, writes and rounds that were made for it. */
+  readonly batches: Set<string>;
   startMs: number;
 };
 
@@ -31,6 +33,7 @@ export const takeRecord = (rows: Map<string, StoryRow>, record: InspectionRecord
   if (cause === undefined) return;
   const row = rowOf(rows, cause, atMs);
   row.records.push(record);
+  if (record.what === 'batch.started') row.batches.add(String(record.facts?.['story']));
   row.startMs = Math.min(row.startMs, atMs);
 };
 
@@ -40,6 +43,7 @@ export const isSiteQuestion = ({ type, what }: InspectionRecord): boolean =>
 
 export const takeStory = (rows: Map<string, StoryRow>, summary: StorySummary): void => {
   const row = rowOf(rows, summary.cause, summary.bornAtMs);
+  for (const batch of summary.batches ?? []) row.batches.add(batch);
   if (row.records.some((each) => each.node === summary.node && isSiteQuestion(each))) return;
   const { machine: name, cause } = summary;
   // An operation that is passed on has one machine at the client's node, and one where it is applied.
@@ -62,6 +66,15 @@ const afterAllSites = (own: StorySummary, rest: StorySummary | undefined): Story
     outcome: rest.why === 'failed' ? rest.outcome : own.outcome,
     why: rest.why === 'sampled' ? own.why : rest.why,
   };
+};
+
+/** Each request, followed by its parts. A part that several requests share follows each of them. */
+export const nested = (rows: readonly StoryRow[]): readonly (readonly StoryRow[])[] => {
+  const byCause = new Map(rows.map((row) => [row.cause, row]));
+  const parts = new Set(rows.flatMap(({ batches }) => [...batches]));
+  return rows
+    .filter(({ cause }) => !parts.has(cause))
+    .map((row) => [row, ...[...row.batches].flatMap((cause) => byCause.get(cause) ?? [])]);
 };
 
 /**
@@ -108,6 +121,7 @@ const rowOf = (rows: Map<string, StoryRow>, cause: string, startMs: number): Sto
     summary: undefined,
     parts: {},
     records: [],
+    batches: new Set<string>(),
     startMs,
   };
   rows.set(cause, row);

@@ -67,6 +67,22 @@ export const Panel = ({
   </section>
 );
 
+/** A row of buttons, of which one is chosen. */
+export const Segments = <T extends string>(props: {
+  readonly label: string;
+  readonly all: readonly T[];
+  readonly chosen: T | undefined;
+  readonly choose: (chosen: T) => void;
+}) => (
+  <div class="segments" role="group" aria-label={props.label}>
+    {props.all.map((each) => (
+      <button type="button" aria-pressed={each === props.chosen} onClick={() => props.choose(each)}>
+        {each}
+      </button>
+    ))}
+  </div>
+);
+
 /** Pauses a list, so that it can be read while more arrives. */
 export const Pause = <T,>({
   frozen,

@@ -1,10 +1,15 @@
 /** A machine's statechart, with the states it is in lit. */
-import charts from 'charts';
-import { useEffect, useRef } from 'preact/hooks';
+import packed from 'charts';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Chart, ChartEdge, ChartState } from '../data/charts.ts';
+import { unpackCharts } from '../data/packed-charts.ts';
 import { inPlainWords } from '../data/words.ts';
+import { Segments } from './bits.tsx';
 
 const LINE_PX = 14;
+const ZOOMS = ['fit', '75%', '100%', '150%'];
+
+const charts = unpackCharts(packed);
 
 /** `state` as records tell it: `reading.waiting`, or `life.serving, handoff.running`. */
 export const MachineChart = ({
@@ -18,15 +23,19 @@ export const MachineChart = ({
   readonly event?: string | undefined;
 }) => {
   const figure = useRef<HTMLElement>(null);
-  // A chart that is wider than its panel scrolls sideways to the present state.
+  const [zoom, setZoom] = useState('fit');
+  // A zoomed chart scrolls to the present state.
   useEffect(() => {
     const [frame, box] = [figure.current, figure.current?.querySelector('.lit')].map((each) =>
       each?.getBoundingClientRect(),
     );
-    if (frame && box && (box.left < frame.left || box.right > frame.right)) {
-      figure.current!.scrollLeft += (box.left + box.right - frame.left - frame.right) / 2;
+    if (frame && box) {
+      figure.current!.scrollBy(
+        (box.left + box.right - frame.left - frame.right) / 2,
+        (box.top + box.bottom - frame.top - frame.bottom) / 2,
+      );
     }
-  }, [machine, state]);
+  }, [machine, state, zoom]);
   const chart: Chart | undefined = charts[machine];
   if (chart === undefined) return <p class="muted">No chart of {machine} is in this page.</p>;
   const lit = new Set((state ?? '').split(', '));
@@ -36,43 +45,52 @@ export const MachineChart = ({
   const sharedIds = new Set(chart.states.filter(({ shared }) => shared).map(({ id }) => id));
   const width = Math.max(chart.width, 240);
   return (
-    <figure ref={figure} class="chart" data-machine={machine} data-state={state}>
-      <svg
-        viewBox={`-4 -4 ${width + 8} ${chart.height + 8}`}
-        style={{
-          maxWidth: `${Math.round(width * 1.15)}px`,
-          // On a phone it scrolls rather than shrink beyond reading.
-          minWidth: `${Math.round(width * 0.8)}px`,
-        }}
-        role="img"
-        aria-label={`${machine}: ${inPlainWords(state ?? 'not running')}`}
+    <div class="zoomable">
+      <Segments label="zoom" all={ZOOMS} chosen={zoom} choose={setZoom} />
+      <figure
+        ref={figure}
+        tabIndex={0}
+        class={`chart ${zoom === 'fit' ? '' : 'zoomed'}`}
+        data-machine={machine}
+        data-state={state}
       >
-        <defs>
-          <marker
-            id="arrow"
-            viewBox="0 0 8 8"
-            refX="7"
-            refY="4"
-            markerWidth="7"
-            markerHeight="7"
-            orient="auto-start-reverse"
-          >
-            <path d="M0 0 8 4 0 8z" />
-          </marker>
-        </defs>
-        {chart.states.map((each) => (
-          <StateBox key={each.id} state={each} lit={isLit(each)} />
-        ))}
-        {chart.edges.map((edge, i) => (
-          <Edge
-            key={i}
-            edge={edge}
-            shared={sharedIds.has(edge.from)}
-            taken={litIds.has(edge.to) && mentions(edge, event)}
-          />
-        ))}
-      </svg>
-    </figure>
+        <svg
+          viewBox={`-4 -4 ${width + 8} ${chart.height + 8}`}
+          style={
+            zoom === 'fit'
+              ? { maxWidth: `${width * 1.15}px` }
+              : { width: `${(width * parseInt(zoom)) / 100}px` }
+          }
+          role="img"
+          aria-label={`${machine}: ${inPlainWords(state ?? 'not running')}`}
+        >
+          <defs>
+            <marker
+              id="arrow"
+              viewBox="0 0 8 8"
+              refX="7"
+              refY="4"
+              markerWidth="7"
+              markerHeight="7"
+              orient="auto-start-reverse"
+            >
+              <path d="M0 0 8 4 0 8z" />
+            </marker>
+          </defs>
+          {chart.states.map((each) => (
+            <StateBox key={each.id} state={each} lit={isLit(each)} />
+          ))}
+          {chart.edges.map((edge, i) => (
+            <Edge
+              key={i}
+              edge={edge}
+              shared={sharedIds.has(edge.from)}
+              taken={litIds.has(edge.to) && mentions(edge, event)}
+            />
+          ))}
+        </svg>
+      </figure>
+    </div>
   );
 };
 

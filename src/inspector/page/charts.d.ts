@@ -1,5 +1,4 @@
 declare module 'charts' {
-  import type { Chart } from '../data/charts.ts';
-  const charts: Readonly<Record<string, Chart>>;
-  export default charts;
+  const packed: import('../data/packed-charts.ts').PackedCharts;
+  export default packed;
 }

@@ -1,57 +1,9 @@
 /** How the cluster is doing: requests, latencies, memory, disks, hints, repair. */
-import { signal } from '@preact/signals';
 import type { Gauges } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
 import { Empty, NodeName, Panel, duration } from './bits.tsx';
-import { Plot } from './plot.tsx';
-import type { Measure } from './plot.tsx';
+import { Plots } from './plots.tsx';
 import { isSilent, memberIds, nodes, recording } from './store.ts';
-
-/** `operation`: the line shows the chosen percentile of that operation's latency. */
-type Line = { readonly title: string; readonly of: Measure; readonly operation?: string };
-
-const PERCENTILES = ['p50', 'p99', 'p999'] as const;
-const percentile = signal<(typeof PERCENTILES)[number]>('p99');
-const percentileText = (name: string): string => (name === 'p999' ? 'p99.9' : name);
-
-const latency = (operation: string) => (gauges: Gauges) => {
-  const found = gauges.latencies[operation];
-  return found === undefined || found.count === 0 ? null : found[percentile.value];
-};
-
-const scaled = (bytes: number | undefined, unit: number): number | null =>
-  bytes === undefined ? null : bytes / unit;
-
-const LINES: readonly Line[] = [
-  { title: 'requests a second', of: ({ usage }) => usage?.requestsPerSecond ?? null },
-  { title: 'get, ms', of: latency('get'), operation: 'get' },
-  { title: 'put, ms', of: latency('put'), operation: 'put' },
-  { title: 'errors a second', of: ({ usage }) => usage?.errorsPerSecond ?? null },
-  { title: 'memory, MiB', of: ({ usage }) => scaled(usage?.memoryBytes, 2 ** 20) },
-  { title: 'keys stored', of: ({ usage }) => usage?.keys ?? null },
-  { title: 'disk used, MiB', of: ({ usage }) => scaled(usage?.fileBytes, 2 ** 20) },
-  { title: 'disk free, GiB', of: ({ usage }) => scaled(usage?.freeBytes, 2 ** 30) },
-  { title: 'longest event loop delay, ms', of: ({ loopDelay }) => loopDelay.max },
-  { title: 'hints kept for others', of: (gauges) => hintsKept(gauges) },
-  { title: 'writes not yet on disk', of: ({ status }) => status.buffered },
-  { title: 'requests in progress', of: ({ status }) => status.coordinators },
-  { title: 'records repaired by anti-entropy', of: (gauges) => repaired(gauges) },
-  {
-    title: 'streams received, MiB/s',
-    of: ({ status }) => scaled(status.streams?.bytesPerSecond, 2 ** 20),
-  },
-  { title: 'partitions moving', of: ({ status: { transfers } }) => transfers.moving },
-  {
-    title: 'time allowed for background work, %',
-    of: ({ status: { admission } }) => admission.slices,
-  },
-];
-
-const repaired = ({ status }: Gauges): number =>
-  status.repair.reduce((sum, { pulled, pushed }) => sum + pulled + pushed, 0);
-
-const hintsKept = ({ status }: Gauges): number =>
-  status.nodes.find(({ id }) => id === status.node)?.hints ?? 0;
 
 export const HealthView = () => {
   if (recording.value !== undefined) {
@@ -65,48 +17,9 @@ export const HealthView = () => {
   if (seen.length === 0)
     return <Empty title="No health data yet">Waiting for the first answer of a node.</Empty>;
   const telling = seen.filter(({ id }) => !isSilent(id));
-  const notes = telling.flatMap(({ id, gauges }) =>
-    gauges.status.notes.map((note) => ({ id, note })),
-  );
   return (
     <div class="health-view">
-      {notes.length === 0 ? null : (
-        <ul class="notes">
-          {notes.map(({ id, note }) => (
-            <li>
-              <NodeName id={id} /> {note}
-            </li>
-          ))}
-        </ul>
-      )}
-      <div class="plots">
-        {LINES.map((line) => (
-          <Panel
-            name={line.title}
-            title={
-              line.operation !== undefined
-                ? `${line.operation} ${percentileText(percentile.value)}, ms`
-                : line.title
-            }
-            aside={
-              line.operation === 'get' ? (
-                <div class="segments" role="group" aria-label="percentile">
-                  {PERCENTILES.map((each) => (
-                    <button
-                      aria-pressed={percentile.value === each}
-                      onClick={() => (percentile.value = each)}
-                    >
-                      {percentileText(each)}
-                    </button>
-                  ))}
-                </div>
-              ) : undefined
-            }
-          >
-            <Plot measure={line.of} />
-          </Panel>
-        ))}
-      </div>
+      <Plots titles={Object.keys(seen[0]!.history[0]!.measures)} />
       <Panel name="latencies" title="Latencies of the last 5–10 s, measured at the coordinator">
         <div class="scroll tall" tabIndex={0}>
           <table class="rows">

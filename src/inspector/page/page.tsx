@@ -18,6 +18,7 @@ import { Faults } from './faults.tsx';
 import { Timeline } from './timeline.tsx';
 import { TokenForm } from './token.tsx';
 import { TourCard, closeTour, openTour, tour } from './tour.tsx';
+import { Verdict } from './verdict.tsx';
 import { VIEWS, show, view } from './views.ts';
 import {
   chooseSample,
@@ -57,6 +58,7 @@ const Page = () => {
       <TokenForm />
       <Timeline />
       <main data-view={view.value}>
+        {view.value === 'ring' || view.value === 'health' ? <Verdict /> : null}
         {view.value === 'ring' ? <Ring /> : null}
         {view.value === 'requests' ? <Requests /> : null}
         {view.value === 'actors' ? <Actors /> : null}

@@ -1,50 +1,56 @@
-/** Lines over the last two minutes, one for each node; pointing at one plot reads all of them. */
+/** Lines over time, one for each node; pointing at one plot reads all of them. */
 import { signal } from '@preact/signals';
+import { ageText } from '../../core/base/age-text.ts';
 import { ticksUpTo } from '../data/axis.ts';
-import type { Gauges } from '../data/records.ts';
 import { NodeName, useWidth } from './bits.tsx';
-import { colourOf, memberIds, nodes } from './store.ts';
+import { colourOf, isSilent } from './store.ts';
 import type { HistoryPoint } from './store.ts';
 
-/** What a line shows; null where there is nothing to show. */
-export type Measure = (gauges: Gauges) => number | null;
+type Point = Pick<HistoryPoint, 'atMs' | 'measures'>;
+export type Line = { readonly id: string; readonly points: readonly Point[] };
 
-const SPAN_MS = 120_000;
 const HEIGHT = 150;
 const LEFT = 48;
 const RIGHT = 10;
 const TOP = 8;
 const BOTTOM = 22;
-const TICKS_MS = [120_000, 90_000, 60_000, 30_000, 0] as const;
+const TICK_SHARES = [1, 0.75, 0.5, 0.25, 0];
 /** Of more nodes only those with the highest values are named. */
 const NAMED_MAX = 8;
-/** A longer silence is a gap in the line. */
-const GAP_MS = 5000;
 
 /** The time pointed at, ms before now. */
 const pointedMs = signal<number | undefined>(undefined);
 
-export const Plot = ({ measure }: { readonly measure: Measure }) => {
+export const Plot = (props: {
+  readonly name: string;
+  readonly lines: readonly Line[];
+  readonly spanMs: number;
+  /** A longer silence is a gap in the line. */
+  readonly gapMs: number;
+}) => {
+  const { name, spanMs, gapMs } = props;
   const [place, roomPx] = useWidth();
   const nowMs = Date.now();
   const width = Math.max(LEFT + RIGHT + 1, roomPx);
-  const x = (atMs: number): number =>
-    LEFT + (1 - (nowMs - atMs) / SPAN_MS) * (width - LEFT - RIGHT);
-  const lines = memberIds.value.map((id) => ({
+  const x = (atMs: number): number => LEFT + (1 - (nowMs - atMs) / spanMs) * (width - LEFT - RIGHT);
+  const lines = props.lines.map(({ id, points }) => ({
     id,
-    points: (nodes.value.get(id)?.history ?? []).filter(({ atMs }) => nowMs - atMs < SPAN_MS),
+    points: points.filter(({ atMs }) => nowMs - atMs < spanMs),
   }));
-  const [most, ticks] = scaleOf(lines.flatMap(({ points }) => points.map(valueBy(measure))));
+  const [most, ticks] = scaleOf(
+    lines.flatMap(({ points }) => points.map(({ measures }) => measures[name] ?? 0)),
+  );
   const y = (value: number): number => HEIGHT - BOTTOM - (value / most) * (HEIGHT - BOTTOM - TOP);
   const pointed = pointedMs.value;
   const latest = lines.map(({ id, points }) => {
-    const point = at(points, nowMs - (pointed ?? 0));
-    return { id, value: point === undefined ? null : measure(point.gauges) };
+    const thenMs = nowMs - (pointed ?? 0);
+    const point = points.findLast(({ atMs }) => atMs <= thenMs && thenMs - atMs < gapMs);
+    return { id, value: pointed === undefined && isSilent(id) ? undefined : point?.measures[name] };
   });
   if (latest.length > NAMED_MAX) latest.sort((a, b) => (b.value ?? -1) - (a.value ?? -1));
   const point = (clientX: number, { left }: DOMRect): void => {
     const share = (clientX - left - LEFT) / (width - LEFT - RIGHT);
-    pointedMs.value = share < 0 || share > 1 ? undefined : (1 - share) * SPAN_MS;
+    pointedMs.value = share < 0 || share > 1 ? undefined : (1 - share) * spanMs;
   };
   return (
     <>
@@ -66,7 +72,7 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
               </text>
             </g>
           ))}
-          {TICKS_MS.map((agoMs) => (
+          {TICK_SHARES.map((share) => share * spanMs).map((agoMs) => (
             <text
               class="tick"
               x={x(nowMs - agoMs)}
@@ -81,7 +87,7 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
               class={`line ${colourOf(id)}`}
               data-line={id}
               stroke-dasharray={i > 6 ? '4 3' : undefined}
-              d={pathOf(points, measure, x, y)}
+              d={pathOf(points, name, gapMs, x, y)}
             />
           ))}
           {pointed === undefined ? null : (
@@ -98,7 +104,7 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
       <p class="latest">
         {latest.slice(0, NAMED_MAX).map(({ id, value }) => (
           <span data-latest={id}>
-            <NodeName id={id} /> {value === null ? '–' : Number(value.toFixed(2))}
+            <NodeName id={id} /> {value === undefined ? '–' : Number(value.toFixed(2))}
           </span>
         ))}
         {latest.length > NAMED_MAX ? (
@@ -110,11 +116,6 @@ export const Plot = ({ measure }: { readonly measure: Measure }) => {
   );
 };
 
-const valueBy =
-  (measure: Measure) =>
-  ({ gauges }: HistoryPoint): number =>
-    measure(gauges) ?? 0;
-
 /** The top of the axis, at least 1, and the values of its lines. */
 const scaleOf = (values: readonly number[]): readonly [most: number, ticks: readonly number[]] => {
   const most = values.reduce((top, value) => Math.max(top, value), 1 / 1.15) * 1.15;
@@ -123,27 +124,24 @@ const scaleOf = (values: readonly number[]): readonly [most: number, ticks: read
 };
 
 const pathOf = (
-  points: readonly HistoryPoint[],
-  measure: Measure,
+  points: readonly Point[],
+  name: string,
+  gapMs: number,
   x: (atMs: number) => number,
   y: (value: number) => number,
 ): string => {
   let path = '';
   let lastMs = -Infinity;
-  for (const { atMs, gauges } of points) {
-    const value = measure(gauges);
-    if (value === null) continue;
+  for (const { atMs, measures } of points) {
+    const value = measures[name];
+    if (value === undefined) continue;
     const [left, top] = [x(atMs).toFixed(1), y(value).toFixed(1)];
     // A single point is a line of no length, whose round ends make a dot.
-    path += atMs - lastMs > GAP_MS ? `M${left} ${top}h0` : `L${left} ${top}`;
+    path += atMs - lastMs > gapMs ? `M${left} ${top}h0` : `L${left} ${top}`;
     lastMs = atMs;
   }
   return path;
 };
-
-/** The point nearest before `atMs`, unless there is a gap. */
-const at = (points: readonly HistoryPoint[], atMs: number): HistoryPoint | undefined =>
-  points.findLast((each) => each.atMs <= atMs && atMs - each.atMs < GAP_MS);
 
 /** Room on an axis is scarce. */
 const shortNumber = (value: number): string =>
@@ -153,4 +151,4 @@ const shortNumber = (value: number): string =>
       ? `${Math.round(value / 1000)}k`
       : String(Number(value.toPrecision(3)));
 
-const agoText = (ms: number): string => (ms < 500 ? 'now' : `−${Math.round(ms / 1000)} s`);
+const agoText = (ms: number): string => (ms < 500 ? 'now' : `−${ageText(ms)}`);

@@ -1,6 +1,7 @@
 /** The live list of requests, and beside it the open one. */
 import { signal } from '@preact/signals';
 import type { InspectionRecord } from '../data/records.ts';
+import { nested } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
 import {
   ClockTime,
@@ -9,6 +10,7 @@ import {
   NodeName,
   Panel,
   Pause,
+  Segments,
   Steady,
   duration,
   moveFocus,
@@ -37,13 +39,14 @@ const held = signal<readonly StoryRow[] | undefined>(undefined);
 export const Requests = () => {
   // Reading the tick subscribes to the plain collections behind it.
   void tick.value;
-  const rows = [...(frozenStories.value ?? held.value ?? stories.values())]
+  const known = [...(frozenStories.value ?? held.value ?? stories.values())]
     .filter(({ startMs }) => startMs <= playhead.value)
     // A replica's part may arrive before the coordinator's birth, or without it.
     .filter(({ summary, records }) => summary !== undefined || records.some(isBirth))
-    .map(rowView)
-    .filter(matches)
-    .sort((a, b) => b.startMs - a.startMs)
+    .sort((a, b) => b.startMs - a.startMs);
+  const rows = nested(known)
+    .map((request) => request.map(rowView))
+    .filter((request) => request.some(matches))
     .slice(0, ROWS_MAX);
   const cause = selectedCause.value;
   const selected = cause === undefined ? undefined : stories.get(cause);
@@ -67,13 +70,12 @@ export const Requests = () => {
               onInput={(event) => (text.value = event.currentTarget.value)}
               aria-label="filter requests"
             />
-            <div class="segments" role="group" aria-label="which requests">
-              {WHYS.map((each) => (
-                <button aria-pressed={why.value === each} onClick={() => (why.value = each)}>
-                  {each}
-                </button>
-              ))}
-            </div>
+            <Segments
+              label="which requests"
+              all={WHYS}
+              chosen={why.value}
+              choose={(to) => (why.value = to)}
+            />
             <Pause frozen={frozenStories} rows={() => stories.values()} />
           </>
         }
@@ -141,7 +143,8 @@ const rowView = ({ cause, summary, records, startMs }: StoryRow): RowView => {
   const reply = records.find(({ type, what }) => type === 'did' && what === 'reply');
   const value = String(born?.facts?.['value'] ?? '');
   const command = born?.facts?.['command'];
-  const machine = summary?.machine ?? born?.what ?? '?';
+  const commands = born?.facts?.['commands'] as readonly string[] | undefined;
+  const machine = commands?.join(' ') ?? summary?.machine ?? born?.what ?? '?';
   const node = summary?.node ?? born?.node ?? cause.split('.')[0]!;
   return {
     cause,
@@ -174,12 +177,12 @@ const matches = (row: RowView): boolean => {
 };
 
 /** `wide` columns are hidden on a phone, and beside an open request so is the outcome. */
-const RequestTable = ({ rows }: { readonly rows: readonly RowView[] }) => (
+const RequestTable = ({ rows }: { readonly rows: readonly (readonly RowView[])[] }) => (
   <Steady held={held} rows={() => stories.values()}>
     <table class="rows">
       <thead>
         <tr>
-          <th>time</th>
+          <th class="wide">time</th>
           <th>operation</th>
           <th>key</th>
           <th class="wide">coordinator</th>
@@ -188,37 +191,38 @@ const RequestTable = ({ rows }: { readonly rows: readonly RowView[] }) => (
         </tr>
       </thead>
       <tbody>
-        {rows.map((row) => (
-          <tr
-            key={row.cause}
-            data-cause={row.cause}
-            tabIndex={0}
-            aria-selected={row.cause === selectedCause.value}
-            onClick={() => selectStory(row.cause)}
-            onKeyDown={(event) => {
-              if (event.key === 'Enter') selectStory(row.cause);
-              moveFocus(event);
-            }}
-          >
-            <td class="mono">
-              <ClockTime atMs={row.startMs} />
-            </td>
-            <td>{row.operation}</td>
-            <td class="key" title={row.key}>
-              {row.key}
-            </td>
-            <td class="wide">
-              <NodeName id={row.node} />
-            </td>
-            <td class={`number mono ${row.why}`} title={row.outcome}>
-              {duration(row.replyMs)}
-            </td>
-            <td class="outcome">
-              {row.outcome}{' '}
-              {row.why === 'sampled' ? null : <span class={`tag ${row.why}`}>{row.why}</span>}
-            </td>
-          </tr>
-        ))}
+        {rows.flatMap((request) =>
+          request.map((row, at) => (
+            <tr
+              key={request[0]!.cause + row.cause}
+              class={at > 0 ? 'part' : ''}
+              data-cause={row.cause}
+              tabIndex={0}
+              aria-selected={row.cause === selectedCause.value}
+              onClick={() => selectStory(row.cause)}
+              onKeyDown={(event) => {
+                if (event.key === 'Enter') selectStory(row.cause);
+                moveFocus(event);
+              }}
+            >
+              <td class="mono wide">
+                <ClockTime atMs={row.startMs} />
+              </td>
+              <td class="operation">{row.operation}</td>
+              <td class="key">{at > 0 ? '' : row.key}</td>
+              <td class="wide">
+                <NodeName id={row.node} />
+              </td>
+              <td class={`number mono ${row.why}`} title={row.outcome}>
+                {duration(row.replyMs)}
+              </td>
+              <td class="outcome">
+                {row.outcome}{' '}
+                {row.why === 'sampled' ? null : <span class={`tag ${row.why}`}>{row.why}</span>}
+              </td>
+            </tr>
+          )),
+        )}
       </tbody>
     </table>
   </Steady>

@@ -1,6 +1,8 @@
 /** What the page knows: nodes, records and stories, kept from the feed or from a recording. */
 import { computed, signal } from '@preact/signals';
 import { hexOf } from '../../core/base/ids.ts';
+import { measuresOf } from '../data/measures.ts';
+import type { Measures } from '../data/measures.ts';
 import type {
   Ask,
   FeedMessage,
@@ -10,6 +12,7 @@ import type {
   Recording,
   RingPicture,
   Tell,
+  Verdict,
 } from '../data/records.ts';
 import { forgetOldest, isNews, takeRecord, takeStory } from '../data/story-rows.ts';
 import type { StoryRow } from '../data/story-rows.ts';
@@ -22,11 +25,15 @@ export type NodeSeen = {
   readonly history: readonly HistoryPoint[];
 };
 
-export type HistoryPoint = { readonly atMs: number; readonly gauges: Gauges };
+export type HistoryPoint = {
+  readonly atMs: number;
+  readonly gauges: Gauges;
+  readonly measures: Measures;
+};
 
 export type Link = 'connecting' | 'connected' | 'lost';
 
-/** Gauges come twice a second, and plots show two minutes. */
+/** Gauges come twice a second, and live plots show two minutes. */
 const HISTORY_MAX = 250;
 const HISTORY_MS = 125_000;
 const RECORDS_MAX = 20_000;
@@ -43,6 +50,7 @@ export const isGuest = computed(
   (): boolean => welcome.value?.isGuest === true && recording.value === undefined,
 );
 export const nodes = signal<ReadonlyMap<string, NodeSeen>>(new Map());
+export const verdict = signal<Verdict | undefined>(undefined);
 export const ring = signal<RingPicture | undefined>(undefined);
 const chosenSample = (): string | null => localStorage.getItem('coterie.sample');
 export const sampleEvery = signal(Number(chosenSample() ?? 100));
@@ -236,6 +244,7 @@ const hear = (message: FeedMessage): void => {
   const { node, tell } = message;
   switch (tell.type) {
     case 'gauges':
+      if (tell.verdict !== undefined) verdict.value = tell.verdict;
       return hearGauges(node, tell.gauges);
     case 'answer':
     case 'refused':
@@ -267,7 +276,7 @@ const hearGauges = (id: string, gauges: Gauges): void => {
     cluster = gauges.status.cluster;
   }
   const seen = told.get(id);
-  const point = { atMs: Date.now(), gauges };
+  const point = { atMs: Date.now(), gauges, measures: measuresOf(gauges) };
   const recent = (seen?.history ?? []).filter(({ atMs }) => point.atMs - atMs < HISTORY_MS);
   const history = [...recent.slice(1 - HISTORY_MAX), point];
   told.set(id, { id, gauges, heardAtMs: Date.now(), history });

@@ -4,7 +4,16 @@ import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { InspectionRecord } from '../data/records.ts';
 import type { StoryRow } from '../data/story-rows.ts';
-import { Empty, Icon, NodeName, Panel, duration, factsText, shortActor } from './bits.tsx';
+import {
+  Empty,
+  Icon,
+  NodeName,
+  Panel,
+  Segments,
+  duration,
+  factsText,
+  shortActor,
+} from './bits.tsx';
 import { MachineChart } from './chart.tsx';
 import { Sequence } from './sequence.tsx';
 import { CLIENT, stepsOf } from '../data/steps.ts';
@@ -93,13 +102,12 @@ export const Story = ({
       title={title}
       aside={
         <>
-          <div class="segments" role="group" aria-label="drawing">
-            {(['sequence', 'waterfall'] as const).map((each) => (
-              <button aria-pressed={drawing.value === each} onClick={() => (drawing.value = each)}>
-                {each}
-              </button>
-            ))}
-          </div>
+          <Segments
+            label="drawing"
+            all={['sequence', 'waterfall'] as const}
+            chosen={drawing.value}
+            choose={(to) => (drawing.value = to)}
+          />
           <button class="close" aria-label="close" onClick={() => selectStory(undefined)}>
             ✕
           </button>
@@ -125,7 +133,6 @@ export const Story = ({
             </p>
           ) : null}
           <Failure steps={steps} />
-          <Rounds steps={steps} />
           <Scrubber steps={steps} at={at} onSelect={onSelect} />
           <div class="story">
             {drawing.value === 'sequence' ? (
@@ -147,23 +154,6 @@ const Failure = ({ steps }: { readonly steps: readonly Step[] }) => {
   return message === undefined ? null : (
     <p class="note failed">
       {outcome}: {message}
-    </p>
-  );
-};
-
-/** Leads from a strong request to those of its rounds that were kept. */
-const Rounds = ({ steps }: { readonly steps: readonly Step[] }) => {
-  void tick.value;
-  const causes = steps
-    .filter(({ what, actor }) => what === 'batch.started' && actor.startsWith('strong-request'))
-    .map(({ facts }) => String(facts?.['story']))
-    .filter((cause) => stories.has(cause));
-  return causes.length === 0 ? null : (
-    <p class="data-bar">
-      Phases and ballots:
-      {causes.map((cause, at) => (
-        <button onClick={() => selectStory(cause)}>open round {at + 1}</button>
-      ))}
     </p>
   );
 };

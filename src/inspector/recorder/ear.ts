@@ -58,9 +58,10 @@ export class Ear implements CoordinatorWatch {
   }
 
   replied(reply: object): void {
-    this.#replyMs = this.#recorder.monotonicMs() - this.#bornAtMs;
+    const nowMs = this.#recorder.monotonicMs();
+    this.#replyMs = nowMs - this.#bornAtMs;
     this.#reply = reply;
-    this.#recorder.replied(this.#machine, this.#replyMs);
+    this.#recorder.replied(this.#machine, this.#replyMs, nowMs);
   }
 
   ended(how: 'done' | 'crashed' | 'stopped'): void {
@@ -95,7 +96,9 @@ export class Ear implements CoordinatorWatch {
       events.unshift({ atMs: recorder.wallMs(atMs), event: withoutValues(event) });
     }
     const input = withoutValues(this.#given);
-    return { summary: this.#summary(why, how), input, events, endedAtMs: recorder.nowMs() };
+    const batches = events.flatMap(({ event }) => (event as { story?: string }).story ?? []);
+    const summary = { ...this.#summary(why, how), ...(batches.length > 0 && { batches }) };
+    return { summary, input, events, endedAtMs: recorder.nowMs() };
   }
 
   #why(): StorySummary['why'] | undefined {

@@ -3,7 +3,7 @@
  * records in a ring of fixed size, and sends them to viewers.
  *
  *   nobody watches   each coordinator keeps its few events, and they outlive it if it was slow,
- *                    failed or met siblings; nothing else is done
+ *                    failed or met siblings; besides, only its latency is counted
  *   somebody does    a sample of requests is recorded on every node they touch, linked by the cause
  *                    that travels with their messages; long-lived actors are observed
  */
@@ -230,7 +230,9 @@ export class Recorder implements Watch {
   ): CoordinatorWatch {
     const every = this.#sampleEvery;
     const isWanted = this.#cause !== undefined || batch?.isRecorded === true;
-    const sampled = isWanted || (every > 0 && scattered(request) % every === 0);
+    // A batch is sampled with its requests, or it would be listed without them.
+    const sampled =
+      isWanted || (every > 0 && batch === undefined && scattered(request) % every === 0);
     // A shared coordinator has a story of its own, which those of its requests name.
     const cause = batch === undefined ? this.#cause : undefined;
     const ear = new Ear(this, machine, request, input as object, cause, sampled);
@@ -334,12 +336,11 @@ export class Recorder implements Watch {
     }
   }
 
-  /** Counts the latency of a coordinator's reply, for viewers. */
-  replied(machine: string, ms: number): void {
-    if (!this.isWatched) return;
+  /** Counts the latency of a coordinator's reply. `nowMs` is monotonic. */
+  replied(machine: string, ms: number, nowMs: number): void {
     let latencies = this.#latencies.get(machine);
     if (latencies === undefined) this.#latencies.set(machine, (latencies = recentLatencies()));
-    latencies.record(ms, this.#clock.monotonicMs());
+    latencies.record(ms, nowMs);
   }
 
   /** A coordinator has ended; `why` it is worth a look, if it is. */
@@ -395,6 +396,13 @@ export class Recorder implements Watch {
     return this.#limits.slowMs;
   }
 
+  latencies(): Readonly<Record<string, Percentiles>> {
+    const nowMs = this.#clock.monotonicMs();
+    return Object.fromEntries(
+      [...this.#latencies].map(([name, each]) => [name, percentilesOf(each, nowMs)]),
+    );
+  }
+
   gauges(): {
     readonly latencies: Readonly<Record<string, Percentiles>>;
     readonly actors: readonly ActorGauge[];
@@ -403,13 +411,8 @@ export class Recorder implements Watch {
     readonly hotKeys: readonly HotKey[];
     readonly sampleEvery: number;
   } {
-    const nowMs = this.#clock.monotonicMs();
-    const latencies = [...this.#latencies].map(([name, each]) => [
-      name,
-      percentilesOf(each, nowMs),
-    ]);
     return {
-      latencies: Object.fromEntries(latencies) as Record<string, Percentiles>,
+      latencies: this.latencies(),
       actors: this.#actors.gauges(),
       coordinators: { ...this.#alive },
       siblingsSeen: this.#siblingsSeen,

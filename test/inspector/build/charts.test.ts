@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { layOutCharts } from '../../../src/inspector/build/charts.ts';
 import { MACHINES } from '../../../src/inspector/data/machines.ts';
+import { packCharts, unpackCharts } from '../../../src/inspector/data/packed-charts.ts';
 import { suite } from '../../suite.ts';
 
 const drawn = suite('the charts of the machines');
@@ -44,6 +45,29 @@ drawn('no chart shows a word that only the code knows', () => {
     texts.filter((text) => unknown.test(text)),
     [],
   );
+});
+
+drawn('the page gets the same words and arrows, with each position within a pixel', () => {
+  const unpacked = unpackCharts(packCharts(charts));
+  const contentOf = ({ states, edges }) => [
+    states.map((it) => [it.name, it.handles, it.compound, it.initial, it.shared || it.path]),
+    edges.map(({ from, to, label }) => [
+      label,
+      [from, to].map((end) => states.findIndex(({ id }) => id === end)),
+    ]),
+  ];
+  const positionsOf = ({ states, edges }) => [
+    ...states.flatMap(({ x, y, width, height }) => [x, y, x + width, y + height]),
+    ...edges.flatMap(({ points, labelX = 0, labelY = 0 }) => [...points.flat(), labelX, labelY]),
+  ];
+  for (const [name, chart] of Object.entries(charts)) {
+    assert.deepEqual(contentOf(unpacked[name]), contentOf(chart));
+    const found = positionsOf(unpacked[name]);
+    assert.ok(
+      positionsOf(chart).every((px, at) => Math.abs(px - found[at]) <= 1),
+      name,
+    );
+  }
 });
 
 drawn.run();

@@ -5,6 +5,7 @@ import {
   exportOf,
   forgetOldest,
   isNews,
+  nested,
   takeRecord,
   takeStory,
 } from '../../../src/inspector/data/story-rows.ts';
@@ -90,6 +91,20 @@ rows('a forwarded put stands where it was done, and took as long as its client w
       ...{ node: 'n2', machine: 'put', request: 9 },
     });
   }
+});
+
+rows('a read or write is listed below each request that it was made for, sampled or not', () => {
+  const all = new Map();
+  const story = (cause, more = {}) => takeStory(all, { cause, node: 'n1', bornAtMs: 0, ...more });
+  for (const cause of ['read', 'write', 'alone']) story(cause);
+  for (const batch of ['read', 'write']) {
+    takeRecord(all, { cause: 'sampled', atMs: 0, what: 'batch.started', facts: { story: batch } });
+  }
+  story('slow', { batches: ['not kept', 'write'] });
+  assert.deepEqual(
+    nested([...all.values()]).map((request) => request.map(({ cause }) => cause)),
+    [['alone'], ['sampled', 'read', 'write'], ['slow', 'write']],
+  );
 });
 
 rows.run();

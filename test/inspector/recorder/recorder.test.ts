@@ -130,14 +130,8 @@ recorders('they bear the right time after a sleep, and once a wrong clock is set
   assert.equal(recorder.nowMs(), beforeMs, 'a little back does not mix them up');
 });
 
-recorders('latencies are counted while somebody watches', () => {
+recorders('latencies are counted while nobody watches, for the history', () => {
   const { recorder, fail } = setup();
-  fail(10);
-  assert.deepEqual(recorder.gauges().latencies, {});
-  const leave = recorder.subscribe({ record: () => undefined, story: () => undefined });
-  fail(10);
-  assert.equal(recorder.gauges().latencies['get']?.count, 10);
-  leave();
   fail(10);
   assert.equal(recorder.gauges().latencies['get']?.count, 10);
   assert.equal(recorder.gauges().coordinators['get'], 0);
@@ -146,8 +140,8 @@ recorders('latencies are counted while somebody watches', () => {
 recorders('latencies are those of the last five to ten seconds, short ones too', () => {
   const { world, recorder } = setup();
   recorder.subscribe({ record: () => undefined, story: () => undefined });
-  for (let i = 0; i < 99; i++) recorder.replied('get', 0.04);
-  recorder.replied('get', 9000);
+  for (let i = 0; i < 99; i++) recorder.replied('get', 0.04, recorder.monotonicMs());
+  recorder.replied('get', 9000, recorder.monotonicMs());
   world.advance(5000);
   const { count, p50, p99, p999 } = recorder.gauges().latencies['get']!;
   assert.deepEqual([count, p50.toFixed(2), p99.toFixed(2)], [100, '0.04', '0.04']);

@@ -1,0 +1,67 @@
+/** Whether the cluster needs attention, judged from what its nodes report. */
+import { ageText } from '../../core/base/age-text.ts';
+import { bytesText } from '../../core/base/bytes-text.ts';
+import type { Status } from '../../node/telemetry/status.ts';
+import type { Gauges, Verdict } from './records.ts';
+import { isFarBehind, siteFigures } from './site-figures.ts';
+
+/** The rules in `src/ops/alerts.yaml` have the same limits. */
+const FREE_BYTES_MIN = 2 * 2 ** 30;
+const HINT_AGE_MS_MAX = 1_800_000;
+
+/** `status` is that of the serving node. `reports` are the recent ones, its own included. */
+export const verdictOf = (status: Status, reports: readonly Gauges[]): Verdict => {
+  const nodes = status.nodes.filter(({ state }) => state !== 'removed' && state !== 'left');
+  const statuses = reports.map((report) => report.status);
+  const up = new Set<string>(
+    nodes.filter(({ health }) => health === 'healthy').map(({ id }) => id),
+  );
+  const lost = nodes
+    .filter(({ id }) => !up.has(id))
+    .map(({ id, health }) =>
+      health === 'down'
+        ? `${id} is down for ${status.node}: start it, or check the network between them`
+        : `${id} has stopped answering ${status.node}: check its process, its load and the network`,
+    );
+  // A node of an older release reports no links to other sites.
+  const linked = statuses.filter(({ siteLinks }) => siteLinks !== undefined);
+  const behind = siteFigures(status, linked)
+    .replication.filter(isFarBehind)
+    .map(
+      ({ from, to, behindMs }) =>
+        `the site ${to} is ${ageText(behindMs)} behind ${from}: check the link between them`,
+    );
+  const findings = [
+    ...new Set([...lost, ...behind, ...reports.flatMap((each) => findingsIn(each, up))]),
+  ];
+  const { length } = findings;
+  const advice =
+    length === 0 ? 'nothing to do' : `${length} ${length === 1 ? 'thing' : 'things'} to look at`;
+  return { headline: `${up.size} of ${nodes.length} up, ${advice}`, findings };
+};
+
+const findingsIn = (
+  { status, usage, hintsByTarget }: Gauges,
+  up: ReadonlySet<string>,
+): readonly string[] => {
+  const { node, nodes, notes } = status;
+  const { freeBytes = Infinity } = usage ?? {};
+  return [
+    ...nodes
+      .filter(({ id, health }) => health !== 'healthy' && up.has(id))
+      .map(
+        ({ id }) =>
+          `the link between ${[node, id].toSorted().join(' and ')} fails: check the network`,
+      ),
+    ...hintsByTarget
+      .filter(({ target, oldestMs }) => oldestMs > HINT_AGE_MS_MAX && up.has(target))
+      .map(
+        ({ target }) =>
+          `${target} has yet to take writes that are over ${ageText(HINT_AGE_MS_MAX)} old: check its disk`,
+      ),
+    ...(freeBytes < FREE_BYTES_MIN
+      ? [`the disk of ${node} has ${bytesText(freeBytes)} free: make room, or add a node`]
+      : []),
+    ...notes,
+  ];
+};
