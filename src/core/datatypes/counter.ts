@@ -59,13 +59,19 @@ export const removedField = (field: Field, self: WriterId): Field | undefined =>
   return counter.removed.length > 0 ? { values: [], counter } : undefined;
 };
 
+/** What a delete remembers of a large collection lies in the state itself, so it has to be small. */
+export const REMOVED_NAME_BYTES_MAX = 64 * 1024;
+
 /** What is left when `self` removes all of `fields`. */
 export const removedFields = (fields: SegmentedMap<Field>, self: WriterId): Map<string, Field> => {
   const left = new Map<string, Field>();
+  let bytes = 0;
   for (const [name, field] of fields.entries('counting')) {
     const removed = removedField(field, self);
-    if (removed !== undefined) left.set(name, removed);
-    if (left.size === REMOVED_FIELDS_MAX) break;
+    if (removed === undefined) continue;
+    bytes += name.length;
+    if (left.size === REMOVED_FIELDS_MAX || bytes > REMOVED_NAME_BYTES_MAX) break;
+    left.set(name, removed);
   }
   return left;
 };

@@ -13,7 +13,13 @@ import {
   stringOf,
 } from './content.ts';
 import type { CollectionType, Datatype, Size } from './content.ts';
-import { incremented, removedField, removedFields, withoutRuns } from './counter.ts';
+import {
+  REMOVED_NAME_BYTES_MAX,
+  incremented,
+  removedField,
+  removedFields,
+  withoutRuns,
+} from './counter.ts';
 import { FIELDS, MEMBERS, prefixOfHash } from './entry-bytes.ts';
 import { integerIn, isInRange } from './integers.ts';
 import {
@@ -347,6 +353,7 @@ export class Draft {
     const sorted = change(before ?? SortedSet.EMPTY, this.#dot());
     this.#resizeTo('sorted-set', sorted.scores);
     this.#changed().sorted = sorted;
+    if (sorted.size === 0) this.clear();
   }
 
   list(): List {
@@ -441,8 +448,10 @@ export class Draft {
 
   #clearedSortedSet(): SortedSet | undefined {
     const { sorted } = this.#state;
-    if (sorted?.scores.hasLive !== true) return sorted;
-    return SortedSet.withoutMembers(this.#removedRunsOf(sorted.scores));
+    if (sorted === undefined) return undefined;
+    const { scores } = sorted;
+    if (!scores.hasLive && scores.total('length') <= 2 * REMOVED_NAME_BYTES_MAX) return sorted;
+    return SortedSet.withoutMembers(this.#removedRunsOf(scores));
   }
 
   /** T3: what has to be remembered once all of `fields` are deleted. */

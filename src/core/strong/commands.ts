@@ -1,5 +1,5 @@
 /** Applies the commands that wait for a strong key to its register, in order (RULES S4, S5). Pure. */
-import { contentOf } from '../datatypes/content.ts';
+import { contentTypeOf } from '../datatypes/content.ts';
 import type { DatatypeLimits } from '../datatypes/limits.ts';
 import { applyOperations, isReadOnly } from '../datatypes/operation.ts';
 import type { Environment, Operation } from '../datatypes/operation.ts';
@@ -144,7 +144,7 @@ class StrongDraft {
     const held = this.finish();
     if (seen !== undefined && !isAsSeen(held, seen)) return { type: 'condition not met' };
     if (value !== undefined && held.value?.isTyped === true) {
-      const { type: found } = contentOf(this.#typedState(), nowMs);
+      const found = contentTypeOf(this.#typedState(), nowMs);
       if (found !== 'string' && found !== 'none') return { type: 'wrong type', found };
     }
     this.replace((value?.expiresAt ?? Infinity) <= nowMs ? undefined : value);

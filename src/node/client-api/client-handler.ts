@@ -52,9 +52,9 @@ export const anyRequest = (
     return true;
   };
   const serve = (request: HandledRequest, answer: Answer): void => {
-    if (capabilities.intercept(request, answer)) return;
     const served = capabilities.served(request.type);
-    if (!waitsFor(served.feature?.(request), request, answer)) served.handle(request, answer);
+    if (waitsFor(served.feature?.(request), request, answer)) return;
+    if (!capabilities.intercept(request, answer)) served.handle(request, answer);
   };
   const handle = (request: HandledRequest, answer: Answer): void => {
     // Not by a stopped node: a program that follows its status would never end.

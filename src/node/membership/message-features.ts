@@ -8,7 +8,7 @@ import { COLLECTIONS, DATATYPES, GROUPS } from '../../core/ring/features.ts';
 import { recordOfState } from '../../core/strong/register.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
-import { decodeRegister } from '../../wire/strong-forms.ts';
+import { stateIn } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 
 const isOfRow = ({ key }: { readonly key: Key }): boolean => isRowKey(key);
@@ -35,9 +35,12 @@ export const featureAwaitedBy = (
 
 const isOfCollections = (message: PeerMessage): boolean => {
   if (message.type === 'operate') return needsCollections(message);
+  if (message.type === 'strong.request') {
+    return message.command.type === 'operate' && needsCollections(message.command);
+  }
   if (message.type !== 'strong.accept') return carries(message, isSegmentedForm);
   if (message.key === SUCCESSOR) return false;
-  return recordOfState(decodeRegister(message.value).state).siblings.some(hasSegments);
+  return recordOfState(stateIn(message.value)).siblings.some(hasSegments);
 };
 
 const needsDatatypes = (message: PeerMessage): boolean =>

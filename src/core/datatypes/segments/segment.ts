@@ -73,6 +73,8 @@ export type Range = {
   /** A write that had seen all that the state knows of this range, if there is one (L2). */
   readonly dot: Dotted | undefined;
   readonly segment: Segment;
+  /** Whether the write under way has just copied it. */
+  readonly isRewritten?: true;
 };
 
 export const changedRange = (from: string, entries: Entries | (() => Entries)): Range => ({

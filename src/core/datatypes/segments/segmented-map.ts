@@ -21,6 +21,9 @@ export type EntryKind<T> = {
 /** Deleted fields that remember their removed runs. Beyond it, earlier ones are forgotten. */
 export const REMOVED_FIELDS_MAX = 1000;
 
+/** A larger range is split when one write changes it again, since each change copies all of it. */
+const REWRITTEN_BYTES_MAX = 64 * 1024;
+
 export class SegmentedMap<T> {
   readonly kind: EntryKind<T>;
   #ranges: readonly Range[];
@@ -166,12 +169,14 @@ export class SegmentedMap<T> {
     }
     const ranges = [...this.#ranges];
     let excess = totalOf(ranges, 'removed') - REMOVED_FIELDS_MAX;
-    for (const [index, sortKeys] of byRange) {
-      const { from, segment } = ranges[index]!;
+    for (const [index, sortKeys] of [...byRange].toSorted(([a], [b]) => b - a)) {
+      const { from, segment, isRewritten } = ranges[index]!;
       const forgotten = Math.min(excess, segment.totals.removed);
       const entries = forgotten > 0 ? withoutRemoved(segment.entries, forgotten) : segment.entries;
       excess -= Math.max(0, forgotten);
-      ranges[index] = changedRange(from, this.#changed(entries, sortKeys.toSorted()));
+      const range = changedRange(from, this.#changed(entries, sortKeys.toSorted()));
+      if (isRewritten === true) ranges.splice(index, 1, ...balanced([range], REWRITTEN_BYTES_MAX));
+      else ranges[index] = { isRewritten: true, ...range };
     }
     this.#ranges = ranges;
     this.#changes.clear();

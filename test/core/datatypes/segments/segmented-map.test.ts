@@ -201,4 +201,19 @@ segments('random picks reach every live entry, and a pop takes each once', () =>
   assert.notDeepEqual(plain(results[1]), all.slice(0, 12));
 });
 
+segments('an emptied sorted set remembers little of what other writers had counted', () => {
+  const { after } = storeOf(16_384);
+  const lines = namesUpTo(400, 'x'.repeat(900)).map((each, at) => ['zincrby', at, each]);
+  const { sorted } = after(after(EMPTY_STATE, 1, ...lines), 2, ['zremrangebyrank', 0, -1]);
+  assert.equal(sorted.scores.total('removed'), Math.floor(65_536 / 903));
+});
+
+segments('many pushes in one write keep their order, with or without segments', () => {
+  const all = namesUpTo(300, 'x'.repeat(900));
+  for (const { after, read } of [storeOf(16_384), storeOf(Infinity)]) {
+    const state = after(EMPTY_STATE, 1, ...all.map((each) => ['rpush', each]));
+    assert.deepEqual(read(state, 'lrange', 0, -1), all);
+  }
+});
+
 segments.run();
