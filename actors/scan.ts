@@ -37,6 +37,8 @@ export type ScanInput = {
   readonly prefix?: Key | undefined;
   /** Whether groups are listed, and not plain keys. */
   readonly groups?: boolean | undefined;
+  /** Whose keys are listed; 0 if absent. */
+  readonly database?: number | undefined;
   readonly limit: number;
   /** Reachable owners, best first. */
   readonly candidates: readonly NodeId[];

@@ -56,6 +56,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly labels = new Map<string, string>();
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
+  database = 0;
   refusedDatabase: bigint | undefined;
   readonly #stream: ByteStream;
   readonly #input = new InputQueue();
@@ -150,6 +151,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   reset(): void {
     this.protocol = 2;
     this.transaction = undefined;
+    this.database = 0;
     this.refusedDatabase = undefined;
     this.labels.delete('name');
     this.#setAccess(undefined);

@@ -11,7 +11,7 @@ import {
   PACKED_BYTES_MAX,
   packedKey,
   taggedLength,
-  unpackedRow,
+  unpackedKey,
   untagged,
 } from '../core/base/row-keys.ts';
 
@@ -101,7 +101,7 @@ export const textOf = <T extends string>(
 
 export const node: Form<NodeId> = textOf('a node id', isNodeId);
 
-/** The key of a row is packed, and its length tells so (row-keys.ts). */
+/** A key that is not plain is packed, and its length tells so (row-keys.ts). */
 export const key: Form<Key> = {
   write: (writer, value) => {
     writer.varint(taggedLength(value));
@@ -110,9 +110,9 @@ export const key: Form<Key> = {
   read: (reader) => {
     const tagged = reader.varint();
     if (tagged > 0 && tagged <= KEY_BYTES_MAX) return reader.byteString(tagged) as Key;
-    const { length, isRow } = untagged(tagged);
-    if (!isRow || length > PACKED_BYTES_MAX) throw new RangeError(`a key of ${tagged} bytes`);
-    return unpackedRow(reader.byteString(length));
+    const { length, isPacked } = untagged(tagged);
+    if (!isPacked || length > PACKED_BYTES_MAX) throw new RangeError(`a key of ${tagged} bytes`);
+    return unpackedKey(reader.byteString(length));
   },
 };
 

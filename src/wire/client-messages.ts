@@ -138,6 +138,8 @@ export type ScanRequest = {
   readonly prefix?: Key | undefined;
   /** Lists one row of each group, and no plain keys. */
   readonly groups?: boolean | undefined;
+  /** Whose keys it lists; 0 if absent. Within a node it may be EVERY_DATABASE. */
+  readonly database?: number | undefined;
   readonly limit: number;
   readonly timeoutMs: number;
 };

@@ -2,6 +2,7 @@
  * Checked readers for single fields of a decoded message. Each throws CoterieError BAD_ARGUMENT, or
  * the narrower code it names, that says what was expected and found, but never quotes bytes.
  */
+import { DATABASE_COUNT, databaseKey, databaseOf } from '../core/base/databases.ts';
 import { CoterieError } from '../core/base/errors.ts';
 import {
   KEY_BYTES_MAX,
@@ -60,17 +61,32 @@ export const checkedGroup = (bytes: Uint8Array): Key => {
   throw new CoterieError(bytes.length === 0 ? 'KEY_EMPTY' : 'KEY_TOO_LONG', message);
 };
 
-/** A key in a message: its bytes, or the group and the sort key of a row. */
-export type KeyItem = Uint8Array | readonly [group: Uint8Array, sort: Uint8Array];
+export const checkedDatabase = (item: unknown): number => {
+  const database = uintOf(item);
+  if (database !== undefined && database < DATABASE_COUNT) return database;
+  throw badArgument('the database', `0-${DATABASE_COUNT - 1}`, item);
+};
 
-export const itemOfKey = (key: Key): KeyItem =>
-  isRowKey(key) ? [bytesOfKey(groupOf(key)), bytesOfString(sortOf(key))] : bytesOfKey(key);
+/** A key in a message: its bytes, the group and the sort key of a row, or a database and a name. */
+export type KeyItem =
+  | Uint8Array
+  | readonly [group: Uint8Array, sort: Uint8Array]
+  | readonly [database: number, name: Uint8Array];
+
+export const itemOfKey = (key: Key): KeyItem => {
+  const bytes = bytesOfKey(groupOf(key));
+  if (isRowKey(key)) return [bytes, bytesOfString(sortOf(key))];
+  return databaseOf(key) > 0 ? [databaseOf(key), bytes] : bytes;
+};
 
 /** Reads a `KeyItem`; also throws KEY_EMPTY or KEY_TOO_LONG. */
 export const keyOfItem = (item: unknown, what = 'the key'): Key => {
   if (item instanceof Uint8Array) return checkedKey(item);
   if (!Array.isArray(item) || item.length !== 2) {
-    throw badArgument(what, 'a byte string or [group, sort]', item);
+    throw badArgument(what, 'a byte string, [group, sort] or [database, name]', item);
+  }
+  if (uintOf(item[0]) !== undefined) {
+    return databaseKey(checkedDatabase(item[0]), checkedKey(bytesAt(item, 1, what)));
   }
   const group = checkedGroup(bytesAt(item, 0, 'the group'));
   const sort = bytesAt(item, 1, 'the sort key');

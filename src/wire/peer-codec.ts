@@ -212,6 +212,7 @@ const message = variants<PeerMessage>({
     after: optional(bytes),
     prefix: optional(key),
     groups: optional(flag),
+    database: optional(uint),
   },
   listed: { request: uint, keys: list(listedKey), next: optional(bytes) },
   'round.at': { round: uint, floor: uint, entered: uint, forgotten: uint },

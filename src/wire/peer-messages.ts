@@ -393,6 +393,8 @@ export type Scanning =
       readonly prefix?: Key | undefined;
       /** Lists one row of each group in place of the plain keys; needs the feature `groups`. */
       readonly groups?: boolean | undefined;
+      /** A number or EVERY_DATABASE. If it is absent or the node is older, database 0 is listed. */
+      readonly database?: number | undefined;
     }
   | ({ readonly type: 'listed'; readonly request: RequestId } & KeyPage);
 

@@ -33,6 +33,7 @@ import {
   badArgument,
   bytesAt,
   bytesListAt,
+  checkedDatabase,
   checkedGroup,
   checkedKey,
   checkedTimeoutMs,
@@ -263,9 +264,10 @@ const scanOf = (fields: Fields, limits: RequestLimits): ScanRequest => {
   const limit = limitIn(options, SCAN_LIMIT_MAX);
   const after = fields[3] ?? undefined;
   const page: Draft<ScanRequest> = { type: 'scan', partition, limit, timeoutMs };
-  const { prefix } = options;
+  const { prefix, database } = options;
   if (prefix !== undefined) page.prefix = checkedKey(bytesAt([prefix], 0, 'the option prefix'));
   if (flagOf(options, 'groups')) page.groups = true;
+  if (database !== undefined) page.database = checkedDatabase(database);
   if (after === undefined) return page;
   const cursor = bytesAt(fields, 3, 'the cursor');
   if (cursor.length > CURSOR_BYTES_MAX) throw badArgument('the cursor', 'one of a page', cursor);

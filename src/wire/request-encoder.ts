@@ -2,7 +2,7 @@
 import { unreachable } from '../core/base/errors.ts';
 import { bytesOfHex, bytesOfKey, bytesOfString } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';
-import { groupOf, isRowKey, sortOf } from '../core/base/row-keys.ts';
+import { needsPacking } from '../core/base/row-keys.ts';
 import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
@@ -56,6 +56,7 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       setOptions(options, request);
       if (prefix !== undefined) options['prefix'] = bytesOfKey(prefix);
       if (request.groups === true) options['groups'] = true;
+      if (request.database) options['database'] = request.database;
       return encodeCbor([OPS.scan, id, partition, after, options]);
     }
     case 'watch':
@@ -123,12 +124,8 @@ const begun = (op: number, id: number, fields: number): CborWriter => {
   return writer;
 };
 
-const writeKey = (writer: CborWriter, key: Key): void => {
-  if (!isRowKey(key)) return writer.byteString(key);
-  writer.array(2);
-  writer.byteString(groupOf(key));
-  writer.byteString(sortOf(key));
-};
+const writeKey = (writer: CborWriter, key: Key): void =>
+  needsPacking(key) ? writer.item(encodeCbor(itemOfKey(key))) : writer.byteString(key);
 
 const PUT_FIELDS = 7;
 

@@ -39,7 +39,7 @@ const FORMS = `
   TOUCH <key> <key>* | SUNION <key> <key>* | SINTER <key> <key>* | SDIFF <key> <key>*
   SINTERCARD <index> <key> <key>* <limit>* | SRANDMEMBER <key> <all> | SPOP <key> <all>
   HRANDFIELD <key> <all> <withvalues>*
-  CLIENT SETNAME <value> | CLIENT GETNAME | SELECT 0`;
+  CLIENT SETNAME <value> | CLIENT GETNAME | SELECT <database>`;
 /** Most of these go to a key that has the right type. */
 const ORDERED_FORMS = `
   ZADD <z> <scored> <scored> <scored> <scored>* | ZADD <z> <zadd>* <zadd> <scored>
@@ -78,6 +78,7 @@ export const commandSource = (seed) => {
   const expiries = ['EX <seconds>', 'px <ms>', 'EXAT <at>', 'PXAT <atMs>'];
   const draws = {
     key: () => pick(MIXED_KEYS),
+    database: () => pick(['0', '1', '15']),
     z: () => (oneIn(6) ? draws.key() : 'z'),
     list: () => (oneIn(6) ? draws.key() : 'l'),
     // Ranges of names are defined only among equal scores.

@@ -60,7 +60,7 @@ const comparable = ([name], reply) => {
 /** Sends the commands in pipelines of `depth`, on a new connection. */
 const repliesOf = async (url, commands, { protocol = 2, depth = 1 } = {}) => {
   using connection = respClient(url);
-  await connection.pipeline([`HELLO ${protocol}`, 'FLUSHDB']);
+  await connection.pipeline([`HELLO ${protocol}`, 'FLUSHALL']);
   const replies = [];
   for (let at = 0; at < commands.length; at += depth) {
     replies.push(...(await connection.pipeline(commands.slice(at, at + depth))));
@@ -111,6 +111,19 @@ const commandsOf = (text) =>
 
 same('for random commands, in both protocols, alone and in pipelines', async () => {
   assertNone(await runSeeds(SEEDS));
+});
+
+// This counts keys, so it comes before the strong ones, which FLUSHALL spares.
+same('for databases', async () => {
+  const commands = commandsOf(`
+    SET k 0 | SELECT 1 | GET k | MSET k 1 l 1 | SELECT 15 | SADD k 15 | MGET k l | KEYS ? | DBSIZE
+    SCAN 0 COUNT 1000 MATCH k TYPE set | EVAL return{KEYS[1],redis.call('scard','k')} 1 k
+    MULTI | TYPE k | SELECT 0 | INCR k | SELECT 1 | INCR k | EXEC | GET k
+    MULTI | SELECT 0 | DISCARD | GET k | MULTI | SELECT 0 | GET | EXEC | GET k
+    SELECT x | SELECT 01 | SELECT | SELECT 1 2 | FLUSHDB | DBSIZE | SELECT 15 | DBSIZE | RESET | GET k
+    SELECT 2 | FLUSHALL | SELECT 15 | DBSIZE | SELECT 0 | DBSIZE | CONFIG GET databases
+    SELECT 16 | SELECT -1`);
+  for (const depth of [1, 64]) assertNone(await differencesIn(commands, { depth }));
 });
 
 same('for random commands on strong keys', async () => {
@@ -230,7 +243,9 @@ same('except where the manual says so', async () => {
     ['ZADD k 0x10 m', /not a valid float/],
     ['SET k 1000.1 | INCRBYFLOAT k 0.1', /^\$1000\.2$/],
     ['SADD k m | SRANDMEMBER k -100001', /TOOLARGE/],
-    ['SELECT 1', page],
+    ['SELECT 16 | GET k', /asked for database 16/],
+    ['MULTI | SELECT 16', /out of range/],
+    [`EVAL return(redis.call('select',1)) 0`, page],
     ['EVAL return(1) 2 a b', page],
     ['MULTI | DBSIZE', page],
     [`EVAL return(redis.call('mget',KEYS[1])) 1 k`, page],

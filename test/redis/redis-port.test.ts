@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { parseGrant } from '../../src/core/access/access.ts';
-import { bytesOfString } from '../../src/core/base/ids.ts';
+import { bytesOfString, showKey } from '../../src/core/base/ids.ts';
 import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
 import { Stalls } from '../../src/node/client-api/stalls.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
@@ -36,7 +36,7 @@ const portWith = ({ tokens, links, stalls, ...config } = {}) => {
     };
   const handle = ({ key, commands }, reply) =>
     asked.push({
-      text: `${key}: ${commands.map(({ name }) => name).join(' ')}`,
+      text: `${showKey(key)}: ${commands.map(({ name }) => name).join(' ')}`,
       answer: settled((...results) => reply({ type: 'operated', results })),
       fail: settled((code, outcome) =>
         reply({ type: 'failed', code, message: 'why', details: { outcome } }),
@@ -184,7 +184,7 @@ redis('after a refused SELECT no command touches data, until SELECT 0 or RESET',
   const data = 'GET a|MSET a 1|EVAL return 1 a|SCAN 0|KEYS *|DBSIZE|FLUSHDB|FLUSHALL'.split('|');
   for (const cure of ['SELECT 0', 'RESET']) {
     const { client, texts } = portWith();
-    client.send('SELECT 1', ...data, 'PING', 'MULTI', 'DEL a', 'EXEC');
+    client.send('SELECT 16', ...data, 'PING', 'MULTI', 'DEL a', 'EXEC');
     assert.deepEqual(client.heard(), [...times(9, '-ERR'), '+PONG', '+OK', '-ERR', '-EXECABORT']);
     client.send(cure, 'GET b');
     assert.deepEqual(texts(), ['b: get']);
@@ -193,7 +193,7 @@ redis('after a refused SELECT no command touches data, until SELECT 0 or RESET',
 
 redis('a refused SELECT aborts its transaction', () => {
   const { client, asked } = portWith();
-  client.send('MULTI', 'DEL a', 'SELECT 1', 'DEL b', 'EXEC', 'DEL c');
+  client.send('MULTI', 'DEL a', 'SELECT 16', 'DEL b', 'EXEC', 'DEL c');
   assert.deepEqual([client.heard().slice(-2), asked], [['-EXECABORT', '-ERR'], []]);
 });
 
@@ -261,6 +261,13 @@ redis('roles and prefixes hold for each key, in transactions and for scripts', (
     client.send(allowed);
     assert.equal(asked.length, 2);
   }
+});
+
+redis("a token's prefix holds in every database", () => {
+  const { client, texts } = portWith({ tokens: [token('write:a')] });
+  client.send('AUTH write:a', 'SELECT 3', 'GET b', 'GET a');
+  assert.deepEqual(client.heard(), ['+OK', '+OK', '-NOPERM']);
+  assert.deepEqual(texts(), ['"a" in database 3: get']);
 });
 
 redis('a token that has expired loses its connection', () => {

@@ -152,6 +152,7 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'listed', request: 7, keys: [{ ringKey: bytes, live: true }] },
   { type: 'listed', request: 7, keys: [], next: bytes },
   { type: 'list', request: 7, partition: 0, limit: 1, groups: true },
+  { type: 'list', request: 7, partition: 0, limit: 1, database: 15 },
   { type: 'rows.ask', request: 7, read: 1, group: key, count: 9, reverse: true, from: '', to: 'b' },
   {
     type: 'rows',

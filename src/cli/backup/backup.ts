@@ -42,8 +42,8 @@ import { bytesText } from '../../core/base/bytes-text.ts';
 import { Progress } from '../shared/progress.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { FEATURES, STRONG } from '../../core/ring/features.ts';
-import { keyOf } from '../../client/api/inputs.ts';
-import type { KeyInput } from '../../client/api/inputs.ts';
+import { keyOfItem } from '../../client/api/inputs.ts';
+import type { KeyItem } from '../../client/api/inputs.ts';
 import { decodeBundle, encodeBundle } from '../../core/backup/bundle.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import { readSegments } from './page-segments.ts';
@@ -64,7 +64,7 @@ type Plan = {
 type Page = {
   readonly node: string;
   readonly standing: Standing;
-  readonly rows: readonly (readonly [KeyInput, Uint8Array])[];
+  readonly rows: readonly (readonly [KeyItem, Uint8Array])[];
   readonly next?: Uint8Array;
   /** The cluster features that the rows may need. An earlier release does not say. */
   readonly features?: readonly string[];
@@ -289,7 +289,7 @@ async function* rowsOf(
     readings.set(plan.node, isSame ? page.standing : 'changed');
     for (const feature of page.features ?? []) features.add(feature);
     for (const [name, record] of page.rows) {
-      yield { key: keyOf(name), record: encodeBundle({ record, segments }) };
+      yield { key: keyOfItem(name), record: encodeBundle({ record, segments }) };
     }
     after = page.next;
     if (after === undefined) return;

@@ -1,6 +1,6 @@
 /** Reads the segments of the large collections in a page of a backup (RULES L4). */
 import { nodeDigest } from '../../adapters/node-digest.ts';
-import type { KeyInput } from '../../client/api/inputs.ts';
+import type { KeyItem } from '../../client/api/inputs.ts';
 import type { Client } from '../../client/index.ts';
 import { lackingIn } from '../../core/backup/bundle.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
@@ -11,7 +11,7 @@ import { ask } from '../admin/operator.ts';
 /** Adds to `segments` what `rows` lack. Returns false if the node has one of them no more. */
 export const readSegments = async (
   client: Client,
-  rows: readonly (readonly [KeyInput, Uint8Array])[],
+  rows: readonly (readonly [KeyItem, Uint8Array])[],
   segments: Map<SegmentId, Uint8Array>,
 ): Promise<boolean> => {
   for (const [key, record] of rows) {

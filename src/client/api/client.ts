@@ -12,7 +12,9 @@
 // For `await using`: the user's tsconfig may lack this lib.
 /// <reference lib="esnext.disposable" preserve="true" />
 import { bytesOfKey } from '../../core/base/ids.ts';
+import { databaseOf } from '../../core/base/databases.ts';
 import { groupOf, isRowKey } from '../../core/base/row-keys.ts';
+import { checkedDatabase } from '../../wire/fields.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
 import { json } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
@@ -350,17 +352,21 @@ export class Client {
     checkOperationOptions(options);
     checkOneSite(options);
     const { partition: only, pageSize: limit = 1000, groups = false } = options;
+    const database = checkedDatabase(options.database ?? 0);
     const prefix = options.prefix?.length ? keyOf(options.prefix) : undefined;
     const length = only === undefined ? (await this.ring(options)).partitions : 1;
     for (const partition of Array.from({ length }, (_, each) => only ?? each)) {
       let after: Uint8Array | undefined;
       do {
-        const page = { type: 'scan', partition, limit, after, prefix, groups } as const;
+        const page = { type: 'scan', partition, limit, after, prefix, groups, database } as const;
         const reply = await this.#executor.one((timeoutMs) => ({ ...page, timeoutMs }), options);
         const { keys, next } = expected(reply, 'keys');
         // Older nodes list all plain keys, whatever they are asked for.
         const wanted = keys.filter(
-          (key) => key.startsWith(prefix ?? '') && isRowKey(key) === groups,
+          (key) =>
+            key.startsWith(prefix ?? '') &&
+            isRowKey(key) === groups &&
+            databaseOf(key) === database,
         );
         for (const key of wanted) yield bytesOfKey(groupOf(key));
         after = next;

@@ -3,14 +3,21 @@ import { kept, utf8 } from '../../core/base/bytes.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { unbundled } from '../transport/context-bundle.ts';
-import { badArgument, checkedKey, keyOfItem } from '../../wire/fields.ts';
+import { badArgument, checkedDatabase, checkedKey, keyOfItem } from '../../wire/fields.ts';
 
-export { itemOfKey } from '../../wire/fields.ts';
+export { itemOfKey, keyOfItem } from '../../wire/fields.ts';
+export type { KeyItem } from '../../wire/fields.ts';
 
 /** A plain key, a group or a sort key. Text is sent as UTF-8. */
 export type KeyPart = string | Uint8Array;
-/** A key of 1–1,024 bytes, or the group and sort key of a row, with at most as many together. */
-export type KeyInput = KeyPart | readonly [group: KeyPart, sort: KeyPart];
+/**
+ * A key of 1–1,024 bytes; the group and sort key of a row, with at most as many together; or a key
+ * in one of the Redis port's databases, 0–15.
+ */
+export type KeyInput =
+  | KeyPart
+  | readonly [group: KeyPart, sort: KeyPart]
+  | { readonly database: number; readonly name: KeyPart };
 export type ValueInput = string | Uint8Array;
 
 const ASCII = /^[\0-\x7f]+$/;
@@ -19,6 +26,9 @@ const HALF_A_CHARACTER = /\p{Cs}/u;
 
 /** Throws CoterieError KEY_EMPTY, KEY_TOO_LONG, BAD_ARGUMENT. */
 export const keyOf = (key: KeyInput): Key => {
+  if (typeof key === 'object' && key !== null && 'database' in key) {
+    return keyOfItem([checkedDatabase(key.database), bytesOfPart(key.name, 'a name')]);
+  }
   if (!Array.isArray(key)) return checkedKey(bytesOfPart(key, 'a key'));
   if (key.length !== 2) throw badArgument('the key of a row', '[group, sort]', key);
   return keyOfItem([bytesOfPart(key[0], 'a group'), bytesOfPart(key[1], 'a sort key')]);

@@ -89,6 +89,7 @@ const OF_OPERATIONS: Readonly<
   merge: CHECKED_WHERE_USED,
   prefix: TEXT_OR_BYTES,
   groups: FLAG,
+  database: CHECKED_WHERE_USED,
   from: TEXT_OR_BYTES,
   to: TEXT_OR_BYTES,
   reverse: FLAG,

@@ -61,6 +61,8 @@ export type ScanOptions = OperationOptions & {
   readonly prefix?: KeyPart | undefined;
   /** List the groups that have a row, and not the plain keys. */
   readonly groups?: boolean | undefined;
+  /** List the names in this database, 0–15. Default: 0, the plain keys. */
+  readonly database?: number | undefined;
   /** Only this partition. */
   readonly partition?: number | undefined;
   /** Keys looked at per page, 1–1,000. */

@@ -8,7 +8,7 @@
  *   p00042.records     "coterie records 1\n" │ entries, ascending by position, then key
  *   entry              length of the rest (4) │ key length (2) │ key │ record │ CRC-32 of both (4)
  *
- * The key of a row is packed, and the top bit of its length is set (row-keys.ts).
+ * A key that is not plain is packed, and the top bit of its length is set (row-keys.ts).
  */
 import { ByteWriter } from '../base/byte-writer.ts';
 import { uint32At } from '../base/bytes.ts';
@@ -16,7 +16,7 @@ import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
 import { byteString, keyOfBytes } from '../base/ids.ts';
 import type { Key } from '../base/ids.ts';
 import { unescapeKey } from '../base/key-text.ts';
-import { isPackedRow, packedKey, taggedLength, unpackedRow, untagged } from '../base/row-keys.ts';
+import { isPackedKey, packedKey, taggedLength, unpackedKey, untagged } from '../base/row-keys.ts';
 import { parseJson } from '../input/json.ts';
 
 /** Format 2 is format 1 plus whatever the cluster features in its manifest add (RULES B6). */
@@ -103,13 +103,13 @@ export const decodeEntry = (
   if (end < 3) return 'an entry too short to hold a key';
   const body = bytes.subarray(0, end);
   if (crc32(body) !== uint32At(bytes, end)) return 'an entry with a wrong checksum';
-  const { length, isRow } = untagged((body[0]! << 8) | body[1]!);
+  const { length, isPacked } = untagged((body[0]! << 8) | body[1]!);
   const keyEnd = 2 + length;
   if (keyEnd > end || keyEnd === 2) return 'an entry without a key';
   const name = body.slice(2, keyEnd);
-  if (isRow && !isPackedRow(name, 0)) return 'an entry without a group';
+  if (isPacked && !isPackedKey(name, 0)) return 'an entry without a group or database';
   return {
-    key: isRow ? unpackedRow(byteString(name)) : keyOfBytes(name),
+    key: isPacked ? unpackedKey(byteString(name)) : keyOfBytes(name),
     record: body.slice(keyEnd),
   };
 };

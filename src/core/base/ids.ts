@@ -5,6 +5,7 @@
  * Binary ids are lower-case hex inside the process (readable in a trace, sortable as bytes) and
  * raw bytes on disk and on the wire.
  */
+import { databaseOf, nameOfKey } from './databases.ts';
 
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
@@ -14,7 +15,7 @@ export type NodeId = Branded<string, 'NodeId'>;
 /**
  * A key of the store: 1–1,024 arbitrary bytes, held as a byte string (one char 0–255 per byte) so
  * that it can index a Map. Convert with {@link keyOfBytes} and {@link bytesOfKey}. Or else the key
- * of a row, which is two such strings (row-keys.ts).
+ * of a row, which is two such strings (row-keys.ts), or a key in a database (databases.ts).
  */
 export type Key = Branded<string, 'Key'>;
 /** Who mints dots: 64 random bits of a process start, a 48-bit birth number; 28 hex digits (A4). */
@@ -96,11 +97,12 @@ export const keyOfText = (text: string): Key => keyOfBytes(new TextEncoder().enc
 export const bytesOfKey = (key: Key): Uint8Array => bytesOfString(key);
 
 /**
- * A key as text for people, which `unescapeKey` reads back. A row is `["group", "sort"]`: in a
- * plain key the quotes would be escaped.
+ * A key as text for people, which `unescapeKey` reads back. A row is `["group", "sort"]`, and a
+ * key of database 1 is `"name" in database 1`: in a plain key the quotes would be escaped.
  */
 export const showKey = (key: Key): string => {
-  const parts = key.split(ROW_SEPARATOR).map(showByteString);
+  const parts = nameOfKey(key).split(ROW_SEPARATOR).map(showByteString);
+  if (databaseOf(key) > 0) return `"${parts[0]}" in database ${databaseOf(key)}`;
   return parts.length === 1 ? parts[0]! : `["${parts.join('", "')}"]`;
 };
 

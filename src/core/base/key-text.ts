@@ -1,17 +1,20 @@
 /** Reads a key back from the escaped text that `showKey` makes of it, or from hex digits. */
+import { DATABASE_COUNT, databaseKey, databaseOf, nameOfKey } from './databases.ts';
 import { ROW_SEPARATOR, bytesOfHex, bytesOfString, byteString, hexOf, keyOfBytes } from './ids.ts';
 import type { Key } from './ids.ts';
 import { rowKey } from './row-keys.ts';
 
-/** The bytes of a key in hex; those of a row's group and sort key are joined by a dot. */
+/** The bytes of a key in hex; a dot comes before a row's sort key, and a slash before a database. */
 export const hexOfKey = (key: Key): string =>
-  key
+  nameOfKey(key)
     .split(ROW_SEPARATOR)
     .map((part) => hexOf(bytesOfString(part)))
-    .join('.');
+    .join('.') + (databaseOf(key) > 0 ? `/${databaseOf(key)}` : '');
 
 /** Throws RangeError on what `hexOfKey` did not make. */
 export const keyOfHex = (hex: string): Key => {
+  const [, name, database] = /^(\w+)\/(\d+)$/.exec(hex) ?? [];
+  if (Number(database) < DATABASE_COUNT) return databaseKey(Number(database), keyOfHex(name!));
   const [group, sort] = hex.split('.').map(bytesOfHex);
   const key = keyOfBytes(group!);
   return sort === undefined ? key : rowKey(key, byteString(sort));

@@ -6,76 +6,95 @@
  *   in the process   group │ U+0100 │ sort
  *   packed           length of the group (2) │ group │ sort
  *
+ * A key of databases 1 to 15 (databases.ts) is packed too, behind a head that is no group's length:
+ *
+ *   packed           0x8000 + database (2) │ name
+ *
  * Packed keys of one group sort by their sort keys, and no other lies between them. Packed bytes
  * could also be a plain key, so whoever stores or sends them has to say which they are.
  */
+import { DATABASE_COUNT, databaseKey, databaseOf, nameOfKey } from './databases.ts';
 import { KEY_BYTES_MAX, ROW_SEPARATOR } from './ids.ts';
 import type { Key } from './ids.ts';
 
-/** The bytes before the group in a packed key. */
-export const GROUP_LENGTH_BYTES = 2;
-export const PACKED_BYTES_MAX: number = GROUP_LENGTH_BYTES + KEY_BYTES_MAX;
+/** The bytes before the group or the name in a packed key. */
+export const PACKED_HEAD_BYTES = 2;
+export const PACKED_BYTES_MAX: number = PACKED_HEAD_BYTES + KEY_BYTES_MAX;
 
-/** Added to a stored length of two bytes if the key is a row's. */
-const ROW_BIT = 0x8000;
+/** Added to a stored length of two bytes if the key is packed. */
+const PACKED_BIT = 0x8000;
+/** Added to the number of a database in the head of a packed key. */
+const DATABASE_BIT = 0x8000;
 
 /** `sort` is a byte string, and may be empty. The caller checks the length of both together. */
 export const rowKey = (group: Key, sort: string): Key => (group + ROW_SEPARATOR + sort) as Key;
 
 export const isRowKey = (key: Key): boolean => key.includes(ROW_SEPARATOR);
 
-/** What decides where a key lies: the group of a row, or all of a plain key. */
+/** What decides where a key lies: the group of a row, or the name of any other key. */
 export const groupOf = (key: Key): Key => {
   const at = key.indexOf(ROW_SEPARATOR);
-  return at < 0 ? key : (key.slice(0, at) as Key);
+  return at < 0 ? nameOfKey(key) : (key.slice(0, at) as Key);
 };
 
 /** The sort key of a row's key, as a byte string. */
 export const sortOf = (key: Key): string => key.slice(key.indexOf(ROW_SEPARATOR) + 1);
 
+/** Whether it is a row's key or one of databases 1 to 15. */
+export const needsPacking = (key: Key): boolean => isRowKey(key) || databaseOf(key) > 0;
+
 /** A key as a byte string; a plain key stays as it is. */
 export const packedKey = (key: Key): string => {
   const at = key.indexOf(ROW_SEPARATOR);
-  if (at < 0) return key;
-  return String.fromCharCode(at >> 8, at & 0xff) + key.slice(0, at) + key.slice(at + 1);
+  if (at >= 0) return headOf(at) + key.slice(0, at) + key.slice(at + 1);
+  const database = databaseOf(key);
+  return database === 0 ? key : headOf(DATABASE_BIT + database) + nameOfKey(key);
 };
 
-/** Whether `bytes` are a packed key of a row from `from` to their end. */
-export const isPackedRow = (bytes: Uint8Array, from: number): boolean => {
-  const length = bytes.length - from;
-  return length > GROUP_LENGTH_BYTES && fits((bytes[from]! << 8) | bytes[from + 1]!, length);
-};
+const headOf = (head: number): string => String.fromCharCode(head >> 8, head & 0xff);
 
-/** Throws RangeError unless `packedKey` made `packed` of a row's key. */
-export const unpackedRow = (packed: string): Key => {
-  const groupBytes = (packed.charCodeAt(0) << 8) | packed.charCodeAt(1);
-  if (!fits(groupBytes, packed.length)) {
-    throw new RangeError(`a group of ${groupBytes} bytes in a key of ${packed.length}`);
+/** Whether `bytes` are a packed key from `from` to their end. */
+export const isPackedKey = (bytes: Uint8Array, from: number): boolean =>
+  fits((bytes[from]! << 8) | bytes[from + 1]!, bytes.length - from);
+
+/** Throws RangeError unless `packedKey` made `packed` of a key that needs packing. */
+export const unpackedKey = (packed: string): Key => {
+  const head = (packed.charCodeAt(0) << 8) | packed.charCodeAt(1);
+  if (!fits(head, packed.length)) {
+    throw new RangeError(`a packed key of ${packed.length} bytes that begins with ${head}`);
   }
-  const sortAt = GROUP_LENGTH_BYTES + groupBytes;
-  return rowKey(packed.slice(GROUP_LENGTH_BYTES, sortAt) as Key, packed.slice(sortAt));
+  const rest = packed.slice(PACKED_HEAD_BYTES) as Key;
+  return head > DATABASE_BIT
+    ? databaseKey(head - DATABASE_BIT, rest)
+    : rowKey(rest.slice(0, head) as Key, rest.slice(head));
 };
 
-const fits = (groupBytes: number, packedBytes: number): boolean =>
-  groupBytes > 0 &&
-  GROUP_LENGTH_BYTES + groupBytes <= packedBytes &&
-  packedBytes <= PACKED_BYTES_MAX;
+const fits = (head: number, packedBytes: number): boolean => {
+  const restBytes = packedBytes - PACKED_HEAD_BYTES;
+  if (restBytes < 1 || restBytes > KEY_BYTES_MAX) return false;
+  return head > DATABASE_BIT ? head < DATABASE_BIT + DATABASE_COUNT : head > 0 && head <= restBytes;
+};
 
-/** The length of the packed key, in 16 bits that also tell a row from a plain key. */
+/**
+ * The length of the packed key, in 16 bits that also tell it from a plain key. The head takes the
+ * place of the one character that is no byte.
+ */
 export const taggedLength = (key: Key): number =>
-  isRowKey(key) ? ROW_BIT + key.length - ROW_SEPARATOR.length + GROUP_LENGTH_BYTES : key.length;
+  needsPacking(key) ? PACKED_BIT + key.length - 1 + PACKED_HEAD_BYTES : key.length;
 
 /** Undoes `taggedLength`. */
-export const untagged = (tagged: number): { readonly length: number; readonly isRow: boolean } => ({
-  length: tagged < ROW_BIT ? tagged : tagged - ROW_BIT,
-  isRow: tagged >= ROW_BIT,
+export const untagged = (
+  tagged: number,
+): { readonly length: number; readonly isPacked: boolean } => ({
+  length: tagged < PACKED_BIT ? tagged : tagged - PACKED_BIT,
+  isPacked: tagged >= PACKED_BIT,
 });
 
 /**
- * 16 bytes that tell a row from others, as its MD5 does a plain key. A range needs them for every
- * row, so they are four quick hashes. Contexts hold them, so they must never change.
+ * 16 bytes that tell a packed key from others, as its MD5 does a plain key. A range needs them for
+ * every row, so they are four quick hashes. Contexts hold them, so they must never change.
  */
-export const fingerprintOfRow = (key: Key): Uint8Array => {
+export const fingerprintOf = (key: Key): Uint8Array => {
   let a = key.length;
   let b = a;
   let c = a;

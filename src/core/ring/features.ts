@@ -3,7 +3,9 @@
  * release cannot read. Nodes announce the features they support, and a membership event enables
  * one for good once all of them do.
  */
-import type { NodeId } from '../base/ids.ts';
+import { databaseOf } from '../base/databases.ts';
+import type { Key, NodeId } from '../base/ids.ts';
+import { isRowKey } from '../base/row-keys.ts';
 import { namesSite } from './members.ts';
 import type { History } from './members.ts';
 
@@ -21,6 +23,8 @@ export const DATATYPES = 'datatypes';
 export const STRONG = 'strong';
 /** Sorted sets and lists, and segments for the entries of large collections (RULES L). */
 export const COLLECTIONS = 'collections';
+/** Keys may belong to databases 1 to 15 (RULES G4). */
+export const DATABASES = 'databases';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
@@ -34,7 +38,14 @@ export const FEATURES: readonly string[] = [
   DATATYPES,
   STRONG,
   COLLECTIONS,
+  DATABASES,
 ];
+
+/** The feature that a key belongs to, unless it is a plain key. */
+export const featureOfKey = (key: Key): string | undefined => {
+  if (isRowKey(key)) return GROUPS;
+  return databaseOf(key) > 0 ? DATABASES : undefined;
+};
 
 /** The features that leave records as they are. */
 const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG];

@@ -1,6 +1,7 @@
 /**
  * Where a key lies on the ring (paper § 4.1). All rows of a group have one position, and it tells
- * that they are rows (RULES G1).
+ * that their keys are packed (RULES G1). A key of databases 1 to 15 lies where a group of its name
+ * would (G4).
  *
  *   plain key   MD5 of the key (16)
  *   row         MD5 of the group (the first 4) │ "coterie rows" (12)
@@ -16,20 +17,20 @@ import { groupOf } from '../base/row-keys.ts';
 
 export const POSITION_BYTES = 16;
 const HASHED_BYTES = 4;
-const ROW_MARK = bytesOfString('coterie rows');
+const PACKED_MARK = bytesOfString('coterie rows');
 
 type Md5 = (bytes: Uint8Array) => Uint8Array;
 
 export const positionOf = (md5: Md5, key: Key): Uint8Array => {
   const group = groupOf(key);
   const position = md5OfString(md5, group);
-  if (group.length < key.length) position.set(ROW_MARK, HASHED_BYTES);
+  if (group.length < key.length) position.set(PACKED_MARK, HASHED_BYTES);
   return position;
 };
 
-/** Whether the position at `at` is that of a row. */
-export const isRowPosition = (bytes: Uint8Array, at: number): boolean =>
-  hasBytesAt(bytes, at + HASHED_BYTES, ROW_MARK, ROW_MARK.length);
+/** Whether the position at `at` is that of a packed key. */
+export const isPackedPosition = (bytes: Uint8Array, at: number): boolean =>
+  hasBytesAt(bytes, at + HASHED_BYTES, PACKED_MARK, PACKED_MARK.length);
 
 /** The MD5 of a byte string. It makes no small array, which V8 would move out of its heap. */
 export const md5OfString = (md5: Md5, text: string): Uint8Array => {

@@ -171,7 +171,7 @@ const picturedSibling = (sibling: Sibling) => {
   };
 };
 
-/** The key of an argument: bytes or text, or two of them for a row. Throws CoterieError. */
+/** The key of an argument: a `KeyItem`, with bytes or text. Throws CoterieError. */
 const keyArgument = ({ key }: AdminArguments): Key =>
   keyOfItem(Array.isArray(key) ? key.map(asBytes) : asBytes(key), 'the argument key');
 

@@ -7,8 +7,7 @@ import { ENTRY_BYTES_MAX } from '../../core/backup/backup.ts';
 import { decodeBundle } from '../../core/backup/bundle.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { byteString, partitionId, showKey } from '../../core/base/ids.ts';
-import type { NodeId } from '../../core/base/ids.ts';
-import { isRowKey } from '../../core/base/row-keys.ts';
+import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
 import {
   decodeRecord,
@@ -19,8 +18,10 @@ import {
 } from '../../core/record/record-bytes.ts';
 import {
   COLLECTIONS,
+  DATABASES,
   DATATYPES,
   GROUPS,
+  featureOfKey,
   neededForRecords,
   unsupported,
 } from '../../core/ring/features.ts';
@@ -146,17 +147,20 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
 };
 
 /** The features that a row needs, which is often less than the cluster has enabled. */
-const featuresUsedBy = (isRow: boolean, record: Uint8Array): readonly string[] => [
+const featuresUsedBy = (key: Key, record: Uint8Array): readonly string[] => [
   ...(isTypedForm(record) ? [DATATYPES] : []),
   ...(isSegmentedForm(record) ? [COLLECTIONS] : []),
-  ...(isRow ? [GROUPS] : []),
+  ...[featureOfKey(key)].filter((feature) => feature !== undefined),
 ];
+
+/** Those that `featuresUsedBy` looks for. */
+const OF_KNOWN_USE: readonly string[] = [COLLECTIONS, DATABASES, DATATYPES, GROUPS];
 
 /** What a reader of these rows has to support. A feature of unknown use counts as used. */
 const featuresOf = ({ features }: BackupParts, rows: readonly PageRow[]): readonly string[] => {
-  const used = rows.flatMap(([key, record]) => featuresUsedBy(Array.isArray(key), record));
+  const used = rows.flatMap(([key, record]) => featuresUsedBy(keyOfItem(key), record));
   return neededForRecords(features.enabled).filter(
-    (feature) => used.includes(feature) || ![COLLECTIONS, DATATYPES, GROUPS].includes(feature),
+    (feature) => used.includes(feature) || !OF_KNOWN_USE.includes(feature),
   );
 };
 
@@ -250,7 +254,7 @@ const mergeAll = (parts: BackupParts, rows: readonly KeyedRecord[]): CoterieErro
   // One that has left answers operators, but nobody would take the rows from it.
   const absence = stateRefusal(state());
   if (absence !== undefined) return new CoterieError(absence.code, absence.message);
-  const used = rows.flatMap(({ key, record }) => featuresUsedBy(isRowKey(key), record));
+  const used = rows.flatMap(({ key, record }) => featuresUsedBy(key, record));
   const [lacking] = unsupported(used, parts.features.enabled);
   if (lacking !== undefined) {
     return new CoterieError('NOT_READY', `${self} has not enabled the cluster feature ${lacking}`);

@@ -1,5 +1,4 @@
 /** Takes the requests of clients, over a socket or in this process, to the capabilities that serve them. */
-import { GROUPS } from '../../core/ring/features.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Watch } from '../../ports/watch.ts';
@@ -8,7 +7,7 @@ import type { NodeBasics } from '../capability/capability.ts';
 import type { Answer, ServedRequest } from '../capability/client-requests.ts';
 import { ALWAYS_ANSWERED, TOO_LATE, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
-import { requestNeedsGroups } from '../membership/message-features.ts';
+import { featureAwaitedByKeys } from '../membership/message-features.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
@@ -61,7 +60,7 @@ export const anyRequest = (
     const isAlways = state() !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
     const refusal = isAlways ? undefined : (stateRefusal(state()) ?? siteRefusal(ring));
     if (refusal !== undefined) return answer(refusal);
-    if (requestNeedsGroups(request) && waitsFor(GROUPS, request, answer)) return;
+    if (waitsFor(featureAwaitedByKeys(request, features.enabled), request, answer)) return;
     const traceparent = 'traceparent' in request ? request.traceparent : undefined;
     if (traceparent === undefined || watch === undefined) serve(request, answer);
     else watch.traced(traceparent, () => serve(request, answer));

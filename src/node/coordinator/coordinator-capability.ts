@@ -1,5 +1,4 @@
 /** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
-import { GROUPS } from '../../core/ring/features.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
@@ -9,7 +8,7 @@ import type { ReadRepairs } from './read-repairs.ts';
 import { recordRequests } from './record-requests.ts';
 import type { RecordRequestsDependencies } from './record-requests.ts';
 import { siteRefusal, stateRefusal } from './refusals.ts';
-import { Scans } from './scans.ts';
+import { Scans, featureOfScan } from './scans.ts';
 import type { ScansParts } from './scans.ts';
 
 type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
@@ -28,7 +27,7 @@ export const coordinator = (dependencies: Dependencies): Capability => {
       ...recordRequests(dependencies),
       scan: {
         needs: () => roleOn('read'),
-        feature: ({ groups }) => (groups === true ? GROUPS : undefined),
+        feature: featureOfScan,
         handle: (scan, answer) => scans.scan(scan, answer),
       },
     },

@@ -4,9 +4,11 @@
  */
 import { scanMachine } from '../../../actors/scan.ts';
 import type { ScanInput, ScanPorts, ScanReply } from '../../../actors/scan.ts';
+import { EVERY_DATABASE } from '../../core/base/databases.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { showsValue } from '../../core/datatypes/record-state.ts';
+import { DATABASES, GROUPS } from '../../core/ring/features.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -23,7 +25,7 @@ import { Replies } from './replies.ts';
 import { failed, overloaded, reachRefusal } from './refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { Router } from './router.ts';
-import { groupsIn, plainKeysIn } from './group-listing.ts';
+import { databaseIn, groupsIn, withoutRows } from './group-listing.ts';
 import { keyOfRingKey } from '../storage/stored.ts';
 
 export type ScansParts = {
@@ -39,6 +41,12 @@ export type ScansParts = {
   /** How a get shows concurrent writes of a key: a scan lists no key whose values a get would hide. */
   readonly readingModeOf: Router['readingModeOf'];
   readonly send: (to: NodeId, message: Scanning) => void;
+};
+
+/** A scan of every database needs no feature: without it, the plain keys are all that there is. */
+export const featureOfScan = ({ groups, database = 0 }: ScanRequest): string | undefined => {
+  if (groups === true) return GROUPS;
+  return database === 0 || database === EVERY_DATABASE ? undefined : DATABASES;
 };
 
 export class Scans {
@@ -61,7 +69,10 @@ export class Scans {
       return reply(failed('BAD_ARGUMENT', message, { partitions }));
     }
     const partition = partitionId(scan.partition);
-    const { after, prefix, groups, limit, timeoutMs } = scan;
+    const { after, prefix, groups, database, limit, timeoutMs } = scan;
+    if (groups === true && (database ?? 0) > 0) {
+      return reply(failed('BAD_ARGUMENT', `only database 0 has groups, found ${database}`));
+    }
     // It would skip keys, or all of them, without a word.
     if (after !== undefined && partitionOf(after, partitions) !== partition) {
       return reply(
@@ -84,6 +95,7 @@ export class Scans {
       after,
       prefix,
       groups,
+      database,
       limit,
       candidates,
       r,
@@ -124,7 +136,7 @@ export class Scans {
   }
 
   #listed(list: List): Scanning | ReplicaReply {
-    const { request, partition, after, prefix, limit } = list;
+    const { request, partition, after, prefix, limit, database = 0 } = list;
     const { store, clocks, completeness, readingModeOf } = this.#parts;
     // C7: an owner that may lack acknowledged writes must not say that a key does not exist.
     if (!completeness.isComplete(partitionId(partition))) {
@@ -133,7 +145,10 @@ export class Scans {
     const nowMs = clocks.nowMs();
     const most = Math.min(limit, SCAN_LIMIT_MAX);
     const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
-    const keys = entries.map(({ ringKey, record }) => {
+    const wanted = entries.filter(
+      ({ ringKey }) => database === EVERY_DATABASE || databaseIn(ringKey) === database,
+    );
+    const keys = wanted.map(({ ringKey, record }) => {
       // A damaged record is listed, too: a get tells what became of it.
       if (record === 'corrupt') return { ringKey, live: true };
       const key = keyOfRingKey(ringKey);
@@ -144,14 +159,23 @@ export class Scans {
     return {
       type: 'listed',
       request,
-      ...(list.groups === true ? groupsIn(page) : plainKeysIn(page)),
+      ...(list.groups === true ? groupsIn(page) : withoutRows(page)),
     };
   }
 
   readonly #ports: ScanPorts = {
-    list: ({ request, partition, after, prefix, groups, limit }, from) => {
+    list: ({ request, partition, after, prefix, groups, database, limit }, from) => {
       const { self, send } = this.#parts;
-      const message = { type: 'list', request, partition, limit, after, prefix, groups } as const;
+      const message = {
+        type: 'list',
+        request,
+        partition,
+        limit,
+        after,
+        prefix,
+        groups,
+        database,
+      } as const;
       if (from !== self) send(from, message);
       else this.#list(message, (answer) => this.#toOwn(answer));
     },

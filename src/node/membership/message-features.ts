@@ -1,23 +1,30 @@
 /** Tells which requests and messages belong to the cluster features that add records (RULES B6). */
 import type { Key } from '../../core/base/ids.ts';
-import { isRowKey } from '../../core/base/row-keys.ts';
 import { needsCollections } from '../../core/datatypes/operation.ts';
 import { isSegmentedForm, isTypedForm } from '../../core/record/record-bytes.ts';
 import { hasSegments } from '../../core/record/segment-list.ts';
-import { COLLECTIONS, DATATYPES, GROUPS } from '../../core/ring/features.ts';
+import {
+  COLLECTIONS,
+  DATABASES,
+  DATATYPES,
+  GROUPS,
+  featureOfKey,
+} from '../../core/ring/features.ts';
 import { recordOfState } from '../../core/strong/register.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 import { stateIn } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 
-const isOfRow = ({ key }: { readonly key: Key }): boolean => isRowKey(key);
-
-/** Whether a request of any type names a row or a group. */
-export const requestNeedsGroups = (request: HandledRequest): boolean => {
-  if ('key' in request) return isOfRow(request);
-  if ('group' in request) return true;
-  return 'requests' in request && request.requests.some(isOfRow);
+/** A feature that the keys of a request of any type belong to, and that is not among `enabled`. */
+export const featureAwaitedByKeys = (
+  request: HandledRequest,
+  enabled: readonly string[],
+): string | undefined => {
+  if (allowsEveryKey(enabled)) return undefined;
+  if ('key' in request) return lacking([request], enabled);
+  if ('group' in request) return enabled.includes(GROUPS) ? undefined : GROUPS;
+  return 'requests' in request ? lacking(request.requests, enabled) : undefined;
 };
 
 /**
@@ -28,7 +35,9 @@ export const featureAwaitedBy = (
   message: PeerMessage,
   enabled: readonly string[],
 ): string | undefined => {
-  if (!enabled.includes(GROUPS) && needsGroups(message)) return GROUPS;
+  const ofKeys = allowsEveryKey(enabled) ? undefined : lacking(keyedIn(message), enabled);
+  if (ofKeys !== undefined) return ofKeys;
+  if (message.type === 'rows.ask' && !enabled.includes(GROUPS)) return GROUPS;
   if (!enabled.includes(DATATYPES) && needsDatatypes(message)) return DATATYPES;
   return !enabled.includes(COLLECTIONS) && isOfCollections(message) ? COLLECTIONS : undefined;
 };
@@ -54,9 +63,18 @@ const carries = (message: PeerMessage, isOfKind: (record: Uint8Array) => boolean
   return 'entries' in message ? message.entries.some(hasRecord) : hasRecord(message);
 };
 
-const needsGroups = (message: PeerMessage): boolean => {
-  if ('key' in message) return isOfRow(message);
-  if (message.type === 'rows.ask') return true;
-  if ('put' in message) return isOfRow(message.put);
-  return 'entries' in message && message.entries.some(isOfRow);
+type Keyed = { readonly key: Key };
+
+const keyedIn = (message: PeerMessage): readonly Keyed[] => {
+  if ('key' in message) return [message];
+  if ('put' in message) return [message.put];
+  return 'entries' in message ? message.entries : [];
 };
+
+const allowsEveryKey = (enabled: readonly string[]): boolean =>
+  enabled.includes(GROUPS) && enabled.includes(DATABASES);
+
+const lacking = (keyed: readonly Keyed[], enabled: readonly string[]): string | undefined =>
+  keyed
+    .map(({ key }) => featureOfKey(key))
+    .find((feature) => feature !== undefined && !enabled.includes(feature));

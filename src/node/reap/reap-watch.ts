@@ -5,7 +5,7 @@
  * forgotten.
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
-import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
+import { fingerprintOf, needsPacking } from '../../core/base/row-keys.ts';
 import { excessKind } from '../../core/record/reap.ts';
 import type { Excess } from '../../core/record/reap.ts';
 import { RecentChanges } from '../../core/collections/recent.ts';
@@ -155,8 +155,8 @@ export class ReapWatch {
 
   /** Bytes with a hash of the key at POSITION_AT. The rows of a group all have one position. */
   #hashed(key: Key, { name }: Place): Uint8Array {
-    if (!isRowKey(key)) return name;
-    ROW_HASH.set(fingerprintOfRow(key), POSITION_AT);
+    if (!needsPacking(key)) return name;
+    ROW_HASH.set(fingerprintOf(key), POSITION_AT);
     return ROW_HASH;
   }
 

@@ -10,7 +10,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId, StartId } from '../../core/base/ids.ts';
-import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
+import { fingerprintOf, needsPacking } from '../../core/base/row-keys.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
   BLIND,
@@ -508,7 +508,7 @@ export class Replica {
     const { digest, ring, contextSecret } = this.#parts;
     return {
       // The place of a plain key is known already; the rows of a range have not been placed.
-      keyTag: () => (isRowKey(key) ? fingerprintOfRow(key) : ring.placeOf(key).fingerprint),
+      keyTag: () => (needsPacking(key) ? fingerprintOf(key) : ring.placeOf(key).fingerprint),
       sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
     };
   }

@@ -7,7 +7,7 @@ import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { uint64At } from '../../core/base/bytes.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
-import { fingerprintOfRow, isRowKey } from '../../core/base/row-keys.ts';
+import { fingerprintOf, needsPacking } from '../../core/base/row-keys.ts';
 import type { PreferenceEntry } from '../../core/quorum/preference.ts';
 import type { WritePlan } from '../../core/quorum/quorum.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
@@ -120,7 +120,7 @@ export class RingView {
     const known = this.#hashes[slot] === hash ? this.#places[slot] : undefined;
     if (known?.key === key && known.partitions === partitions) return known;
     const position = positionOf(this.#digest.md5, key);
-    const fingerprint = isRowKey(key) ? fingerprintOfRow(key) : position;
+    const fingerprint = needsPacking(key) ? fingerprintOf(key) : position;
     const partition = partitionOf(position, partitions);
     const place = { key, partitions, partition, position, fingerprint };
     this.#places[slot] = place;

@@ -14,7 +14,7 @@ import { compareBytes } from '../../core/quorum/key-page.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { LogEntry } from './log-rows.ts';
 import { KEY_AT, POSITION_AT } from './stored.ts';
-import { isRowPosition } from '../../core/ring/position.ts';
+import { isPackedPosition } from '../../core/ring/position.ts';
 
 /** The newest entry of a key. After any change it may stand for a newer one, or for another key. */
 export class HeldRow extends LogEntry {
@@ -209,12 +209,12 @@ const orderIn = (bytes: Uint8Array, from: number, end: number): number => {
 };
 
 /**
- * FNV-1a of the first bytes: the partition and half of the MD5, if it is a record's key. Rows with
- * a sort key share their position, so all of their bytes count.
+ * FNV-1a of the first bytes: the partition and half of the MD5, if it is a record's key. Packed
+ * keys may share their position, so all of their bytes count.
  */
 const hashIn = (bytes: Uint8Array, from: number, to: number): number => {
-  const isRow = to - from > KEY_AT && isRowPosition(bytes, from + POSITION_AT);
-  const end = isRow ? to : Math.min(to, from + HASHED_BYTES);
+  const isPacked = to - from > KEY_AT && isPackedPosition(bytes, from + POSITION_AT);
+  const end = isPacked ? to : Math.min(to, from + HASHED_BYTES);
   return fnv1aOfBytes(bytes, from, end) >>> 1;
 };
 const HASHED_BYTES = 10;

@@ -8,7 +8,7 @@ import { RowCursor, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
 import { POSITION_AT, leafRange, within, workOf } from './stored.ts';
 import type { Place } from './stored.ts';
-import { isRowPosition } from '../../core/ring/position.ts';
+import { isPackedPosition } from '../../core/ring/position.ts';
 
 type RowHashes = {
   readonly hashes: ReadonlyMap<Key, bigint>;
@@ -36,11 +36,11 @@ export type SpanRows = RowHashes & { readonly last: Uint8Array | undefined };
 const LEAF_WORK_MAX = 1024;
 
 /**
- * Whether a leaf is large, if so much `work` on it has led to the row `name`. Only groups make it
- * so: a release without them expects every leaf in one piece.
+ * Whether a leaf is large, if so much `work` on it has led to the row `name`. Only packed keys
+ * make it so: a release without groups expects every leaf in one piece.
  */
 export const isLargeLeaf = (work: number, name: Uint8Array): boolean =>
-  work >= LEAF_WORK_MAX && isRowPosition(name, POSITION_AT);
+  work >= LEAF_WORK_MAX && isPackedPosition(name, POSITION_AT);
 
 /**
  * Reads ascending `leaves`. It stops at the end of a leaf after the work of `rowsMax` small rows,

@@ -6,12 +6,12 @@
 import { hasBytesAt, kept } from '../../core/base/bytes.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
-import { GROUP_LENGTH_BYTES } from '../../core/base/row-keys.ts';
+import { PACKED_HEAD_BYTES } from '../../core/base/row-keys.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { RowCursor, byName, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
 import { KEY_AT, POSITION_AT, fullSizeOfRow, partitionRange, within } from './stored.ts';
-import { isRowPosition } from '../../core/ring/position.ts';
+import { isPackedPosition } from '../../core/ring/position.ts';
 
 export type RecordPage = {
   readonly entries: readonly {
@@ -24,8 +24,8 @@ export type RecordPage = {
 
 /** Bytes after which a page ends: values may be large. */
 const PAGE_BYTES = 4 * 2 ** 20;
-/** Offset of the group in the storage key of a row. */
-const GROUP_AT = KEY_AT + GROUP_LENGTH_BYTES;
+/** Offset of the group or the name in a storage key that is packed. */
+const GROUP_AT = KEY_AT + PACKED_HEAD_BYTES;
 
 /**
  * Looks at up to `limit` records after a ring key, fewer if they are large, and gives those whose
@@ -42,7 +42,7 @@ export const pageOf = (
   const bounds = within(whole, after && new Uint8Array([...whole.from!, ...after]));
   const start = bytesOfString(prefix ?? '');
   const isWanted = (name: Uint8Array): boolean =>
-    hasBytesAt(name, isRowPosition(name, POSITION_AT) ? GROUP_AT : KEY_AT, start, start.length);
+    hasBytesAt(name, isPackedPosition(name, POSITION_AT) ? GROUP_AT : KEY_AT, start, start.length);
   const cursor = new RowCursor(parts, partition, isWanted);
   const stored: FoundRow[] = [];
   let [count, bytes] = [0, 0];

@@ -13,10 +13,10 @@ import { kept } from '../../core/base/bytes.ts';
 import { fnv1a } from '../../core/base/fnv.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
-import { isRowKey, packedKey } from '../../core/base/row-keys.ts';
+import { needsPacking, packedKey } from '../../core/base/row-keys.ts';
 import type { RowCacheCounts } from '../telemetry/status.ts';
 import { KEY_AT, POSITION_AT } from './stored.ts';
-import { isRowPosition } from '../../core/ring/position.ts';
+import { isPackedPosition } from '../../core/ring/position.ts';
 
 /** The lengths of name and row, two bytes each. */
 const HEAD_BYTES = 4;
@@ -159,7 +159,8 @@ export class RowCache {
     const block = this.#block;
     const packed = packedKey(key);
     if (uint16At(block, entry) !== KEY_AT + packed.length) return false;
-    if (isRowPosition(block, entry + HEAD_BYTES + POSITION_AT) !== isRowKey(key)) return false;
+    if (isPackedPosition(block, entry + HEAD_BYTES + POSITION_AT) !== needsPacking(key))
+      return false;
     const keyAt = entry + HEAD_BYTES + KEY_AT;
     for (let i = 0; i < packed.length; i++) {
       if (block[keyAt + i] !== packed.charCodeAt(i)) return false;

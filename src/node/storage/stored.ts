@@ -5,8 +5,8 @@
  *   records   partition (2) │ position (16) │ key   →  me │ hash (8) │ record │ CRC-32 (4)
  *   hints     target │ 0 │ key                      →  stamp │ since │ CRC-32 (4) of it all
  *
- * The key of a row in a group is packed (row-keys.ts). A record tells that by its position, and a
- * hint by a 1 in place of the 0. Its position does not vouch for its sort key, so its checksum does.
+ * A key that is not plain is packed (row-keys.ts). A record tells that by its position, and a hint
+ * by a 1 in place of the 0. Its position does not vouch for all of such a key, so its checksum does.
  */
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -21,11 +21,11 @@ import {
 } from '../../core/base/ids.ts';
 import type { ActorId, Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import {
-  isPackedRow,
-  isRowKey,
+  isPackedKey,
+  needsPacking,
   packedKey,
   taggedLength,
-  unpackedRow,
+  unpackedKey,
 } from '../../core/base/row-keys.ts';
 import { fnv1a, fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { LEAVES, leafOf, leafStart } from '../../core/merkle/merkle.ts';
@@ -41,7 +41,7 @@ import type { RecordForm } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageEntry, StorageRange, StorageTable } from '../../ports/storage.ts';
-import { POSITION_BYTES, isRowPosition } from '../../core/ring/position.ts';
+import { POSITION_BYTES, isPackedPosition } from '../../core/ring/position.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 
 /** Offset of the key's position in a record's storage key … */
@@ -117,8 +117,8 @@ export const placeOf = (name: Uint8Array, partitions: number): Place => {
 
 /** Checks only the lengths. */
 export const isRecordKey = (bytes: Uint8Array): boolean =>
-  isRowPosition(bytes, POSITION_AT)
-    ? isPackedRow(bytes, KEY_AT)
+  isPackedPosition(bytes, POSITION_AT)
+    ? isPackedKey(bytes, KEY_AT)
     : bytes.length > KEY_AT && bytes.length <= KEY_AT + KEY_BYTES_MAX;
 
 export const keyOfRecordKey = (bytes: Uint8Array): Key => keyBehind(bytes, POSITION_AT);
@@ -128,8 +128,8 @@ export const keyOfRingKey = (ringKey: Uint8Array): Key => keyBehind(ringKey, 0);
 
 /** The key that follows the position at `at`. A damaged name spells some other key. */
 const keyBehind = (bytes: Uint8Array, at: number): Key =>
-  isRowPosition(bytes, at) && isPackedRow(bytes, at + POSITION_BYTES)
-    ? unpackedRow(byteString(bytes, at + POSITION_BYTES))
+  isPackedPosition(bytes, at) && isPackedKey(bytes, at + POSITION_BYTES)
+    ? unpackedKey(byteString(bytes, at + POSITION_BYTES))
     : keyOfBytes(kept(bytes, at + POSITION_BYTES));
 
 export const positionOfRecordKey = (bytes: Uint8Array): Uint8Array =>
@@ -229,7 +229,7 @@ export const encodeStored = (digest: Digest, key: Key, stored: StoredRecord | St
   if (me !== undefined) writer.hex(me.actor);
   writer.uint64(hash);
   writer.raw(form.bytes);
-  const salt = isRowKey(key) ? fnv1a(packedKey(key)) : 0;
+  const salt = needsPacking(key) ? fnv1a(packedKey(key)) : 0;
   writer.uint32((digest.crc32(writer.view()) ^ salt) >>> 0);
   return new Row(writer.take(), hash);
 };
@@ -309,7 +309,7 @@ export const isWhole = (digest: Digest, row: Uint8Array, name: Uint8Array): bool
 };
 
 const checksumOf = (digest: Digest, row: Uint8Array, name: Uint8Array): number => {
-  const salt = isRowPosition(name, POSITION_AT) ? fnv1aOfBytes(name, KEY_AT) : 0;
+  const salt = isPackedPosition(name, POSITION_AT) ? fnv1aOfBytes(name, KEY_AT) : 0;
   return (digest.crc32(row.subarray(0, row.length - CHECKSUM_BYTES)) ^ salt) >>> 0;
 };
 
@@ -321,12 +321,12 @@ const hashAt = (row: Uint8Array): number => {
   return last + 1 + ACTOR_BYTES;
 };
 
-const HINT_OF_ROW = 1;
+const HINT_OF_PACKED = 1;
 
 export const hintKey = (target: NodeId, key: Key): Uint8Array => {
   const writer = new ByteWriter();
   writer.raw(utf8.encode(target));
-  writer.byte(isRowKey(key) ? HINT_OF_ROW : 0);
+  writer.byte(needsPacking(key) ? HINT_OF_PACKED : 0);
   writer.byteString(packedKey(key));
   return writer.take();
 };
@@ -334,7 +334,7 @@ export const hintKey = (target: NodeId, key: Key): Uint8Array => {
 /** Storage bounds of the hints for one target. */
 export const hintRange = (target: NodeId): Required<Omit<Bounds, 'reverse'>> => {
   const name = utf8.encode(target);
-  return { from: new Uint8Array([...name, 0]), to: new Uint8Array([...name, HINT_OF_ROW + 1]) };
+  return { from: new Uint8Array([...name, 0]), to: new Uint8Array([...name, HINT_OF_PACKED + 1]) };
 };
 
 export const encodeHint = (digest: Digest, { target, key, stamp, sinceMs }: Hint): Uint8Array => {
@@ -369,12 +369,12 @@ export const decodeHint = (
 export const nameOfHint = (
   name: Uint8Array,
 ): { readonly target: NodeId; readonly key: Key } | undefined => {
-  const end = name.findIndex((byte) => byte <= HINT_OF_ROW);
+  const end = name.findIndex((byte) => byte <= HINT_OF_PACKED);
   const target = new TextDecoder().decode(name.subarray(0, Math.max(0, end)));
   const key = name.subarray(end + 1);
   if (!isNodeId(target)) return undefined;
-  if (name[end] === HINT_OF_ROW) {
-    return isPackedRow(key, 0) ? { target, key: unpackedRow(byteString(key)) } : undefined;
+  if (name[end] === HINT_OF_PACKED) {
+    return isPackedKey(key, 0) ? { target, key: unpackedKey(byteString(key)) } : undefined;
   }
   if (key.length === 0 || key.length > KEY_BYTES_MAX) return undefined;
   return { target, key: keyOfBytes(key) };

@@ -2,7 +2,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { partitionId, showKey } from '../../core/base/ids.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
-import { isRowKey } from '../../core/base/row-keys.ts';
+import { needsPacking } from '../../core/base/row-keys.ts';
 import { DATATYPES, STRONG } from '../../core/ring/features.ts';
 import { nameOfSite } from '../../core/ring/sites.ts';
 import type { Standing } from '../../core/strong/acceptor.ts';
@@ -111,7 +111,7 @@ export const strongCommands = (dependencies: CommandsDependencies): AdminCommand
       }),
     'strong.add': (args, answer, timeoutMs) => {
       const prefix = keyOfItem(args['prefix'], 'the argument prefix');
-      if (isRowKey(prefix)) throw badArgument('the argument prefix', 'bytes', args['prefix']);
+      if (needsPacking(prefix)) throw badArgument('the argument prefix', 'bytes', args['prefix']);
       const sites = map.ring.sites().map(({ site }) => site);
       const home = sites.find(({ name }) => name === (args['site'] ?? name))?.id;
       if (home === undefined) {

@@ -1,4 +1,5 @@
 /** Commands about the connection itself. */
+import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import {
   REDIS_VERSION,
@@ -11,7 +12,7 @@ import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
-import { arrayOf, local, mapOf, shown, unknownSubcommand, unsupported } from './plan.ts';
+import { arrayOf, local, mapOf, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 
 const LABEL_BYTES_MAX = 1024;
@@ -85,9 +86,11 @@ const setName = ([name]: Args, { labels }: RedisConnection): Result => {
   return OK;
 };
 
-const describe = (_: Args, { id, remote, protocol, labels }: RedisConnection): Result => {
+const describe = (_: Args, { id, remote, database, protocol, labels }: RedisConnection): Result => {
   const said = ['name', 'lib-name', 'lib-ver'].map((name) => `${name}=${labels.get(name) ?? ''}`);
-  return bytesOfString(`id=${id} addr=${remote} db=0 resp=${protocol} ${said.join(' ')}\n`);
+  return bytesOfString(
+    `id=${id} addr=${remote} db=${database} resp=${protocol} ${said.join(' ')}\n`,
+  );
 };
 
 type Run = (args: Args, connection: RedisConnection) => Result;
@@ -112,15 +115,18 @@ const client = ([subcommand, ...args]: Args, connection: RedisConnection): Plan 
   return local(() => run(args, connection));
 };
 
-/** Another database is refused before SELECT is queued, so that its transaction does not run. */
+/** A number out of range is refused before SELECT is queued, so that its transaction does not run. */
 const select = ([arg]: Args, connection: RedisConnection): Plan => {
   const index = integerIn(arg!);
   if (index === undefined) return local(() => errorOf(NO_INTEGER));
-  if (index !== 0n) {
+  if (index < 0n || index >= DATABASE_COUNT) {
     connection.refusedDatabase = index;
-    throw new CommandError(unsupported("DB index is out of range: 'select' takes only 0"));
+    throw new CommandError('ERR DB index is out of range');
   }
+  const database = Number(index);
+  if (connection.transaction !== undefined) connection.transaction.database = database;
   return local(() => {
+    connection.database = database;
     connection.refusedDatabase = undefined;
     return OK;
   });

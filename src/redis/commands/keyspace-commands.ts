@@ -1,5 +1,6 @@
-/** Commands about all keys. They scan the partitions, and see plain keys, not the rows of groups. */
+/** Commands about all keys of a database. They scan the partitions, and see no rows of groups. */
 import type { Need } from '../../core/access/access.ts';
+import { EVERY_DATABASE, databaseKey, nameOfKey } from '../../core/base/databases.ts';
 import { bytesOfKey, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
@@ -98,30 +99,30 @@ const onEach = async (
   return results;
 };
 
-/** Hands every key that matches `pattern` to `take`, page by page. */
+/** Hands the keys of a database to `take`, page by page. */
 const walk = (
   connection: RedisConnection,
-  pattern: string,
+  { database, prefix }: Pick<ScanRequest, 'database' | 'prefix'>,
   take: (keys: readonly Key[]) => void | Promise<void>,
 ): Promise<void> =>
   inParallel(connection.server.node.partitions(), PARTITIONS_AT_ONCE, async (partition) => {
-    const request = { partition, prefix: prefixOf(pattern), limit: SCAN_LIMIT_MAX };
-    const glob = new Glob(pattern);
+    const request = { partition, database, prefix, limit: SCAN_LIMIT_MAX };
     let after: Uint8Array | undefined;
     do {
       const page = await pageOf(connection, { ...request, after });
-      await take(glob.filter(page.keys));
+      await take(page.keys);
       after = page.next;
     } while (after !== undefined);
   });
 
-/** The keys from the cursor `from` up to, but not including, the cursor `to`, which it chooses. */
-const keysFrom = async (
+/** The names from the cursor `from` up to, but not including, the cursor `to`, which it chooses. */
+const namesFrom = async (
   connection: RedisConnection,
   from: number,
   { pattern, count }: ScanOptions,
-): Promise<{ readonly keys: readonly Key[]; readonly to: number }> => {
+): Promise<{ readonly names: readonly Key[]; readonly to: number }> => {
   const { node } = connection.server;
+  const wanted = { database: connection.database, prefix: prefixOf(pattern) };
   const partitions = node.partitions();
   const keys: Key[] = [];
   let { partition, after } = placeOf(from, partitions);
@@ -131,7 +132,7 @@ const keysFrom = async (
     if (to > from && (keys.length >= count || pages >= SCAN_PAGES_MAX)) break;
     // The last key of a page is left to the next call.
     const limit = Math.min(SCAN_LIMIT_MAX, Math.max(rowsMin, count - keys.length + 1));
-    const page = await pageOf(connection, { partition, after, prefix: prefixOf(pattern), limit });
+    const page = await pageOf(connection, { ...wanted, partition, after, limit });
     keys.push(...page.keys);
     after = page.next;
     if (after !== undefined && page.keys.length < limit) rowsMin = SPARSE_PAGE_ROWS;
@@ -140,27 +141,31 @@ const keysFrom = async (
   const surplus = keys.length > count ? cursorOf(node.positionOf(keys[count]!)) : to;
   if (surplus > from) to = surplus;
   while (keys.length > 0 && cursorOf(node.positionOf(keys.at(-1)!)) >= to) keys.pop();
-  return { keys: new Glob(pattern).filter(keys), to };
+  return { names: new Glob(pattern).filter(keys.map(nameOfKey)), to };
 };
 
 const scan = async ([cursor, ...args]: Args, connection: RedisConnection): Promise<Result> => {
   const from = cursorIn(cursor!);
   const options = scanOptionsOf(args);
-  const { keys, to } = await keysFrom(connection, from, options);
+  const { names, to } = await namesFrom(connection, from, options);
+  const keys = names.map((name) => databaseKey(connection.database, name));
   const types = options.type === undefined ? undefined : await onEach(connection, keys, 'type');
   const isWanted = (index: number): boolean =>
     types === undefined || (types[index] as { readonly text: string }).text === options.type;
-  const found = keys.filter((_, index) => isWanted(index)).map(bytesOfKey);
+  const found = names.filter((_, index) => isWanted(index)).map(bytesOfKey);
   return arrayOf([bytesOfString(String(to < CURSOR_END ? to : 0)), arrayOf(found)]);
 };
 
-const listKeys = async ([pattern]: Args, connection: RedisConnection): Promise<Result> => {
+const listKeys = async ([arg]: Args, connection: RedisConnection): Promise<Result> => {
   const { clientBufferBytesMax } = connection.server.config;
   const found: Key[] = [];
   let bytes = 0;
-  await walk(connection, patternOf(pattern!), (keys) => {
-    found.push(...keys);
-    for (const key of keys) bytes += LISTED_KEY_BYTES + key.length;
+  const pattern = patternOf(arg!);
+  const glob = new Glob(pattern);
+  await walk(connection, { database: connection.database, prefix: prefixOf(pattern) }, (keys) => {
+    const names = glob.filter(keys.map(nameOfKey));
+    found.push(...names);
+    for (const name of names) bytes += LISTED_KEY_BYTES + name.length;
     if (bytes <= clientBufferBytesMax) return;
     throw new CommandError(
       `${TOO_LARGE} the keys take over ${clientBufferBytesMax} bytes: use SCAN`,
@@ -171,7 +176,7 @@ const listKeys = async ([pattern]: Args, connection: RedisConnection): Promise<R
 
 const countKeys = async (_: Args, connection: RedisConnection): Promise<Result> => {
   let count = 0;
-  await walk(connection, '*', (keys) => void (count += keys.length));
+  await walk(connection, { database: connection.database }, (keys) => void (count += keys.length));
   return BigInt(count);
 };
 
@@ -182,11 +187,15 @@ export const checkFlushOptions = (args: Args): void => {
 };
 
 /** Strong keys are spared: deleting a lock that is held would give it a second holder. */
-const flush = async (args: Args, connection: RedisConnection): Promise<Result> => {
+const flush = async (
+  args: Args,
+  connection: RedisConnection,
+  database = connection.database,
+): Promise<Result> => {
   checkFlushOptions(args);
   let hasBegun = false;
   try {
-    await walk(connection, '*', async (all) => {
+    await walk(connection, { database }, async (all) => {
       const keys = all.filter((key) => !connection.server.node.isStrong(key));
       hasBegun ||= keys.length > 0;
       await onEach(connection, keys, 'del');
@@ -214,5 +223,7 @@ export const KEYSPACE_COMMANDS: PortCommands = {
   keys: keyspaceCommand([1, 1], READ_ALL, listKeys),
   dbsize: keyspaceCommand([0, 0], READ_ALL, countKeys),
   flushdb: keyspaceCommand([0, Infinity], ADMIN, flush),
-  flushall: keyspaceCommand([0, Infinity], ADMIN, flush),
+  flushall: keyspaceCommand([0, Infinity], ADMIN, (args, connection) =>
+    flush(args, connection, EVERY_DATABASE),
+  ),
 };

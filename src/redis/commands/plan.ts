@@ -67,7 +67,8 @@ export type RedisConnection = {
   readonly labels: Map<string, string>;
   /** Open between MULTI and EXEC. */
   transaction: Transaction | undefined;
-  /** The database that the client last asked for, unless that is 0, the only one. */
+  database: number;
+  /** The database that the client last asked for, if there is no such database. */
   refusedDatabase: bigint | undefined;
   readonly isAuthenticated: boolean;
   /** Whether nobody waits for a reply any more. */

@@ -1,4 +1,5 @@
 /** What clients and tools ask about the server. They are told of one primary without replicas. */
+import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { patternOf } from '../../core/datatypes/commands/scans.ts';
@@ -85,7 +86,7 @@ const info = (args: Args, server: RedisServer): Result => {
 const parametersOf = ({ config }: RedisServer): Fields => ({
   appendonly: 'yes',
   appendfsync: config.defaultDw > 0 ? 'always' : 'everysec',
-  databases: 1,
+  databases: DATABASE_COUNT,
   maxclients: config.links.connectionsMax,
   maxmemory: 0,
   'maxmemory-policy': 'noeviction',

@@ -1,5 +1,6 @@
 /** All commands of the Redis port, and how the words of a client become a plan. */
 import type { Need } from '../../core/access/access.ts';
+import { DATABASE_COUNT, databaseKey } from '../../core/base/databases.ts';
 import { wrongArity } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
@@ -38,7 +39,9 @@ export const planOf = (
 ): Plan => {
   try {
     const command = checkedCommand(name, words, connection);
-    const plan = command.plan(words.slice(1), connection);
+    const named = command.plan(words.slice(1), connection);
+    // The keys of EXEC got their databases when they were queued.
+    const plan = name === 'exec' ? named : inDatabase(named, connection.transaction ?? connection);
     checkDatabase(command, plan, connection);
     const denial = denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
@@ -81,6 +84,13 @@ const checkedCommand = (
   throw new CommandError('NOAUTH Authentication required.');
 };
 
+/** Turns the names in `plan` into keys of the selected database. */
+const inDatabase = (plan: Plan, { database }: { readonly database: number }): Plan => {
+  if (database === 0 || plan.type !== 'keys') return plan;
+  const parts = plan.parts.map((part) => ({ ...part, key: databaseKey(database, part.key) }));
+  return { ...plan, parts };
+};
+
 /** Some clients ignore a refused SELECT, and would take database 0 for the one they asked for. */
 const checkDatabase = (
   { flags = [] }: PortCommand,
@@ -94,8 +104,8 @@ const checkDatabase = (
       : flags.includes('write') || flags.includes('readonly');
   if (!usesData) return;
   throw new CommandError(
-    `ERR this connection asked for database ${refusedDatabase}, but there is only database 0: ` +
-      'take the number out of the URL, or send SELECT 0',
+    `ERR this connection asked for database ${refusedDatabase}, but there are only 0 to ` +
+      `${DATABASE_COUNT - 1}: change the number in the URL, or send SELECT`,
   );
 };
 

@@ -27,6 +27,8 @@ type Reply = (results: readonly (readonly Result[])[]) => Result;
 const WORD_BYTES = 100;
 
 export class Transaction {
+  /** The database of the next command. A queued SELECT changes the connection's only at EXEC. */
+  database: number;
   readonly #config: Config;
   readonly #parts = new Map<Key, Part>();
   readonly #replies: Reply[] = [];
@@ -36,7 +38,8 @@ export class Transaction {
   #isAborted = false;
   #bytes = 0;
 
-  constructor(config: Config) {
+  constructor(config: Config, database: number) {
+    this.database = database;
     this.#config = config;
   }
 
@@ -121,7 +124,7 @@ const multi = (connection: RedisConnection): Result => {
   if (connection.transaction !== undefined) {
     throw new CommandError('ERR MULTI calls can not be nested');
   }
-  connection.transaction = new Transaction(connection.server.config);
+  connection.transaction = new Transaction(connection.server.config, connection.database);
   return OK;
 };
 

@@ -1,18 +1,20 @@
-/** The key of a row: its order, and that it never meets a plain key. */
+/** The keys of rows and databases: their order, and that they never meet a plain key. */
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import { nodeDigest } from '../../../src/adapters/node-digest.ts';
 import { decodeEntry, encodeEntry } from '../../../src/core/backup/backup.ts';
 import { ByteReader } from '../../../src/core/base/byte-reader.ts';
 import { ByteWriter } from '../../../src/core/base/byte-writer.ts';
+import { databaseKey } from '../../../src/core/base/databases.ts';
 import { byteString, bytesOfKey, keyOfText, showKey } from '../../../src/core/base/ids.ts';
 import { hexOfKey, keyOfHex } from '../../../src/core/base/key-text.ts';
 import {
-  fingerprintOfRow,
+  fingerprintOf,
   groupOf,
   packedKey,
   rowKey,
   sortOf,
+  unpackedKey,
 } from '../../../src/core/base/row-keys.ts';
 import { leafOf } from '../../../src/core/merkle/merkle.ts';
 import { compareBytes } from '../../../src/core/quorum/key-page.ts';
@@ -38,16 +40,24 @@ const text = (minLength) =>
     .array(fc.constantFrom(0, 1, 2, 97, 255), { minLength, maxLength: 5 })
     .map((codes) => byteString(Uint8Array.from(codes)));
 const row = fc.tuple(text(1), text(0)).map(([group, sort]) => rowKey(group, sort));
-const longest = fc.constantFrom(rowKey('g'.repeat(1024), ''), rowKey('g', 's'.repeat(1023)));
+const inDatabase = fc
+  .tuple(fc.integer({ min: 1, max: 15 }), text(1))
+  .map((it) => databaseKey(...it));
+const packable = fc.oneof(row, inDatabase);
+const longest = fc.constantFrom(
+  databaseKey(15, 'n'.repeat(1024)),
+  rowKey('g'.repeat(1024), ''),
+  rowKey('g', 's'.repeat(1023)),
+);
 
 const nameOf = (key) => {
   const position = positionOf(md5, key);
   return recordKey(partitionOf(position, 256), position, key);
 };
 
-rows('every form gives back the key, also a plain key that spells a packed row', () => {
+rows('every form gives back the key, also a plain key that spells a packed one', () => {
   fc.assert(
-    fc.property(fc.oneof(text(1), row, row.map(packedKey), longest), (key) => {
+    fc.property(fc.oneof(text(1), packable, packable.map(packedKey), longest), (key) => {
       assert.equal(keyOfRecordKey(nameOf(key)), key);
       assert.deepEqual(nameOfHint(hintKey('n1', key)), { target: 'n1', key });
       assert.equal(keyOfItem(itemOfKey(key)), key);
@@ -71,14 +81,23 @@ rows('a row and the plain key with its packed bytes have different hashes and te
   assert.notEqual(showKey(keyOfText(showKey(key))), showKey(key));
 });
 
-rows('a row lies in the partition and leaf of the plain key that names its group', () => {
+rows('a key lies in the partition and leaf of the plain key with its group or name', () => {
   fc.assert(
-    fc.property(row, fc.constantFrom(1, 256, 65_536), (key, partitions) => {
+    fc.property(packable, fc.constantFrom(1, 256, 65_536), (key, partitions) => {
       const [ours, plain] = [positionOf(md5, key), md5(bytesOfKey(groupOf(key)))];
       assert.equal(partitionOf(ours, partitions), partitionOf(plain, partitions));
       assert.equal(leafOf(ours, partitions), leafOf(plain, partitions));
     }),
   );
+});
+
+rows('no form takes a database beyond 15, or an empty name', () => {
+  for (const packed of ['\x80\x00k', '\x80\x10k', '\x80\x01']) {
+    assert.throws(() => unpackedKey(packed), RangeError);
+  }
+  assert.throws(() => keyOfHex('6b/16'), RangeError);
+  assert.throws(() => keyOfItem([16, Uint8Array.of(1)]), { code: 'BAD_ARGUMENT' });
+  assert.throws(() => keyOfItem([1, Uint8Array.of()]), { code: 'KEY_EMPTY' });
 });
 
 rows('in storage the rows of a group lie together, in the order of their sort keys', () => {
@@ -98,7 +117,7 @@ rows('in storage the rows of a group lie together, in the order of their sort ke
 });
 
 rows('the fingerprints of similar rows differ, and each of their bytes is evenly spread', () => {
-  const all = Array.from({ length: 25_600 }, (_, at) => fingerprintOfRow(rowKey('g', `row ${at}`)));
+  const all = Array.from({ length: 25_600 }, (_, at) => fingerprintOf(rowKey('g', `row ${at}`)));
   assert.equal(new Set(all.map((each) => each.subarray(0, 8).join())).size, all.length);
   for (let at = 0; at < 16; at++) {
     const counts = Array.from({ length: 256 }, () => 0);

@@ -1,4 +1,5 @@
 /** Lua scripts of one key, or of none: which commands they may call, and what those answer. */
+import { nameOfKey } from '../../base/databases.ts';
 import { byteString, bytesOfString } from '../../base/ids.ts';
 import type { Draft } from '../draft.ts';
 import type { Environment } from '../operation.ts';
@@ -58,7 +59,9 @@ const called = (words: Args, caller: Caller, nowMs: number, target: Target | und
   if (spec.isWrite && caller.isReadOnly) {
     throw new CommandError('ERR Write commands are not allowed from read-only scripts.');
   }
-  if (target?.environment.key !== byteString(key)) throw new CommandError(OTHER_KEY);
+  if (target === undefined || nameOfKey(target.environment.key) !== byteString(key)) {
+    throw new CommandError(OTHER_KEY);
+  }
   return spec.run(target.draft, args, target.environment);
 };
 
@@ -69,7 +72,7 @@ const called = (words: Args, caller: Caller, nowMs: number, target: Target | und
 const evaluate: CommandSpec['run'] = (draft, args, environment) => {
   const { key, scripts } = environment;
   if (scripts === undefined) throw new CommandError(NO_ENGINE);
-  const script = { source: args[0]!, keys: [bytesOfString(key)], argv: args.slice(1) };
+  const script = { source: args[0]!, keys: [bytesOfString(nameOfKey(key))], argv: args.slice(1) };
   const call: Call = (words, caller) => {
     const result = resultOf(() => called(words, caller, draft.nowMs, { draft, environment }));
     caller.charge(draft.takeSteps());
