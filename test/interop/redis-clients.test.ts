@@ -71,11 +71,11 @@ const nodeRedis = ({ redisUrl }, options = {}) => {
 };
 
 /** Serves an Express application on each node, and returns their URLs. */
-const serveOnEachNode = (setUp) =>
+const serveOnEachNode = (setUp, path = '') =>
   Promise.all(
     cluster.nodes.map(async (node) => {
       const app = required('express')();
-      setUp(app, await nodeRedis(node));
+      setUp(app, await nodeRedis({ redisUrl: node.redisUrl + path }));
       const server = app.listen(0, '127.0.0.1');
       closers.push(() => server.close().closeAllConnections());
       await once(server, 'listening');
@@ -127,7 +127,7 @@ for (const protocol of [2, 3]) {
   });
 }
 
-clients('connect-redis with express-session shares sessions between nodes', async () => {
+clients('connect-redis on /1 shares the sessions of express-session between nodes', async () => {
   const { RedisStore } = required('connect-redis');
   let store;
   const urls = await serveOnEachNode((app, client) => {
@@ -137,7 +137,7 @@ clients('connect-redis with express-session shares sessions between nodes', asyn
     app.get('/add', ({ session }, response) => response.json((session.n = (session.n ?? 0) + 1)));
     app.get('/look', ({ session }, response) => response.json(session.n ?? 0));
     app.get('/end', ({ session }, response) => session.destroy(() => response.json('ended')));
-  });
+  }, '/1');
   let cookie = '';
   const answers = [];
   for (const [at, path] of ['add', 'add', 'look', 'add', 'end', 'look', 'add'].entries()) {
@@ -149,6 +149,7 @@ clients('connect-redis with express-session shares sessions between nodes', asyn
   const [session, ...others] = await store.all();
   assert.deepEqual([session.n, others], [1, []]);
   assert.ok((await store.client.ttl(`sess:${session.id}`)) > 0);
+  assert.deepEqual(await ioredis(cluster.nodes[0]).keys('sess:*'), []);
   await store.clear();
   assert.equal(await store.length(), 0);
 });

@@ -39,6 +39,12 @@ const numbers = (count) => Array.from({ length: count }, (_, at) => at);
 const onAll = async (commandsOf) =>
   (await Promise.all(connections.map((each, at) => each.pipeline(commandsOf(at))))).flat();
 
+const namesIn = async (scan) => {
+  const names = [];
+  for await (const name of scan) names.push(String(Buffer.from(name)));
+  return names.toSorted();
+};
+
 const fileOf = (name, text) => {
   writeFileSync(join(dir, name), text, { mode: 0o600 });
   return join(dir, name);
@@ -89,6 +95,51 @@ redis('FLUSHDB spares strong keys and the rows of groups', async () => {
   const replies = await pipeline(['FLUSHDB', 'FLUSHALL', 'KEYS *', 'GET strong:held']);
   assert.deepEqual(replies, ['+OK', '+OK', ['*', '$strong:held'], '$me']);
   assert.equal((await db.get(['group', 'row'], PATIENT)).text(), 'v');
+});
+
+redis('a database is scanned page by page, beside keys and groups of the same names', async () => {
+  const { call, pipeline } = cluster.connect(1);
+  const names = numbers(40)
+    .map((at) => `same${at}`)
+    .toSorted();
+  const fill = ['MSET', ...names.flatMap((name) => [name, 'v'])];
+  await pipeline([fill, 'SELECT 3', fill, 'SET other v', 'SELECT 2', fill]);
+  await Promise.all(names.map((name) => db.put([name, 'row'], 'v', PATIENT)));
+  assert.match(await call('CLIENT INFO'), / db=2 /);
+  const found = [];
+  let cursor = '0';
+  do {
+    const [, next, [, ...page]] = await call(`SCAN ${cursor} COUNT 3`);
+    cursor = next.slice(1);
+    found.push(...page.map((key) => key.slice(1)));
+  } while (cursor !== '0');
+  assert.deepEqual(found.toSorted(), names);
+  for (const options of [{}, { groups: true }, { database: 3 }]) {
+    const listed = await namesIn(db.scan({ ...PATIENT, ...options, prefix: 'same', pageSize: 2 }));
+    assert.deepEqual(listed, names);
+  }
+});
+
+redis('a native client names, watches and scans the keys of a database', async () => {
+  await using remote = await connect(cluster.nodes[2].url, PATIENT);
+  const { pipeline } = cluster.connect(1);
+  const key = { database: 5, name: 'named' };
+  const { context } = await remote.put(key, 'native');
+  const states = remote.watch(key);
+  assert.equal((await states.next()).value.text(), 'native');
+  const replies = await pipeline(['GETSET named zero', 'SELECT 5', 'GETSET named five']);
+  assert.deepEqual(replies, [NIL, '+OK', '$native']);
+  assert.equal((await states.next()).value.text(), 'five');
+  assert.equal((await remote.get({ ...key, database: 0 })).text(), 'zero');
+  assert.deepEqual(await namesIn(remote.scan({ database: 5 })), ['named']);
+  await assert.rejects(remote.put({ ...key, database: 6 }, 'v', { context }), {
+    code: 'CONTEXT_KEY_MISMATCH',
+  });
+  for (const database of [16, -1, 1.5, '1']) {
+    await assert.rejects(remote.get({ ...key, database }), /the database: expected 0-15/);
+    await assert.rejects(db.scan({ database }).next(), /the database: expected 0-15/);
+  }
+  await assert.rejects(remote.scan({ database: 1, groups: true }).next(), /only database 0/);
 });
 
 for (const kind of ['plain', 'strong']) {

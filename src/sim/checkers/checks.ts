@@ -1,11 +1,11 @@
 /** What must hold once a simulated cluster is calm, checked from outside. */
-import { keyOfText } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { EMPTY_RECORD, UNLIMITED, merge, sameRecord } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { hintRange } from '../../node/storage/stored.ts';
 import type { History } from '../world/history.ts';
 import { demand } from '../runtime/invariants.ts';
+import { keyOfLabel } from '../world/key-labels.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
 
@@ -60,7 +60,7 @@ export const checkHistory = (
 /** 5: every living owner of a key holds the same record. */
 export const checkConvergence = (world: World, keys: readonly string[]): void => {
   for (const key of keys) {
-    const name = keyOfText(key);
+    const name = keyOfLabel(key);
     const held = livingOwners(world, key).map(({ id, node }) => ({
       id,
       record: node!.recordOf(name) ?? EMPTY_RECORD,
@@ -177,7 +177,7 @@ export const livingOwners = (world: World, key: string, asked?: Host): readonly 
 
 /** Names of the siblings of a key, deletes included, that the living nodes hold together. */
 const namesHeld = (world: World, history: History, key: string): readonly string[] => {
-  const name = keyOfText(key);
+  const name = keyOfLabel(key);
   const records = servingHosts(world).map(({ node }) => node!.recordOf(name));
   return namesIn(records, history);
 };

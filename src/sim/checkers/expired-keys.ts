@@ -1,9 +1,9 @@
 /** Judges the removal of expired typed keys (RULES A18). */
-import { keyOfText } from '../../core/base/ids.ts';
 import { removableSince } from '../../core/datatypes/expired.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { History } from '../world/history.ts';
+import { keyOfLabel } from '../world/key-labels.ts';
 import type { World } from '../world/world.ts';
 import { livingOwners } from './checks.ts';
 import type { Change, TypedKey } from './typed-keys.ts';
@@ -29,5 +29,5 @@ export const checkRemoval = ({ name, changes }: TypedKey, w: number, history: Hi
 export const isSwept = (world: World, { name }: TypedKey, wallMs: number): boolean =>
   livingOwners(world, name).every(
     ({ node }) =>
-      removableSince(node!.recordOf(keyOfText(name)) ?? EMPTY_RECORD, wallMs, 0) === undefined,
+      removableSince(node!.recordOf(keyOfLabel(name)) ?? EMPTY_RECORD, wallMs, 0) === undefined,
   );

@@ -2,8 +2,10 @@
  * Sends operations through the Redis port of simulated nodes, each as one MULTI. All clients share
  * one connection to each node, so their commands are pipelined and batched.
  */
+import { databaseOf, nameOfKey } from '../../core/base/databases.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { failed } from '../../node/coordinator/refusals.ts';
@@ -36,14 +38,18 @@ export class RedisClients {
   /** Each of `lines` is a command without its key. There is no reply if the node dies or stops. */
   operate(
     host: Host,
-    key: string,
+    key: Key,
     lines: readonly string[],
     hear: (reply: OperationReply) => void,
   ): void {
     const { node, clock, id } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
     const connection = this.#connections.get(node) ?? this.#connect(host, node);
-    const queued = ['multi', ...lines.map((line) => line.replace(/^\S+/, `$& ${key}`))];
+    const queued = [
+      `select ${databaseOf(key)}`,
+      'multi',
+      ...lines.map((line) => line.replace(/^\S+/, `$& ${nameOfKey(key)}`)),
+    ];
     connection.waiting.push(...queued.map(() => ignore), (result) => {
       this.#dependencies.world.clock.schedule(() => hear(replyOf(result, id)), DELAY_MS);
     });

@@ -4,6 +4,8 @@ import type { Random } from '../../ports/random.ts';
 import type { AdminRequest } from '../../wire/client-messages.ts';
 import { servingHosts } from '../checkers/checks.ts';
 import { demand } from '../runtime/invariants.ts';
+import { itemOfKey } from '../../wire/fields.ts';
+import { keyOfLabel } from '../world/key-labels.ts';
 import type { Host } from '../world/world.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideDependencies } from './side-workload.ts';
@@ -65,7 +67,7 @@ export class StrongOperator {
   /** `key`: one whose rows are damaged at a majority. */
   recover(key?: string): void {
     const { world, scenario, history, judge, count } = this.#dependencies;
-    const args = { confirmed: true, ...(key !== undefined && { key: bytesOfString(key) }) };
+    const args = { confirmed: true, ...(key !== undefined && { key: itemOfKey(keyOfLabel(key)) }) };
     const { nowMs } = world.clock;
     this.#ask<Recovery>(
       this.#anyHost(),

@@ -2,9 +2,9 @@
  * Simulated clients of strong keys. They meet on a few keys through any node, retry, and sometimes
  * go back to a key that has rested. The history of each key must be linearizable (RULES S).
  */
-import { byteString, hexOf, keyOfText, putId } from '../../core/base/ids.ts';
+import { byteString, hexOf, putId } from '../../core/base/ids.ts';
 import { publishedIn } from '../../core/strong/register.ts';
-import { decodeStored, keyOfRingKey } from '../../node/storage/stored.ts';
+import { decodeStored, keyOfRecordKey } from '../../node/storage/stored.ts';
 import type { Random } from '../../ports/random.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
@@ -15,6 +15,7 @@ import { expiryOf, lineOf, whyNotLinearizable } from '../checkers/register-model
 import type { RegisterOperation } from '../checkers/register-model.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
+import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { TRIES_MAX, hasTrueClocks } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
@@ -90,7 +91,7 @@ export class StrongWorkload implements SideWorkload {
   }
 
   settle(stepper: Stepper): void {
-    for (const key of this.#keys) this.#askInCalm(stepper, key, getCall(keyOfText(key.name)));
+    for (const key of this.#keys) this.#askInCalm(stepper, key, getCall(keyOfLabel(key.name)));
     this.#votes.check(stepper);
     this.#operator.finish(stepper);
   }
@@ -154,7 +155,7 @@ export class StrongWorkload implements SideWorkload {
     const keys = this.#keys;
     const busy = keys.filter(({ calls }) => calls < CALLS_MAX);
     if (busy.length >= KEYS_AT_ONCE) return this.#pick(this.#chance(0.1) ? keys : busy);
-    const name = `${STRONG_PREFIX}${keys.length}`;
+    const name = labelAt(STRONG_PREFIX, keys.length);
     keys.push({ name, isCounter: this.#chance(0.3), history: [], published: new Set(), calls: 0 });
     return keys.at(-1)!;
   }
@@ -207,8 +208,8 @@ export class StrongWorkload implements SideWorkload {
   #notePublished(op: StorageOp): void {
     if (op.type !== 'put' || op.table !== 'records') return;
     const { world, digest } = this.#dependencies;
-    const name = keyOfRingKey(op.key);
-    const key = this.#keys.find((each) => each.name === name && !each.isCounter);
+    const name = keyOfRecordKey(op.key);
+    const key = this.#keys.find((each) => keyOfLabel(each.name) === name && !each.isCounter);
     const stored = key && decodeStored(digest, op.value, op.key);
     const state = typeof stored === 'object' ? publishedIn(stored.record) : undefined;
     if (key === undefined || state?.value === undefined) return;
@@ -225,7 +226,7 @@ export class StrongWorkload implements SideWorkload {
 
   #idOf({ name }: StrongKey): WriteId {
     return {
-      key: keyOfText(name),
+      key: keyOfLabel(name),
       putId: putId(hexOf(this.#random.bytes(8))),
       writtenAt: EPOCH_MS + Math.floor(this.#dependencies.world.clock.nowMs),
     };

@@ -3,7 +3,7 @@
  * node and either port, and never repeat a request. A key that has had its share of changes gives
  * way to a new one.
  */
-import { hexOf, keyOfText, putId } from '../../core/base/ids.ts';
+import { hexOf, putId, showKey } from '../../core/base/ids.ts';
 import { contentOf } from '../../core/datatypes/content.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
@@ -23,6 +23,7 @@ import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
+import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { hasTrueClocks } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host } from '../world/world.ts';
@@ -93,7 +94,9 @@ export class TypedWorkload implements SideWorkload {
     world.observe((event) => {
       if (event.type !== 'said' || !event.text.includes(' delete.expired ')) return;
       count('expired key removed');
-      const key = this.#keys.find(({ name }) => event.text.includes(`"${name}"`))!;
+      const key = this.#keys.find(({ name }) =>
+        event.text.includes(shown(showKey(keyOfLabel(name)))),
+      )!;
       const w = Math.min(scenario.config.defaultW, scenario.n);
       if (hasTrueClocks(scenario)) judge.check(() => checkRemoval(key, w, history));
     });
@@ -150,9 +153,9 @@ export class TypedWorkload implements SideWorkload {
     const { world, count } = this.#dependencies;
     const nowMs = this.#wallMs;
     const contents = livingOwners(world, name).map(({ node }) => {
-      const record = node!.recordOf(keyOfText(name)) ?? EMPTY_RECORD;
+      const record = node!.recordOf(keyOfLabel(name)) ?? EMPTY_RECORD;
       if (record.siblings.length > 1) count('typed siblings merged');
-      return shown(contentOf(stateOf(record, nowMs, node!.segmentsOf(keyOfText(name))), nowMs));
+      return shown(contentOf(stateOf(record, nowMs, node!.segmentsOf(keyOfLabel(name))), nowMs));
     });
     const distinct = [...new Set(contents)];
     demand(distinct.length <= 1, 'one type everywhere', name, () => distinct.join(' and '));
@@ -161,11 +164,10 @@ export class TypedWorkload implements SideWorkload {
   }
 
   #newKey(): Plan {
-    const type = this.#pick(Object.keys(DIALECTS)) as keyof typeof DIALECTS;
-    const dialect: Dialect = DIALECTS[type];
+    const dialect = this.#pick<Dialect>(Object.values(DIALECTS));
     const hasPlain = this.#chance(0.25);
     const key: Plan = {
-      name: `${SIDE_PREFIX}${type}${this.#keys.length}`,
+      name: labelAt(`${SIDE_PREFIX}typed`, this.#keys.length),
       changes: [],
       dialect,
       deletes: this.#pick([0, 0.1]),
@@ -258,7 +260,7 @@ export class TypedWorkload implements SideWorkload {
     count('operation through the Redis port');
     // The timeout of a command runs only once the earlier ones of its key are answered.
     change.beginByMs = Infinity;
-    this.#redis.operate(host, key.name, lines, hear);
+    this.#redis.operate(host, keyOfLabel(key.name), lines, hear);
   }
 
   #drawn({ changes, dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): Change {
@@ -285,7 +287,7 @@ export class TypedWorkload implements SideWorkload {
   #plainWrite({ name }: Plan, { kind, id }: Change): Request<'put'> {
     return {
       type: 'put',
-      key: keyOfText(name),
+      key: keyOfLabel(name),
       value: kind === 'delete' ? 'tombstone' : new TextEncoder().encode(stringOf(id)),
       contexts: [],
       putId: putId(hexOf(this.#random.bytes(8))),
@@ -314,7 +316,7 @@ type Request<Type> = Extract<HandledRequest, { readonly type: Type }>;
 
 const operationOf = ({ name }: Plan, lines: readonly string[]): Request<'operate'> => ({
   type: 'operate',
-  key: keyOfText(name),
+  key: keyOfLabel(name),
   commands: lines.map(commandIn),
   stopsAtError: false,
   timeoutMs: TRY_TIMEOUT_MS,

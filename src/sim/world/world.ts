@@ -3,9 +3,10 @@
  * network, in one synchronous, deterministic loop.
  */
 import type { FeatureSupport } from '../../core/ring/features.ts';
-import { bytesOfKey, keyOfText, nodeId } from '../../core/base/ids.ts';
+import { nodeId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { StrongPrefix } from '../../core/ring/members.ts';
+import { positionOf } from '../../core/ring/position.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
@@ -22,6 +23,7 @@ import type { Storage } from '../../ports/storage.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { LifeClock, WorldClock } from '../runtime/clock.ts';
 import { SimDisk } from '../runtime/disk.ts';
+import { keyOfLabel } from './key-labels.ts';
 import type { Observer, SimEvent } from './events.ts';
 import type { Loss } from './history.ts';
 import { CALM_NETWORK, SimNetwork } from '../runtime/network.ts';
@@ -333,7 +335,7 @@ export class World {
     let partition = this.#partitionOf.get(key);
     if (partition === undefined) {
       const { digest, partitions = PARTITIONS } = this.#options;
-      partition = partitionOf(digest.md5(bytesOfKey(keyOfText(key))), partitions);
+      partition = partitionOf(positionOf(digest.md5, keyOfLabel(key)), partitions);
       this.#partitionOf.set(key, partition);
     }
     return partition;

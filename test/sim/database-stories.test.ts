@@ -1,0 +1,67 @@
+/** Keys of databases 1 to 15, at simulated nodes (RULES G4). */
+import * as assert from 'node:assert/strict';
+import { EVERY_DATABASE, databaseKey } from '../../src/core/base/databases.ts';
+import { bytesOfString } from '../../src/core/base/ids.ts';
+import { DATABASES, FEATURES } from '../../src/core/ring/features.ts';
+import { featureAwaitedBy } from '../../src/node/membership/message-features.ts';
+import { suite } from '../suite.ts';
+import { codeOf } from './cluster.ts';
+import { KEY, typed } from './typed-cluster.ts';
+
+const stories = suite('databases');
+const key = databaseKey(1, KEY);
+const OLDER = FEATURES.filter((feature) => feature !== DATABASES);
+
+stories('a value in any database keeps a prefix plain, and a strong one holds in all', () => {
+  const { ask, put, run } = typed();
+  const add = () => {
+    const args = { prefix: bytesOfString(KEY) };
+    const reply = ask(0, { type: 'admin', command: 'strong.add', args, timeoutMs: 5000 }, 2000);
+    return reply.result?.state === 'checking' ? add() : (reply.result?.state ?? reply.message);
+  };
+  run(0, 'set v', { key });
+  assert.match(add(), /value/);
+  run(0, 'del', { key });
+  assert.equal(add(), 'strong');
+  const take = (database) =>
+    put(1, 'v', { key: databaseKey(database, KEY), onlyIf: 'absent' }, 500);
+  for (const database of [0, 1, 15]) assert.ok(take(database).version > 0);
+  assert.equal(codeOf(take(1)), 'CONDITION_NOT_MET');
+});
+
+stories('beside a release without the feature there is only database 0', () => {
+  const { world, ask, put, run } = typed({ holdsFeatures: true });
+  const restartWith = (ofLast) => {
+    for (const host of world.hosts) world.crash(host);
+    for (const [at, host] of world.hosts.entries()) {
+      host.featureSupport = { features: at === 2 ? ofLast : FEATURES, holdsFeatures: false };
+      world.start(host);
+    }
+    world.clock.advance(8000);
+  };
+  const page = { type: 'scan', partition: world.partitionOf(KEY), limit: 9, timeoutMs: 3000 };
+  const scan = (database) => ask(0, { ...page, database }, 500);
+  restartWith(OLDER);
+  assert.deepEqual([run(0, 'incr'), run(0, 'incr', { key })], [1, 'NOT_READY']);
+  for (const { message } of [put(0, 'v', { key }, 500), scan(1)]) {
+    assert.match(message, /feature databases is not enabled yet: upgrade n3/);
+  }
+  assert.deepEqual(scan(EVERY_DATABASE).keys, [KEY]);
+  restartWith(FEATURES);
+  assert.equal(run(0, 'incr', { key }), 1);
+  assert.deepEqual([scan(0).keys, scan(1).keys, scan(2).keys], [[KEY], [key], []]);
+  assert.deepEqual(scan(EVERY_DATABASE).keys.toSorted(), [KEY, key]);
+});
+
+stories('a peer takes no such key before it has enabled the feature', () => {
+  for (const message of [
+    { type: 'write', key },
+    { type: 'forward', put: { key } },
+    { type: 'deliver', entries: [{ key: KEY }, { key }] },
+  ]) {
+    assert.equal(featureAwaitedBy(message, OLDER), DATABASES);
+    assert.equal(featureAwaitedBy(message, FEATURES), undefined);
+  }
+});
+
+stories.run();
