@@ -52,10 +52,13 @@ import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 import { withHomeSite } from './server/strong-prefixes.ts';
 import { planStrongStart, runStrongStart } from './server/strong-start.ts';
+import { startTemporary } from './server/temporary-node.ts';
+import type { TemporaryNodeOptions } from './server/temporary-node.ts';
 
 export { CoterieError } from './core/base/errors.ts';
 export { DataDirectoryError } from './adapters/data-lock.ts';
 export type { NodeOptions } from './server/node-options.ts';
+export type { TemporaryNodeOptions } from './server/temporary-node.ts';
 export type { NodeStatus, Status } from './node/telemetry/status.ts';
 export type { SecurityFiles } from './ports/credentials.ts';
 
@@ -83,7 +86,10 @@ export type RunningNode = {
  * node. Throws RangeError for invalid options, DataDirectoryError if the directory is in use or
  * belongs to another node or cluster, and the system's error if it cannot listen on the address.
  */
-export const startNode = async (given: NodeOptions): Promise<RunningNode> => {
+export const startNode = async (
+  given: NodeOptions | TemporaryNodeOptions,
+): Promise<RunningNode> => {
+  if (given.temporary === true) return startTemporary(given, startNode);
   const options = readOptions(given);
   const { host, port } = parseListen(options.listen ?? '127.0.0.1:0');
   const { security = {} } = options;

@@ -143,8 +143,7 @@ const eventually = async (
   }
 };
 
-const statusOf = async (client: Client): Promise<Status> =>
-  (await client.status({ timeoutMs: 30_000 })) as unknown as Status;
+const statusOf = async (client: Client): Promise<Status> => client.status({ timeoutMs: 30_000 });
 
 type Fault = { readonly name: string; run(): Promise<void> };
 

@@ -1,6 +1,5 @@
 /** One long cut between two sites, and the checks that only two sites need. */
 import { connect } from '../../src/client/index.ts';
-import type { Status } from '../../src/index.ts';
 import { untilCopiesAgree } from '../support/copies.ts';
 import type { Network } from './network.ts';
 
@@ -61,7 +60,7 @@ export class SiteCut {
     const keys = Array.from({ length: KEYS_WRITTEN_ONCE }, (_, i) => `${prefix}.${i}`);
     await Promise.all(keys.map((key) => client.put(key, key)));
     this.#keys.push(...keys);
-    const { node, site, nodes } = (await client.status()) as unknown as Status;
+    const { node, site, nodes } = await client.status();
     for (const { id, health, hints } of nodes.filter((each) => each.site !== site)) {
       if (health === 'healthy') throw new Error(`${node} reaches ${id} across the cut`);
       if (hints > 0) throw new Error(`${node} keeps hints for ${id}, which is in another site`);

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
-import type { Status } from '../../src/node/telemetry/status.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { positiveInteger } from '../support/flags.ts';
@@ -104,7 +103,7 @@ const run = async (nodes: Nodes): Promise<readonly object[]> => {
         }
       }
       await Promise.all(open);
-      const { reaped } = ((await db.status()) as unknown as Status).reaping;
+      const { reaped } = (await db.status()).reaping;
       const fileMB = megabytesIn(join(folder.path, 'n1'));
       const atMs = performance.now();
       const perSecond = (count: number): number =>

@@ -104,7 +104,7 @@ export class FilledCluster {
   }
 
   async status(index: number): Promise<Status> {
-    return (await this.#operator(index).status()) as unknown as Status;
+    return this.#operator(index).status();
   }
 
   /** Starts a node that is no member yet, and returns its index once it has heard of the cluster. */

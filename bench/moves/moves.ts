@@ -39,8 +39,7 @@ const LOOKING_MS = 5 * 60_000;
 const idOf = (index: number): string => `n${index + 1}`;
 const indexOf = (id: string): number => Number(id.slice(1)) - 1;
 
-const statusOf = async (client: Client): Promise<Status> =>
-  (await client.status({ timeoutMs: 2000 })) as unknown as Status;
+const statusOf = async (client: Client): Promise<Status> => client.status({ timeoutMs: 2000 });
 
 const transfersOf = async (client: Client): Promise<TransferStatus> =>
   (await client.admin('transfers.status')) as unknown as TransferStatus;

@@ -33,7 +33,7 @@ const GROUP = 'readings';
 const LOOK_MS = 100;
 const PING_MS = 20;
 
-const statusOf = async (client: Client): Promise<Status> => (await client.status()) as Status;
+const statusOf = async (client: Client): Promise<Status> => client.status();
 
 const until = async (isMet: () => Promise<boolean>): Promise<void> => {
   while (!(await isMet())) await pause(LOOK_MS);

@@ -6,6 +6,7 @@ export type {
   Change,
   Client,
   ClientOptions,
+  ContextInput,
   DeleteRangeOptions,
   GetOptions,
   HandleOptions,
@@ -46,4 +47,5 @@ export type { Values } from './api/values.ts';
 export type { GroupChange, WatchedValues } from './api/watches.ts';
 export type { ConnectOptions } from './api/connect.ts';
 export type { KeyState } from '../core/record/record.ts';
+export type { NodeStatus, Status } from '../wire/status.ts';
 export type { RingReply, TypedContent } from '../wire/client-messages.ts';

@@ -12,6 +12,8 @@ import type { LogLevel } from '../ports/trace.ts';
 export type NodeOptions = {
   /** The node's data directory, used by one process at a time. */
   readonly dataDir: string;
+  /** See `TemporaryNodeOptions`. */
+  readonly temporary?: false | undefined;
   /** The node's stable name; by default the one in `dataDir`, or a random one. */
   readonly id?: string | undefined;
   /** `host:port`; port 0 picks a free port. Default: a free port on 127.0.0.1. */
@@ -117,6 +119,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   listen: 'text',
   admin: 'text',
   redis: 'text',
+  temporary: 'any',
   showValues: 'any',
   faults: 'any',
   advertise: 'text',
@@ -158,6 +161,10 @@ const EXPECTED_FILES: Readonly<Record<keyof SecurityFiles, Expected>> = {
 /** Throws RangeError for unknown options and invalid values. */
 export const checkOptions = (options: NodeOptions): void => {
   const { dataDir, security = {}, logTo } = options;
+  const { temporary = false } = options;
+  if (typeof temporary !== 'boolean') {
+    throw new RangeError(`temporary: expected true or false, found ${JSON.stringify(temporary)}`);
+  }
   check({ ...options, dataDir }, EXPECTED, '');
   check(security, EXPECTED_FILES, 'security.');
   if (logTo !== undefined && typeof logTo.write !== 'function') {

@@ -16,6 +16,7 @@ import { databaseOf } from '../../core/base/databases.ts';
 import { groupOf, isRowKey } from '../../core/base/row-keys.ts';
 import { checkedDatabase } from '../../wire/fields.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
+import type { Status } from '../../wire/status.ts';
 import { json } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import type { ClientEvent } from '../transport/events.ts';
@@ -26,7 +27,7 @@ import type { Total } from './handles.ts';
 import { ListHandle, SortedSetHandle } from './ordered-handles.ts';
 import type { ListOptions } from './ordered-handles.ts';
 import { bytesToSend, keyOf } from './inputs.ts';
-import type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
+import type { ContextInput, KeyInput, KeyPart, ValueInput } from './inputs.ts';
 import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
 import { runMany } from './many.ts';
 import type { GotOne, PutOne } from './many.ts';
@@ -80,7 +81,7 @@ import { Ranges } from './ranges.ts';
 import type { Range } from './ranges.ts';
 
 export type { ClientParts } from './executor.ts';
-export type { KeyInput, KeyPart, ValueInput } from './inputs.ts';
+export type { ContextInput, KeyInput, KeyPart, ValueInput } from './inputs.ts';
 export type * from './options.ts';
 
 const STATUS_EVERY_MS = 1000;
@@ -154,12 +155,13 @@ export class Client {
    * they leave no siblings.
    */
   async set(key: KeyInput, value: ValueInput, options: SetOptions = {}): Promise<void> {
-    return this.#setter.set(keyOf(key), bytesToSend(value), options);
+    const bytes = bytesToSend(value, 'text or bytes (for JSON, use db.as(json()).set)');
+    return this.#setter.set(keyOf(key), bytes, options);
   }
 
   /** Writes one value, replacing exactly what `context` has seen. */
   async put(key: KeyInput, value: ValueInput, options: WriteOptions = {}): Promise<Applied> {
-    const [name, bytes] = [keyOf(key), bytesToSend(value)];
+    const [name, bytes] = [keyOf(key), bytesToSend(value, 'text or bytes (for JSON, use putJson)')];
     return this.#executor.whole(options, (timed) => this.#writer.write(name, bytes, timed));
   }
 
@@ -311,7 +313,7 @@ export class Client {
     entries: readonly {
       readonly key: KeyInput;
       readonly value: ValueInput;
-      readonly context?: Uint8Array | undefined;
+      readonly context?: ContextInput | undefined;
     }[],
     options: PutOptions = {},
   ): AsyncIterableIterator<PutOne> {
@@ -407,10 +409,10 @@ export class Client {
     expected(await this.#executor.one(build, options), 'done');
   }
 
-  /** The cluster as the connected node sees it: the `Status` type of that node's `coterie`. */
-  async status(options: OperationOptions = {}): Promise<Readonly<Record<string, unknown>>> {
+  /** The cluster as the connected node sees it. A node of an older release may lack some fields. */
+  async status(options: OperationOptions = {}): Promise<Status> {
     const reply = await this.#executor.one(() => ({ type: 'status' }), options);
-    return expected(reply, 'status-is').status;
+    return expected(reply, 'status-is').status as Status;
   }
 
   /**
@@ -419,7 +421,7 @@ export class Client {
    */
   statuses(
     options: OperationOptions & { readonly everyMs?: number | undefined } = {},
-  ): AsyncIterableIterator<Readonly<Record<string, unknown>>> {
+  ): AsyncIterableIterator<Status> {
     const { everyMs = STATUS_EVERY_MS, signal } = options;
     const ask = (over: AbortSignal) => this.status({ ...options, signal: over });
     return repeated(ask, this.#executor, everyMs, signal);

@@ -9,6 +9,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { fnv1a } from '../../core/base/fnv.ts';
 import { KEY_BYTES_MAX, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { fromBase64Url, toBase64Url } from './base64url.ts';
 
 const HASH_BYTES = 4;
 const BOUND_AT = 1 + HASH_BYTES;
@@ -19,19 +20,6 @@ const hashOf = (text: string): string => {
 };
 
 const directionOf = (reverse: boolean): string => (reverse ? 'r' : 'f');
-
-const toBase64Url = (bytes: string): string =>
-  btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
-
-/** Empty unless `toBase64Url` makes exactly this text. */
-const fromBase64Url = (text: string): string => {
-  try {
-    const bytes = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-    return toBase64Url(bytes) === text ? bytes : '';
-  } catch {
-    return '';
-  }
-};
 
 export const cursorAt = (group: Key, reverse: boolean, bound: string): string => {
   const body = directionOf(reverse) + hashOf(group) + bound;

@@ -6,6 +6,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import type { ConnectOptions } from './connect.ts';
+import { SORT_KEY } from './inputs.ts';
 import type {
   GetOptions,
   PutOptions,
@@ -27,6 +28,7 @@ const TEXT_OR_BYTES: Expected = [
   'text or bytes',
   (value) => typeof value === 'string' || value instanceof Uint8Array,
 ];
+const BOUND: Expected = [SORT_KEY, TEXT_OR_BYTES[1]];
 const isCount = (value: unknown): boolean => Number.isInteger(value) && (value as number) >= 1;
 /** Not the controller, as is easily passed by mistake. Any library's signal will do, or null. */
 const SIGNAL: Expected = [
@@ -90,8 +92,8 @@ const OF_OPERATIONS: Readonly<
   prefix: TEXT_OR_BYTES,
   groups: FLAG,
   database: CHECKED_WHERE_USED,
-  from: TEXT_OR_BYTES,
-  to: TEXT_OR_BYTES,
+  from: BOUND,
+  to: BOUND,
   reverse: FLAG,
   limit: ['an integer from 1', (value) => value === Infinity || isCount(value)],
   cursor: TEXT,
@@ -110,6 +112,20 @@ const OF_TYPED_KEYS = {
   dw: CHECKED_WHERE_USED,
 };
 
+/** Nobody reads a longer list. */
+const LISTED_MAX = 15;
+
+/** Names the options that begin like `name`, or else tells what the options are. */
+const hintFor = (name: string, names: readonly string[]): string => {
+  // Redis and Deno KV say EX, PX and expireIn.
+  const start = /^(ex$|px$|expir)/i.test(name) ? 'ttl' : name.slice(0, 3).toLowerCase();
+  const near = names.filter((each) => each.slice(0, 3).toLowerCase() === start);
+  if (near.length > 0) return `did you mean ${near.join(' or ')}?`;
+  return names.length > LISTED_MAX
+    ? 'see "Request options" in the manual'
+    : `expected one of ${names.join(', ')}`;
+};
+
 /** Throws CoterieError BAD_ARGUMENT for unknown options and invalid values. */
 const checkBy =
   (all: Readonly<Record<string, Expected>>) =>
@@ -117,11 +133,8 @@ const checkBy =
     for (const name of Object.keys(options)) {
       const value = (options as Record<string, unknown>)[name];
       if (!Object.hasOwn(all, name)) {
-        const names = Object.keys(all).join(', ');
-        throw new CoterieError(
-          'BAD_ARGUMENT',
-          `${name} is not an option; expected one of ${names}`,
-        );
+        const hint = hintFor(name, Object.keys(all));
+        throw new CoterieError('BAD_ARGUMENT', `${name} is not an option; ${hint}`);
       }
       const [what, isFine] = all[name]!;
       if (value !== undefined && !isFine(value)) throw badArgument(name, what, value);

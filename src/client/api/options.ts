@@ -1,5 +1,5 @@
 /** The options of operations, and the result of a write. */
-import type { KeyPart, ValueInput } from './inputs.ts';
+import type { ContextInput, KeyPart, ValueInput } from './inputs.ts';
 
 export type OperationOptions = {
   /** Deadline of the whole operation, retries included, 1–600,000 ms. */
@@ -54,7 +54,7 @@ export type PutOptions = OperationOptions &
   };
 export type WriteOptions = PutOptions & {
   /** What earlier gets or puts of this key returned. Without it a put overwrites nothing. */
-  readonly context?: Uint8Array | readonly Uint8Array[] | undefined;
+  readonly context?: ContextInput | readonly ContextInput[] | undefined;
 };
 export type ScanOptions = OperationOptions & {
   /** Only keys that begin with it. Owners still pass over all others. */
@@ -129,6 +129,8 @@ export type Applied = {
   readonly durable: readonly string[];
   /** What the writer has now seen of the key: the context for its next put. */
   readonly context: Uint8Array;
+  /** The same as text, for a form or a URL. */
+  readonly contextText: string;
   /** Present if an `update` read from fewer than R owners: it removed only what it could see. */
   readonly degraded?: true;
   /** Only of a strong key: its version with this write. */

@@ -1,4 +1,5 @@
 /** Reads and deletes ranges of a group, page by page. Each page is an operation with its own deadline. */
+import { textIn } from '../../core/base/bytes.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -29,6 +30,13 @@ export class Row extends Values {
   constructor(sort: Uint8Array, reply: ValueReply) {
     super(reply);
     this.sort = sort;
+  }
+
+  /** A sort key that was given as text. Throws CoterieError BAD_ARGUMENT if it is not UTF-8. */
+  sortText(): string {
+    const text = textIn(this.sort, 0, this.sort.length);
+    if (text !== undefined) return text;
+    throw badArgument('a sort key', 'text (for a number or a date, use sortKeyParts)', this.sort);
   }
 }
 

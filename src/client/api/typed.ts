@@ -10,7 +10,7 @@ import type {
   WatchGroupOptions,
 } from './options.ts';
 import { withCursor } from './ranges.ts';
-import type { Range } from './ranges.ts';
+import type { Range, Row } from './ranges.ts';
 import type { Values } from './values.ts';
 import { mapped } from './watch-loop.ts';
 import type { GroupChange } from './watches.ts';
@@ -18,11 +18,11 @@ import type { GroupChange } from './watches.ts';
 /** The fields of what a get returns, with all siblings decoded. */
 export type TypedValues<T> = Pick<
   Values,
-  'state' | 'content' | 'context' | 'node' | 'degraded' | 'version' | 'expiresAtMs'
+  'state' | 'content' | 'context' | 'contextText' | 'node' | 'degraded' | 'version' | 'expiresAtMs'
 > & { readonly values: readonly T[] };
 
 /** A row of a group, with its siblings decoded. */
-export type TypedRow<T> = TypedValues<T> & { readonly sort: Uint8Array };
+export type TypedRow<T> = TypedValues<T> & Pick<Row, 'sort' | 'sortText'>;
 
 /** Reads and writes values of one type; made by `client.as(codec)`. */
 export class TypedClient<T> {
@@ -74,7 +74,10 @@ export class TypedClient<T> {
   }
 
   #typed<Read extends Values>(read: Read): Omit<Read, keyof Values> & TypedValues<T> {
-    return { ...read, values: read.decoded(this.#codec) };
+    const typed = { ...read, contextText: read.contextText, values: read.decoded(this.#codec) };
+    // Not enumerable, so that a row can be passed to `structuredClone`.
+    if ('sortText' in read) Object.defineProperty(typed, 'sortText', { value: read.sortText });
+    return typed;
   }
 
   async set(key: KeyInput, value: T, options: SetOptions = {}): Promise<void> {

@@ -6,6 +6,7 @@ import { json, text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import { seenIn } from '../datatypes/mergeable.ts';
 import type { Mergeable } from '../datatypes/mergeable.ts';
+import { textOfContext } from './inputs.ts';
 
 export const wrongType = (found: string, wanted: string): CoterieError =>
   new CoterieError('WRONG_TYPE', `this key holds a ${found}, not ${wanted}`, { found });
@@ -42,10 +43,19 @@ export class Values {
     this.degraded = degraded === true;
   }
 
+  /** `context` as text, for a form or a URL. */
+  get contextText(): string {
+    return textOfContext(this.context);
+  }
+
+  toJSON(): object {
+    return { ...this, contextText: this.contextText };
+  }
+
   /** The one value, or undefined. Throws CoterieError BAD_ARGUMENT if there are siblings. */
   bytes(): Uint8Array | undefined {
     if (this.values.length > 1) {
-      const message = `this key has ${this.values.length} siblings: merge them, as update() does`;
+      const message = `this key has ${this.values.length} siblings: merge them, as update() does, or overwrite them with set()`;
       throw new CoterieError('BAD_ARGUMENT', message, { siblings: this.values.length });
     }
     return plainOf(this)[0];

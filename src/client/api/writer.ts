@@ -4,7 +4,7 @@ import { hexOf, putId } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { PutRequest } from '../../wire/client-messages.ts';
 import type { BuildRequest, Executor, Timed } from './executor.ts';
-import { contextsOf } from './inputs.ts';
+import { contextsOf, textOfContext } from './inputs.ts';
 import type { Answered } from '../transport/operation.ts';
 import type { Applied, PutOptions, WriteOptions } from './options.ts';
 import { expected, modeOf, timesOf } from './requests.ts';
@@ -110,6 +110,7 @@ export class Writer {
       acks,
       durable,
       context,
+      contextText: textOfContext(context),
       ...(version !== undefined && { version }),
     };
   }

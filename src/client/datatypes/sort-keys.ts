@@ -7,6 +7,7 @@
  *   text     3 │ UTF-8, with ff after each 00 │ 00 00
  */
 import { strictUtf8, utf8 } from '../../core/base/bytes.ts';
+import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
 
 export type SortKeyPart = number | Date | string;
@@ -38,8 +39,35 @@ const bytesOf = (part: SortKeyPart): readonly number[] => {
 const flipped = (bytes: Uint8Array, isNegative: boolean): Uint8Array =>
   Uint8Array.from(bytes, (byte, at) => (isNegative ? ~byte : at === 0 ? byte ^ SIGN : byte));
 
-/** The parts that `sortKey` was given. Throws CoterieError BAD_ARGUMENT for other bytes. */
-export const sortKeyParts = (sort: Uint8Array): readonly SortKeyPart[] => {
+type PartType = NumberConstructor | DateConstructor | StringConstructor;
+type PartOf<Type> = Type extends DateConstructor
+  ? Date
+  : Type extends NumberConstructor
+    ? number
+    : string;
+
+/**
+ * The parts that `sortKey` was given. Throws CoterieError BAD_ARGUMENT for other bytes, or if the
+ * parts are not of `types`.
+ *
+ *   const [sentAt, author] = sortKeyParts(row.sort, [Date, String]);
+ */
+export function sortKeyParts<const Types extends readonly PartType[]>(
+  sort: Uint8Array,
+  types: Types,
+): { readonly [At in keyof Types]: PartOf<Types[At]> };
+export function sortKeyParts(sort: Uint8Array): readonly SortKeyPart[];
+export function sortKeyParts(sort: Uint8Array, types?: unknown): readonly SortKeyPart[] {
+  const parts = partsOf(sort);
+  // As a callback of `map`, it is given an index.
+  if (!Array.isArray(types)) return parts;
+  const expected = types.map((type?: PartType) => type?.name ?? type).join(', ');
+  const found = parts.map((part) => part.constructor.name).join(', ');
+  if (found === expected) return parts;
+  throw new CoterieError('BAD_ARGUMENT', `a sort key: expected [${expected}], found [${found}]`);
+}
+
+const partsOf = (sort: Uint8Array): readonly SortKeyPart[] => {
   const wrong = (): Error => badArgument('a sort key', 'one that sortKey made', sort);
   const parts: SortKeyPart[] = [];
   for (let at = 0; at < sort.length;) {

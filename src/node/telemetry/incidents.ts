@@ -8,20 +8,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { LogEvent, Trace, TraceFacts } from '../../ports/trace.ts';
 import { counter, total } from './metric-kinds.ts';
-
-/** Since the start of the node. */
-export type IncidentCounts = {
-  /** Lines that the reader of the log did not take. */
-  readonly logLinesDropped: number;
-  /** Checks that found too few free file descriptors; there is one a second. */
-  readonly descriptorsLow: number;
-  /** Clients refused for want of file descriptors. */
-  readonly refusedForDescriptors: number;
-  /** Connections dropped at `links.connectionsMax`. */
-  readonly refusedAtLimit: number;
-  /** Reads of the data file that ended with an error. */
-  readonly readsFailed: number;
-};
+import type { IncidentCounts } from './status.ts';
 
 export type Incident = keyof IncidentCounts;
 

@@ -57,6 +57,7 @@ client('puts with the context given and tells who has it', async () => {
     acks: ['n1', 'n2'],
     durable: ['n1'],
     context: bytes('after'),
+    contextText: 'YWZ0ZXI',
   });
 });
 

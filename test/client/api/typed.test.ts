@@ -28,7 +28,7 @@ typed('every read has the fields of the untyped one, with decoded values', () =>
     await after(500);
     for (const group of ['plain', 's:strong', 'counter']) {
       for (const [name, read] of Object.entries(READS)) {
-        const expected = { ...(await read(client, group)), state: 'found', values: [7] };
+        const expected = { ...(await read(client, group)).toJSON(), state: 'found', values: [7] };
         assert.deepEqual(await read(client.as(json()), group), expected, `${name} of ${group}`);
       }
     }

@@ -1,0 +1,46 @@
+/** A node for tests, whose data lies in a directory that is removed when it stops. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { NodeOptions } from './node-options.ts';
+
+export type TemporaryNodeOptions = Omit<NodeOptions, 'dataDir' | 'temporary'> & {
+  /** Starts empty, and deletes its data when it stops or the process exits. */
+  readonly temporary: true;
+  readonly dataDir?: undefined;
+};
+
+/** Few partitions make the start and each scan fast. */
+const PARTITIONS = 8;
+
+const directories = new Set<string>();
+
+const remove = (directory: string): void => {
+  directories.delete(directory);
+  if (directories.size === 0) process.off('exit', removeAll);
+  rmSync(directory, { recursive: true, force: true });
+};
+
+const removeAll = (): void => directories.forEach(remove);
+
+/** Throws RangeError if a `dataDir` is given, and whatever `start` throws. */
+export const startTemporary = async <Running extends { stop(): Promise<void> }>(
+  options: TemporaryNodeOptions,
+  start: (options: NodeOptions) => Promise<Running>,
+): Promise<Running> => {
+  if (options.dataDir !== undefined) {
+    throw new RangeError('temporary: leave out dataDir, since a temporary node deletes its data');
+  }
+  const { partitions = PARTITIONS, logLevel = 'error' } = options;
+  const dataDir = mkdtempSync(join(tmpdir(), 'coterie-'));
+  if (directories.size === 0) process.on('exit', removeAll);
+  directories.add(dataDir);
+  try {
+    const node = await start({ ...options, temporary: false, dataDir, partitions, logLevel });
+    const stop = (): Promise<void> => node.stop().finally(() => remove(dataDir));
+    return { ...node, stop, [Symbol.asyncDispose]: stop };
+  } catch (error) {
+    remove(dataDir);
+    throw error;
+  }
+};
