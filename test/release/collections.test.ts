@@ -1,4 +1,4 @@
-/** Large collections that were stored once open whole, from a data directory and from a backup. */
+/** Collections that were stored once open whole, from a data directory and from a backup. */
 import * as assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,29 +7,32 @@ import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 import { keptOf } from './build.ts';
-import { checkCollections } from './sample-collections.ts';
+import { SAMPLES } from './sample-collections.ts';
 import { inScratch, run } from './scratch.ts';
 
 const collections = suite('stored collections');
-const kept = keptOf('collections');
 
-const unpackInto = (dataDir) =>
+const unpackInto = (dataDir, folder) =>
   writeFileSync(
     join(dataDir, 'coterie.mdb'),
-    gunzipSync(readFileSync(join(kept, 'stopped.mdb.gz'))),
+    gunzipSync(readFileSync(join(keptOf(folder), 'stopped.mdb.gz'))),
   );
 
-collections('a data directory is compacted and opens whole', () =>
-  inScratch(async (dataDir, start) => {
-    unpackInto(dataDir);
-    await run('compact', dataDir);
-    await checkCollections((await start({ dataDir })).client());
-  }),
-);
+const checkCollections = (db) => Promise.all(Object.values(SAMPLES).map(({ check }) => check(db)));
+
+for (const [folder, { check }] of Object.entries(SAMPLES)) {
+  collections(`the data directory of ${folder} is compacted and opens whole`, () =>
+    inScratch(async (dataDir, start) => {
+      unpackInto(dataDir, folder);
+      await run('compact', dataDir);
+      await check((await start({ dataDir, recoverStrong: true })).client());
+    }),
+  );
+}
 
 collections('verify names the key of a missing segment', () =>
   inScratch(async (dataDir) => {
-    unpackInto(dataDir);
+    unpackInto(dataDir, 'collections');
     const storage = openStorage(dataDir);
     const [{ key }] = storage.range('segments', { limit: 1 });
     await new Promise((done) => storage.commit([{ type: 'remove', table: 'segments', key }], done));
@@ -41,8 +44,10 @@ collections('verify names the key of a missing segment', () =>
 
 collections('a backup is restored and taken again, and also fits a strong prefix', () =>
   inScratch(async (dir, start) => {
-    const node = await start({ dataDir: join(dir, 'data'), partitions: 2 });
-    await run('restore', join(kept, 'backup'), '--url', node.url);
+    const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: ['strong:'] });
+    for (const folder of Object.keys(SAMPLES)) {
+      await run('restore', join(keptOf(folder), 'backup'), '--url', node.url);
+    }
     await checkCollections(node.client());
     // This one takes several pieces in each direction.
     const value = new Uint8Array(700_000).fill(7);
@@ -51,10 +56,14 @@ collections('a backup is restored and taken again, and also fits a strong prefix
     await run('backup', backup, '--url', node.url);
     await run('verify', backup);
     const { features } = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8'));
-    assert.deepEqual(features, ['collections', 'datatypes']);
+    assert.deepEqual(features, ['collections', 'datatypes', 'groups', 'strong']);
 
     await node.stop();
-    const other = await start({ dataDir: join(dir, 'other'), partitions: 1, strong: ['large:'] });
+    const other = await start({
+      dataDir: join(dir, 'other'),
+      partitions: 1,
+      strong: ['large:', 'small:', 'strong:'],
+    });
     await run('restore', backup, '--url', other.url);
     await checkCollections(other.client());
     const { results } = await other.client().operate('heavy', [['hvals']]);

@@ -1,10 +1,12 @@
 /**
- * Keeps large collections as the first build with segments stored them, for collections.test.ts: a
- * data directory and a backup. Later builds must read these, so do not run it again.
+ * Keeps a sample of collections as its first build stored it, for collections.test.ts: a
+ * data directory and a backup. Later builds must read these, so run it once for a sample.
  *
- *   node dist/test/release/keep-collections.js
+ *   node dist/test/release/keep-collections.js collections/ordered
  */
-import { writeCollections } from './sample-collections.ts';
+import { SAMPLES } from './sample-collections.ts';
 import { keepSample } from './scratch.ts';
 
-await keepSample('collections', writeCollections);
+const folder = process.argv[2];
+const { write, strong } = SAMPLES[folder];
+await keepSample(folder, write, { strong });
