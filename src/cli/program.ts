@@ -23,6 +23,10 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
       load: async () => (await import('./data/typed-keys.ts')).addTypedKeyCommands,
     },
     {
+      names: ['sorted-set', 'list'],
+      load: async () => (await import('./data/ordered-keys.ts')).addOrderedKeyCommands,
+    },
+    {
       names: ['ttl', 'expire'],
       load: async () => (await import('./data/expire.ts')).addExpiryCommands,
     },

@@ -1,4 +1,4 @@
-/** Counters, sets and maps at real nodes: by the command, and by clients of every coordination. */
+/** Counters and collections at real nodes: by the command, and by clients of every coordination. */
 import * as assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -80,6 +80,21 @@ typed('the command changes and prints counters, sets and maps', async () => {
   assert.deepEqual([wrong.code, wrong.stdout], [3, '']);
   assert.match(wrong.stderr, /WRONG_TYPE \(refused\): this key holds a set, not a map/);
   await prints('increment n 1.5', '', 2);
+});
+
+typed('the command changes and prints sorted sets and lists', async () => {
+  await db.operate('z', [['zadd', -9, 'low', 1, 'b', 2, 'c']]);
+  await prints('sorted-set add z a -0.5', '1 added\n');
+  await prints('sorted-set increment z b inf --json', '{"outcome":"applied","score":"Infinity"}\n');
+  await prints('sorted-set delete-below z -0.5', '1 removed\n');
+  await prints('sorted-set delete z c', '1 removed\n');
+  await prints('sorted-set top z', 'b\tinf\na\t-0.5\n');
+  await prints('sorted-set rank z b', '0\n');
+  await prints('sorted-set score z c --json', '{"score":null}\n', 1);
+  await prints('list push l d c b a --size-max 3', '3\n');
+  await prints('list shift l', 'c\n');
+  await prints('list list l', 'b\na\n');
+  await prints('list pop none', '', 1);
 });
 
 typed('watch and the shell show a set', async () => {

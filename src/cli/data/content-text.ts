@@ -33,6 +33,10 @@ export const collectionAsLine = (collection: Collection): string => {
   return [`(${collection.type})`, ...entries].join('\t');
 };
 
+/** JSON has no infinite numbers. */
+export const numberAsJson = (value: number): number | string =>
+  Number.isFinite(value) ? value : String(value);
+
 /** All its strings are base64 if one of them is not UTF-8. */
 export const collectionAsJson = (collection: Collection): object => {
   const entries = entriesOf(collection);
@@ -44,10 +48,9 @@ export const collectionAsJson = (collection: Collection): object => {
   if (collection.type === 'set') return { members: texts.flat(), encoding };
   if (collection.type === 'list') return { elements: texts.flat(), encoding };
   if (collection.type === 'sorted-set') {
-    // JSON has no infinite numbers.
     const scores = collection.scores.map(([, score], at) => ({
       member: texts[at]![0],
-      score: Number.isFinite(score) ? score : String(score),
+      score: numberAsJson(score),
     }));
     return { scores, encoding };
   }

@@ -56,7 +56,7 @@ const DEFAULT_URL = 'ws://127.0.0.1:7400';
 export const addDataCommands = (program: Command): void => {
   withConnection(withKeyOrRow(program.command('get')).argument('<key>'), 'get cart:alice --json')
     .description(
-      'print the value of a key, its concurrent values (siblings), or a set or map; exit 1 if there is none',
+      'print the value of a key, its concurrent values (siblings), or a collection; exit 1 if there is none',
     )
     .option('--r <r>', 'replicas that must answer', integer)
     .option('--strict', 'count only the owners of the key, not fallback nodes')

@@ -91,7 +91,7 @@ const hintAtParts = (first: Row | undefined, { from, to, prefix }: BoundFlags): 
   }
 };
 
-/** A line for each sibling: the sort key, a tab and the value, both escaped. A set or a map is one line. */
+/** A line for each sibling: the sort key, a tab and the value, both escaped. A collection is one line. */
 const rowAsText = (row: Row, flags: KeyFlags): string => {
   const collection = collectionOf(row);
   const texts = collection ? [collectionAsLine(collection)] : row.values.map(valueAsLine);

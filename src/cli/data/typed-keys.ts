@@ -1,28 +1,20 @@
 /** `coterie increment`, `set` and `map`: the counters, sets and maps that the nodes keep. */
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { wrongType } from '../../client/api/values.ts';
-import { bytes } from '../../client/index.ts';
-import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
-import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
-import { durationIn } from '../shared/flag-values.ts';
-import { keyFrom, keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
-import type { KeyFlags } from '../shared/key-input.ts';
-import { utf8Of, writeValue } from '../shared/terminal.ts';
-import { base64, print, printRead, scopeOption, withClient, withConnection } from './data.ts';
-import type { ConnectionFlags } from './data.ts';
+import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import { keyFrom } from '../shared/key-input.ts';
+import { print } from './data.ts';
 import { addSetValueCommand } from './set-value.ts';
-
-type TypedFlags = ConnectionFlags &
-  KeyFlags &
-  Pick<HandleOptions, 'r' | 'w' | 'dw' | 'scope' | 'renew'> & { readonly ttl?: number };
-
-/** What a command works with. Members and values are bytes. */
-type Target = {
-  readonly client: Client;
-  readonly key: KeyInput;
-  readonly options: HandleOptions & { readonly codec: Codec<Uint8Array> };
-};
+import {
+  addListCommand,
+  allFrom,
+  changing,
+  on,
+  printCount,
+  printValue,
+  reading,
+} from './typed-command.ts';
+import type { Target, TypedFlags } from './typed-command.ts';
 
 export const addTypedKeyCommands = (program: Command): void => {
   const examples = ['increment visits', 'increment stock:7 -3', 'increment limit:alice --ttl 1m'];
@@ -105,28 +97,12 @@ const addMapCommands = (map: Command): void => {
     .action((key: string, field: string, flags: TypedFlags) =>
       on(key, flags, async (target) => {
         const value = await mapOf(target).get(keyFrom(field, flags));
-        printField(value, flags);
+        printValue(value, flags);
         if (value !== undefined) return;
         throw new CommandFailure(`${key} has no field ${field}`, EXIT.notFound);
       }),
     );
   addListCommand(map, 'map list user:7 --json', 'the fields with their values');
-};
-
-/** As `coterie get`, but only for keys of the type that `parent` is named after. */
-const addListCommand = (parent: Command, example: string, what: string): void => {
-  reading(parent.command('list').argument('<key>'), example)
-    .description(`print ${what}, one a line; exit 1 if there are none`)
-    .action((text: string, flags: TypedFlags) =>
-      on(text, flags, async ({ client, key }) => {
-        const read = await client.get(key, { r: flags.r, scope: flags.scope, typed: true });
-        const found = read.content?.type ?? 'plain value';
-        if (read.state === 'found' && found !== parent.name()) {
-          throw wrongType(found, `a ${parent.name()}`);
-        }
-        printRead(text, read, flags);
-      }),
-    );
 };
 
 const BY = 'an integer of 64 bits, negative to subtract (default: 1)';
@@ -136,57 +112,11 @@ const amount = (text: string): bigint => {
   throw new InvalidArgumentError('expected an integer');
 };
 
-const reading = (command: Command, ...examples: readonly string[]): Command =>
-  withKeyOrRow(withConnection(command, ...examples))
-    .option('--r <r>', 'replicas that must answer, even while owners are down', integer)
-    .addOption(scopeOption());
-
-const changing = (command: Command, ...examples: readonly string[]): Command =>
-  reading(command, ...examples)
-    .option('--w <w>', 'replicas that must acknowledge the change', integer)
-    .option('--dw <dw>', 'replicas that must have the change on disk', integer)
-    .option(
-      '--ttl <duration>',
-      'expire the key after this time, unless it has an expiry: 30m, 2h, or ms',
-      durationIn('ms'),
-    )
-    .option('--renew', 'start the time of --ttl anew');
-
-const on = (
-  text: string,
-  flags: TypedFlags,
-  task: (target: Target) => Promise<void>,
-): Promise<void> => {
-  const { r, w, dw, scope, ttl: ttlMs, renew } = flags;
-  if (renew === true && ttlMs === undefined) throw usage('--renew needs --ttl');
-  const key = keyOrRowFrom(text, flags);
-  const options = { r, w, dw, scope, ttlMs, renew, codec: bytes };
-  return withClient(flags, (client) => task({ client, key, options }));
-};
-
 const setOf = ({ client, key, options }: Target) => client.setOf(key, options);
 const mapOf = ({ client, key, options }: Target) => client.mapOf(key, options);
-
-const allFrom = (texts: readonly string[], flags: KeyFlags): readonly Uint8Array[] =>
-  texts.map((text) => keyFrom(text, flags));
 
 /** In JSON it is text, since most parsers round large numbers. */
 const printTotal = (total: bigint, { json }: TypedFlags): void => {
   if (json === true) print({ outcome: 'applied', total: String(total) });
   else process.stdout.write(`${total}\n`);
-};
-
-const printCount = (what: 'added' | 'removed', count: number, { json }: TypedFlags): void => {
-  if (json === true) print({ outcome: 'applied', [what]: count });
-  else process.stdout.write(`${count} ${what}\n`);
-};
-
-const printField = (value: Uint8Array | undefined, { json }: TypedFlags): void => {
-  if (json === true) {
-    const text = value === undefined ? null : utf8Of(value);
-    print(text === undefined ? { value: base64(value!), encoding: 'base64' } : { value: text });
-  } else if (value !== undefined) {
-    writeValue(value);
-    process.stdout.write('\n');
-  }
 };
