@@ -29,6 +29,10 @@ const PACKAGES = [
   'express-rate-limit@8.7.6',
   'rate-limit-redis@6.0.1',
   'rate-limiter-flexible@11.7.1',
+  'koa@3.3.0',
+  'koa-ratelimit@6.0.0',
+  'rolling-rate-limiter@0.4.2',
+  'redis-semaphore@5.8.0',
   'redlock@4.2.0',
   'redlock5@npm:redlock@5.0.0-beta.2',
 ];
@@ -70,16 +74,21 @@ const nodeRedis = ({ redisUrl }, options = {}) => {
   return db.connect();
 };
 
+/** Serves an application of Express or Koa, and returns its URL. */
+const serve = async (app) => {
+  const server = app.listen(0, '127.0.0.1');
+  closers.push(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  return `http://127.0.0.1:${server.address().port}`;
+};
+
 /** Serves an Express application on each node, and returns their URLs. */
 const serveOnEachNode = (setUp, path = '') =>
   Promise.all(
     cluster.nodes.map(async (node) => {
       const app = required('express')();
       setUp(app, await nodeRedis({ redisUrl: node.redisUrl + path }));
-      const server = app.listen(0, '127.0.0.1');
-      closers.push(() => server.close().closeAllConnections());
-      await once(server, 'listening');
-      return `http://127.0.0.1:${server.address().port}`;
+      return serve(app);
     }),
   );
 
@@ -188,6 +197,54 @@ clients('rate-limiter-flexible does so too, with either client', async () => {
   await limiters[0].block('ann', 3600);
   assert.equal(await consume(1), false);
 });
+
+clients('koa-ratelimit does so with a moving window', async () => {
+  const [Koa, ratelimit] = [required('koa'), required('koa-ratelimit')];
+  const urls = await atOnce(3, (at) => {
+    const options = { driver: 'redis', db: ioredis(cluster.nodes[at]), duration: HOUR_MS, max: 10 };
+    return serve(new Koa().use(ratelimit(options)).use((context) => (context.body = 'ok')));
+  });
+  const statuses = await atOnce(30, async (at) => (await fetch(urls[at % 3])).status);
+  assert.deepEqual(statuses.toSorted(), [...Array(10).fill(200), ...Array(20).fill(429)]);
+});
+
+clients('rolling-rate-limiter does so with either client, and its window moves on', async () => {
+  const { RedisRateLimiter } = required('rolling-rate-limiter');
+  const both = [ioredis(cluster.nodes[0]), await nodeRedis(cluster.nodes[1])];
+  const limiter = (at, interval = HOUR_MS) =>
+    new RedisRateLimiter({ client: both[at % 2], namespace: 'roll:', interval, maxInInterval: 10 });
+  assert.equal((await atOnce(30, (at) => limiter(at).limit('ann'))).filter(Boolean).length, 20);
+  for (const at of both.keys()) {
+    const { millisecondsUntilAllowed } = await limiter(at).wouldLimitWithInfo('ann');
+    assert.equal(Math.round(millisecondsUntilAllowed / HOUR_MS), 1);
+  }
+  await sleep(5);
+  assert.equal(await limiter(0, 1).limit('ann'), false);
+});
+
+clients(
+  'the Semaphore of redis-semaphore admits exactly its count, on a strong prefix',
+  async () => {
+    await cluster.makeStrong('semaphore:');
+    const { Semaphore } = required('redis-semaphore');
+    const dbs = cluster.nodes.map((node) => ioredis(node));
+    const options = { lockTimeout: HOUR_MS, acquireAttemptsLimit: 1, refreshInterval: 200 };
+    const all = await atOnce(9, (at) => new Semaphore(dbs[at % 3], 'pool', 2, options));
+    closers.push(() => atOnce(9, (at) => all[at].stopRefresh()));
+    const taken = await atOnce(9, (at) => all[at].tryAcquire());
+    assert.equal(taken.filter(Boolean).length, 2);
+    const [holder, waiter] = [all[taken.indexOf(true)], all[taken.indexOf(false)]];
+    const refreshedAt = async () =>
+      Number(await dbs[0].zscore('semaphore:pool', holder.identifier));
+    const before = await refreshedAt();
+    await eventually('a refresh', async () => (await refreshedAt()) > before);
+    await holder.release();
+    await waiter.acquire();
+    assert.equal(await holder.tryAcquire(), false);
+    await atOnce(9, (at) => all[at].release());
+    assert.equal(await dbs[0].exists('semaphore:pool'), 0);
+  },
+);
 
 clients('python3-redis', async () => {
   const program = fileURLToPath(new URL('../../../test/interop/redis-clients.py', import.meta.url));
