@@ -317,6 +317,41 @@ redis(
   },
 );
 
+redis('a read token reads large sorted sets and lists at any node, also by EVAL_RO', async () => {
+  const tokens = ['write', 'read:a:'].map((role, at) => ({
+    name: `t${at}`,
+    hash: tokenHash(nodeDigest, role),
+    roles: [role],
+  }));
+  const tokensFile = fileOf('readers', JSON.stringify({ tokens }));
+  // Each key has one owner, so the other node must fetch its segments.
+  await using own = await startNodes(2, {
+    n: 1,
+    security: { tokensFile, secretFile: fileOf('secret', 's'.repeat(32)) },
+  });
+  await own
+    .connect()
+    .pipeline([
+      'AUTH write',
+      ['ZADD', 'a:z', ...numbers(3000).flatMap((at) => [at, `m${at}`])],
+      ['RPUSH', 'a:l', ...numbers(3000)],
+    ]);
+  for (const reader of [own.connect(0), own.connect(1)]) {
+    const read = await reader.pipeline([
+      'AUTH read:a:',
+      ['EVAL_RO', "return redis.pcall('zrank', KEYS[1], 'm2000')", 1, 'a:z'],
+      ['EVAL_RO', "return #select(2, pcall(redis.call, 'lrange', KEYS[1], 0, -1))", 1, 'a:l'],
+    ]);
+    assert.deepEqual(read, ['+OK', ':2000', ':3000']);
+    const popping = ['EVAL_RO', "return redis.call('lpop', KEYS[1])", 1, 'a:l'];
+    assert.match(await reader.call(popping), /^-ERR Write commands are not allowed/);
+    for (const denied of ['ZPOPMIN a:z', 'LTRIM a:l 0 0', 'LLEN b', 'EVAL_RO return 1 b']) {
+      assert.match(await reader.call(denied), /^-NOPERM/);
+    }
+    assert.deepEqual(await reader.pipeline(['ZCARD a:z', 'LLEN a:l']), [':3000', ':3000']);
+  }
+});
+
 redis('a token that expires loses its idle connections, on the client port too', async () => {
   const entry = { name: 'brief', hash: tokenHash(nodeDigest, 'brief'), roles: ['read'] };
   const tokensFile = fileOf('brief', JSON.stringify({ tokens: [entry] }));

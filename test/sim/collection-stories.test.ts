@@ -1,7 +1,9 @@
-/** Sets and maps in segments, at simulated nodes (RULES L). */
+/** Collections in segments, at simulated nodes (RULES L). */
 import * as assert from 'node:assert/strict';
+import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
+import { countIn } from '../../src/core/datatypes/collections.ts';
 import { COLLECTIONS, FEATURES } from '../../src/core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
@@ -13,6 +15,7 @@ const stories = suite('large collections');
 
 const MEMBERS = 1000;
 const FILL = `sadd ${Array.from({ length: MEMBERS }, (_, at) => `m${at}`).join(' ')}`;
+const OLDER_FEATURES = FEATURES.slice(0, FEATURES.indexOf(COLLECTIONS));
 const TERMS = { strict: false, timeoutMs: 3000 };
 
 /** Four nodes, of which `stranger` does not own the key. `sent` lists the messages with segments. */
@@ -30,6 +33,29 @@ const setUp = (limits = {}, config = {}, options = {}) => {
   });
   const storedAt = (at) => world.hosts[at].disk.platter.range('segments', { limit: Infinity });
   return { ...made, owners, stranger, sent, storedAt };
+};
+
+const restartWith = (world, features) => {
+  for (const host of world.hosts) world.crash(host);
+  for (const host of world.hosts) {
+    host.featureSupport = { features, holdsFeatures: false };
+    world.start(host);
+  }
+  world.clock.advance(8000);
+};
+
+/** Watches the key at a node. The result grows by the size of each state, or the code of a failure. */
+const watchedSizes = (world, at) => {
+  const sizes = [];
+  let watch;
+  const hear = (reply) => {
+    const content = reply.rows?.[0].content;
+    sizes.push(reply.code ?? (content === undefined ? 0 : countIn(content)));
+    if (reply.type !== 'failed') (watch ??= reply.watch).next(hear);
+  };
+  world.ask(world.hosts[at], { type: 'watch', key: KEY, degraded: true, ...TERMS }, hear);
+  world.clock.advance(300);
+  return sizes;
 };
 
 stories('one member moves one segment, to each replica and to a reader that is no owner', () => {
@@ -144,14 +170,7 @@ for (const [finder, how, line] of [
 
 stories('a watch at a node that is no owner shows whole states, and is not reset', () => {
   const { world, run, first, stranger } = setUp();
-  const sizes = [];
-  let watch;
-  const hear = (reply) => {
-    sizes.push(reply.code ?? reply.rows[0].content?.members.length ?? 0);
-    if (reply.type !== 'failed') (watch ??= reply.watch).next(hear);
-  };
-  world.ask(world.hosts[stranger], { type: 'watch', key: KEY, degraded: true, ...TERMS }, hear);
-  world.clock.advance(300);
+  const sizes = watchedSizes(world, stranger);
   // These changes are notified while the first state waits for its segments.
   world.ask(world.hosts[first], requestOf(FILL), () => undefined);
   for (let at = 0; at < 20; at++) {
@@ -178,20 +197,76 @@ stories(
   'beside a release without the feature there are none, until a change after its upgrade',
   () => {
     const { world, run, first, storedAt } = setUp({}, {}, { holdsFeatures: true });
-    const restartWith = (features) => {
-      for (const host of world.hosts) world.crash(host);
-      for (const host of world.hosts) {
-        host.featureSupport = { features, holdsFeatures: false };
-        world.start(host);
-      }
-      world.clock.advance(8000);
-    };
-    restartWith(FEATURES.filter((feature) => feature !== COLLECTIONS));
+    restartWith(world, OLDER_FEATURES);
     assert.deepEqual([run(first, FILL), storedAt(first)], [MEMBERS, []]);
-    restartWith(FEATURES);
+    restartWith(world, FEATURES);
     assert.equal(run(first, 'sadd more; scard'), MEMBERS + 1);
     assert.ok(storedAt(first).length > 0);
   },
 );
+
+for (const { type, add, entryOf, pop, size } of [
+  {
+    type: 'sorted set',
+    add: 'zadd',
+    entryOf: (at) => `${at} m${at}`,
+    pop: 'zpopmin',
+    size: 'zcard',
+  },
+  { type: 'list', add: 'rpush', entryOf: (at) => `m${at}`, pop: 'lpop', size: 'llen' },
+]) {
+  const fill = (count) => [add, ...Array.from({ length: count }, (_, at) => entryOf(at))].join(' ');
+
+  for (const count of [3, MEMBERS]) {
+    stories(
+      `a ${type} of ${count} is watched at a node that is no owner, expires and is freed`,
+      () => {
+        const { world, run, first, owners, stranger, storedAt } = setUp({}, REAPING);
+        const sizes = watchedSizes(world, stranger);
+        run(first, fill(count));
+        run(stranger, `${pop}; pexpire 2000`);
+        assert.equal(storedAt(first).length > 0, count === MEMBERS);
+        const hasReaped = (at) => world.hosts[at].node.status().reaping.reaped > 0;
+        until(world, 'the record is gone', () => owners.every(hasReaped), 60_000, 500);
+        assert.deepEqual(owners.flatMap(storedAt), []);
+        assert.deepEqual(
+          sizes.filter((each, at) => each !== sizes[at - 1]),
+          [0, count, count - 1, 0],
+        );
+      },
+    );
+  }
+
+  stories(`a ${type} takes no entry beyond its limits`, () => {
+    const { run, first } = setUp({ membersMax: 100, bytesMax: 1000 }, { valueBytesMax: 1000 });
+    const addOne = (bytes) => run(first, `${add} ${entryOf(0)}${'x'.repeat(bytes)}`);
+    run(first, fill(100));
+    assert.match(addOne(1), new RegExp(`^TOOLARGE a ${type} .* at most 100 `));
+    run(first, pop);
+    assert.match(addOne(900), /^TOOLARGE .* and 1000 bytes/);
+    assert.match(addOne(1000), /^TOOLARGE one \w+ has at most 1000 bytes/);
+    assert.equal(run(first, size), 99);
+  });
+}
+
+stories('sorted sets and lists wait for the feature, also in a script and on a strong key', () => {
+  const { world, ask, run } = typed({ holdsFeatures: true, scripts: luaEngine() });
+  restartWith(world, OLDER_FEATURES);
+  const args = { prefix: new TextEncoder().encode('s:') };
+  const isStrong = () => ask(0, { type: 'admin', command: 'strong.add', args }, 1000).result.state;
+  until(world, 'the prefix is strong', () => isStrong() === 'strong', 200);
+  const requests = [
+    'zadd 1 a',
+    'rpush a',
+    "eval return(redis.call('zadd',KEYS[1],1,'a')) 1",
+    "eval return(redis.call('rpush',KEYS[1],'a')) 1",
+  ].flatMap((line, at) => ['k', 's:'].map((start) => [line, { key: keyOfText(start + at) }]));
+  for (const [line, more] of requests) {
+    const { message, results } = ask(0, requestOf(line, more), 500);
+    assert.match(message ?? results[0].text, /feature '?collections/, `${line} on ${more.key}`);
+  }
+  restartWith(world, FEATURES);
+  for (const [line, more] of requests) assert.equal(run(0, line, more), 1);
+});
 
 stories.run();

@@ -2,6 +2,7 @@
  * A whole cluster in one process: the same nodes as in production, on simulated clocks, disks and
  * network, in one synchronous, deterministic loop.
  */
+import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { FeatureSupport } from '../../core/ring/features.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
@@ -56,6 +57,8 @@ export type WorldOptions = {
   /** The prefixes that are strong from the founding. */
   readonly strong?: readonly StrongPrefix[];
   readonly digest: Digest;
+  /** Without it, the nodes refuse scripts. */
+  readonly scripts?: ScriptEngine;
   /** Records the run, by the time of the world. */
   readonly watch?: WatchOf | undefined;
   /** What coordinators run in; every host must give the same transcript. */
@@ -240,6 +243,7 @@ export class World {
       },
       advertise: host.address,
       featureSupport: host.featureSupport,
+      scripts: this.#options.scripts,
       isRestored: host.isRestored,
       place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
       seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),
