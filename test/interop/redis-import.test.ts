@@ -177,8 +177,14 @@ importing('lists what it skips, and keeps what the cluster has under those names
 importing('takes one database and a pattern, and names the other databases', async () => {
   await source.pipeline(['SET a0 0', 'SELECT 3', 'MSET a3 3 b3 3', 'SELECT 0']);
   const { notes } = await reportOf(`${redis.url}/3`, ['--match', 'a*']);
-  assert.match(notes.join('\n'), /^database 0, with 1 key, was not read.*$/);
+  assert.match(
+    notes.join('\n'),
+    /^database 0, with 1 key, was not read.*\n.*to database 0: --db.*$/,
+  );
   assert.deepEqual(await target.call('KEYS *'), ['*', '$a3']);
+  await reportOf(`${redis.url}/3`, ['--db', '4']);
+  const replies = await target.pipeline(['SELECT 4', 'MGET a3 b3', 'SELECT 0', 'DBSIZE']);
+  assert.deepEqual(replies, ['+OK', ['*', '$3', '$3'], '+OK', ':1']);
   await assertFails(run(`${redis.url}/99`), 3, /SELECT failed: ERR DB index/);
 });
 

@@ -15,7 +15,7 @@ import { FAULTS, startNodes } from '../redis/nodes.ts';
 import { CLOSED, NIL, encoded, respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 import { CA, N1_CERT, N1_KEY } from './certificates.ts';
-import { startCli } from './harness.ts';
+import { cli, startCli } from './harness.ts';
 
 const redis = suite('Redis ports of real nodes');
 const PATIENT = { timeoutMs: 60_000 };
@@ -118,6 +118,15 @@ redis('a database is scanned page by page, beside keys and groups of the same na
     const listed = await namesIn(db.scan({ ...PATIENT, ...options, prefix: 'same', pageSize: 2 }));
     assert.deepEqual(listed, names);
   }
+});
+
+redis('the command reaches a database with --db', async () => {
+  const run = (line) => cli([...line.split(' '), '--timeout', '60s'], cluster.nodes[0].url);
+  await cluster.connect().pipeline(['SELECT 7', 'SET flagged seven']);
+  assert.equal((await run('get flagged --db 7')).stdout, 'seven\n');
+  assert.equal((await run('scan --db 7')).stdout, 'flagged\n');
+  assert.match((await run('explain flagged --db 7')).stdout, /"flagged" in database 7/);
+  assert.match((await run('delete flagged --db 7 --sort a')).stderr, /only database 0 has groups/);
 });
 
 redis('a native client names, watches and scans the keys of a database', async () => {

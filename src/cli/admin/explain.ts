@@ -1,11 +1,12 @@
 /** `coterie hints`, `top-keys` and `explain`: why a node is busy, and why a key is as it is. */
 import { ageText } from '../../core/base/age-text.ts';
 import type { Command } from 'commander';
-import type { Client, KeyInput } from '../../client/index.ts';
+import type { KeyItem } from '../../client/api/inputs.ts';
+import type { Client } from '../../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';
 import { expiryText } from '../shared/expiry-text.ts';
-import { keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
+import { keyItemFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import {
   answered,
@@ -52,7 +53,7 @@ export const addExplainCommands = (program: Command): void => {
     .action((key: string, flags: OperatorFlags & KeyFlags) =>
       showing(
         flags,
-        (client) => explain(client, flags, { key: keyOrRowFrom(key, flags) }),
+        (client) => explain(client, flags, { key: keyItemFrom(key, flags) }),
         explainText,
       ),
     );
@@ -61,7 +62,7 @@ export const addExplainCommands = (program: Command): void => {
 const explain = async (
   client: Client,
   flags: OperatorFlags,
-  args: { readonly key: KeyInput },
+  args: { readonly key: KeyItem },
 ): Promise<readonly OfNode<Explained>[]> => {
   // Nodes of an earlier release lack the command, and their cluster has no strong prefix.
   const { strong = [] } = await statusOf(client);

@@ -9,7 +9,7 @@ import type { Recovery, StrongStatus } from '../../node/strong/strong-commands.t
 import { parseStrongPrefixes } from '../../server/strong-prefixes.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
-import { keyFrom, keyOrRowFrom, withKey, withKeyOrRow } from '../shared/key-input.ts';
+import { keyFrom, keyItemFrom, withKey, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { asUsage } from '../shared/settings.ts';
@@ -94,7 +94,7 @@ const refuseWithoutAcceptors = async (client: Client): Promise<void> => {
 };
 
 const recover = async (client: Client, flags: RecoverFlags): Promise<void> => {
-  const key = flags.key !== undefined && { key: keyOrRowFrom(flags.key, flags) };
+  const key = flags.key !== undefined && { key: keyItemFrom(flags.key, flags) };
   const args = { ...key, confirmed: flags.yes === true };
   const recovery = await ask<Recovery>(client, 'strong.recover', args);
   if (flags.json === true) print(recovery);

@@ -11,10 +11,13 @@ import { parseChoice, parseList } from '../../core/input/words.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import {
+  checkHasGroups,
+  inDatabase,
   keyFrom,
   keyOrRowFrom,
   keyPrintedAs,
   keyText,
+  withDatabase,
   withKey,
   withKeyOrRow,
 } from '../shared/key-input.ts';
@@ -101,7 +104,10 @@ export const addDataCommands = (program: Command): void => {
       if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
     });
 
-  withConnection(withKey(program.command('scan')).argument('[prefix]'), 'scan cart: --json')
+  withConnection(
+    withKey(withDatabase(program.command('scan'))).argument('[prefix]'),
+    'scan cart: --json',
+  )
     .description('print the keys, in no order; with a prefix only those that begin with it')
     .option('--groups', 'print the groups that have rows, not the plain keys')
     .option('--partition <p>', 'only this partition', integer)
@@ -255,9 +261,11 @@ const readKey = async (client: Client, text: string, flags: DataFlags): Promise<
   };
   const [typed, printed] = [keyFrom(text, flags), keyPrintedAs(text, flags)];
   if (printed === undefined) return client.get(keyOrRowFrom(text, flags), options);
-  if (typed.length > KEY_BYTES_MAX) return client.get(printed, options);
-  const read = await client.get(typed, options);
-  const other = await client.get(printed, options).catch((error: unknown) => {
+  const readNamed = (name: Uint8Array): Promise<Values> =>
+    client.get(inDatabase(name, flags), options);
+  if (typed.length > KEY_BYTES_MAX) return readNamed(printed);
+  const read = await readNamed(typed);
+  const other = await readNamed(printed).catch((error: unknown) => {
     if (read.state === 'found' || (error as CoterieError).code === 'FORBIDDEN') return undefined;
     throw error;
   });
@@ -294,7 +302,7 @@ export const valuesAsJson = (read: Values): object => {
 const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
   if (flags.raw === true && flags.json === true) throw usage('give --raw or --json, not both');
   const read = await readKey(client, text, flags);
-  const mayBeGroup = read.state !== 'found' && flags.sort === undefined;
+  const mayBeGroup = read.state !== 'found' && flags.sort === undefined && !flags.db;
   if (mayBeGroup && (await hasRows(client, keyFrom(text, flags)))) {
     note(`${text} is a group: coterie range prints its rows, and get --sort prints one`);
   }
@@ -349,7 +357,8 @@ export const printRead = (
 
 /** One line per key: its printable form, or a JSON object. */
 const scan = async (client: Client, typed: string | undefined, flags: ScanFlags): Promise<void> => {
-  const { partition, limit = Infinity, json, groups } = flags;
+  const { partition, limit = Infinity, json, groups, db: database } = flags;
+  if (groups === true) checkHasGroups(flags);
   if (limit < 0) throw usage(`--limit is at least 0, found ${limit}`);
   const prefix = typed === undefined ? undefined : keyFrom(typed, flags);
   let isEmpty = true;
@@ -360,7 +369,12 @@ const scan = async (client: Client, typed: string | undefined, flags: ScanFlags)
   const progress = new Progress('partitions', count, isShown);
   try {
     for (let each = 0; each < count && left > 0; each++) {
-      for await (const key of client.scan({ prefix, groups, partition: partition ?? each })) {
+      for await (const key of client.scan({
+        prefix,
+        groups,
+        database,
+        partition: partition ?? each,
+      })) {
         progress.clear();
         isEmpty = false;
         const text = utf8Of(key);

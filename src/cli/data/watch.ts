@@ -3,7 +3,13 @@ import { once } from 'node:events';
 import type { Command } from 'commander';
 import type { Client, GetOptions, Values } from '../../client/index.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { keyFrom, keyOrRowFrom, sortText, withKeyOrRow } from '../shared/key-input.ts';
+import {
+  checkHasGroups,
+  keyFrom,
+  keyOrRowFrom,
+  sortText,
+  withKeyOrRow,
+} from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
 import { collectionAsLine, collectionOf, valueAsLine } from './content-text.ts';
 import { print, valuesAsJson, withClient, withConnection } from './data.ts';
@@ -36,6 +42,7 @@ export const addWatchCommand = (program: Command): void => {
     .option('--no-degraded', 'fail rather than begin with one owner while the others are down')
     .action((key: string, flags: WatchFlags) => {
       checkFlags(flags);
+      if (flags.group === true) checkHasGroups(flags);
       return withClient(flags, (client) => printLines(client, key, flags));
     });
 };

@@ -12,6 +12,7 @@ import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { counted } from '../shared/counted.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { withDatabase } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { note, printable } from '../shared/terminal.ts';
 import { sourceAddressOf } from './source-address.ts';
@@ -19,7 +20,11 @@ import { SourceConnection } from './source-connection.ts';
 import { keysOf, notesOn, readKey } from './source-keys.ts';
 import { KeyWriter } from './write-key.ts';
 
-type ImportFlags = ConnectionFlags & { readonly from: string; readonly match?: string };
+type ImportFlags = ConnectionFlags & {
+  readonly from: string;
+  readonly match?: string;
+  readonly db?: number;
+};
 
 /** What `--json` prints. */
 type Report = {
@@ -37,9 +42,9 @@ const SILENCE_MS_MAX = 10_000;
 
 export const addImportCommand = (program: Command): void => {
   withConnection(
-    program.command('import'),
+    withDatabase(program.command('import'), 'the database to write to'),
     'import --from redis://127.0.0.1:6379',
-    "import --from rediss://cache.example:6380/1 --match 'sess:*'",
+    "import --from rediss://cache.example:6380/1 --db 1 --match 'sess:*'",
   )
     .description(
       'copy the strings and collections of a running Redis, replacing keys of the same name',
@@ -66,6 +71,9 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
   try {
     await source.logIn();
     report.notes.push(...(await notesOn(source)));
+    if (address.database !== 0 && flags.db === undefined) {
+      report.notes.push('the keys were written to database 0: --db chooses another');
+    }
     await copyKeys(source, client, flags, report);
   } catch (error) {
     const failure = report.copied === 0 ? error : interrupted(error, report.copied);
@@ -86,7 +94,7 @@ const runImport = async (client: Client, flags: ImportFlags): Promise<void> => {
 const copyKeys = async (
   source: SourceConnection,
   client: Client,
-  { match = '*', json }: ImportFlags,
+  { match = '*', json, db: database = 0 }: ImportFlags,
   report: Report,
 ): Promise<void> => {
   const total = Number(await source.call(['DBSIZE']));
@@ -100,7 +108,7 @@ const copyKeys = async (
   const copy = async (key: Uint8Array): Promise<void> => {
     const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));
     const found = await readKey(source, key, isStrong ? small : { ...small, ...collections });
-    const outcome = 'entries' in found ? await writer.write(key, found) : found;
+    const outcome = 'entries' in found ? await writer.write({ database, name: key }, found) : found;
     if (outcome.type === 'copied') {
       report.copied += 1;
       report.bytes += outcome.bytes;

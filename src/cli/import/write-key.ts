@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { succeeded } from '../../client/api/operate.ts';
 import type { CommandInput } from '../../client/api/operate.ts';
 import { CoterieError } from '../../client/index.ts';
-import type { Client } from '../../client/index.ts';
+import type { Client, KeyInput } from '../../client/index.ts';
 import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { bytesIn, skipped } from './source-keys.ts';
 import type { Entry, Gone, Skipped, SourceValue } from './source-keys.ts';
@@ -31,7 +31,7 @@ export class KeyWriter {
   }
 
   /** Rejects with a CoterieError if the cluster does not take a write. */
-  write(key: Uint8Array, value: SourceValue): Promise<Outcome> {
+  write(key: KeyInput, value: SourceValue): Promise<Outcome> {
     const pieces = piecesOf(value, this.#pieceBytes);
     if (pieces.length === 1) return writeKey(this.#client, key, value);
     const written = this.#turn.then(() => this.#writePieces(key, pieces));
@@ -39,7 +39,7 @@ export class KeyWriter {
     return written;
   }
 
-  async #writePieces(key: Uint8Array, pieces: readonly SourceValue[]): Promise<Outcome> {
+  async #writePieces(key: KeyInput, pieces: readonly SourceValue[]): Promise<Outcome> {
     let bytes = 0;
     for (const [at, piece] of pieces.entries()) {
       const outcome = await writeKey(this.#client, key, piece, at === 0 ? 'replace' : 'add');
@@ -68,7 +68,7 @@ const piecesOf = (value: SourceValue, bytesMax: number): readonly SourceValue[] 
 /** Writes `value` with one operation, which it repeats if that may help. */
 export const writeKey = async (
   client: Pick<Client, 'operate'>,
-  key: Uint8Array,
+  key: KeyInput,
   value: SourceValue,
   how: 'replace' | 'add' = 'replace',
 ): Promise<Outcome> => {

@@ -1,7 +1,11 @@
 /** Keys on the command line: as typed, or with `--escaped` as `scan` prints them. */
+import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
+import { itemOfKey, keyOf } from '../../client/api/inputs.ts';
+import type { KeyItem } from '../../client/api/inputs.ts';
 import { parseSortKey, showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import type { KeyInput } from '../../client/index.ts';
+import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import { KEY_BYTES_MAX, showBytes } from '../../core/base/ids.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
 import { usage } from './exit.ts';
@@ -10,6 +14,7 @@ export type KeyFlags = {
   readonly escaped?: boolean;
   readonly sort?: string;
   readonly parts?: boolean;
+  readonly db?: number;
 };
 
 /** Adds the flags of every command that names a key, a group or a prefix. */
@@ -20,15 +25,43 @@ export const withKey = (command: Command): Command =>
 export const withGroup = (command: Command): Command =>
   withKey(command).option('--parts', 'sort keys are the parts of a sortKey(): 2030-01-31,alice,7');
 
-/** For a command that names a plain key or one row. */
-export const withKeyOrRow = (command: Command): Command =>
-  withGroup(command.option('--sort <sort>', 'the row with this sort key; <key> is then its group'));
+export const withDatabase = (command: Command, what = 'the database, as in a Redis URL'): Command =>
+  command.option('--db <n>', `${what}: 0 to ${DATABASE_COUNT - 1} (default: 0)`, databaseFrom);
 
-/** The plain key `text`, or with `--sort` a row of that group. */
-export const keyOrRowFrom = (text: string, flags: KeyFlags): KeyInput =>
-  flags.sort === undefined
-    ? keyFrom(text, flags)
-    : [keyFrom(text, flags), sortFrom(flags.sort, flags)];
+const databaseFrom = (text: string): number => {
+  if (/^\d+$/.test(text) && Number(text) < DATABASE_COUNT) return Number(text);
+  throw new InvalidArgumentError(`expected 0 to ${DATABASE_COUNT - 1}, found ${text}`);
+};
+
+/** Throws a usage failure if `--db` names a database without groups. */
+export const checkHasGroups = ({ db = 0 }: KeyFlags): void => {
+  if (db > 0) throw usage('only database 0 has groups: leave out --db');
+};
+
+/** For a command that names a key of any database, or one row. */
+export const withKeyOrRow = (command: Command): Command =>
+  withGroup(
+    withDatabase(command).option(
+      '--sort <sort>',
+      'the row with this sort key; <key> is then its group',
+    ),
+  );
+
+/** The key `text`, or with `--sort` a row of that group. */
+export const keyOrRowFrom = (text: string, flags: KeyFlags): KeyInput => {
+  if (flags.sort === undefined) return inDatabase(keyFrom(text, flags), flags);
+  checkHasGroups(flags);
+  return [keyFrom(text, flags), sortFrom(flags.sort, flags)];
+};
+
+/** The same as an argument of an admin command. */
+export const keyItemFrom = (text: string, flags: KeyFlags): KeyItem =>
+  itemOfKey(keyOf(keyOrRowFrom(text, flags)));
+
+export const inDatabase = (name: Uint8Array, { db = 0 }: KeyFlags): KeyInput => ({
+  database: db,
+  name,
+});
 
 /** Throws a usage failure. */
 export const sortFrom = (text: string, flags: KeyFlags): Uint8Array => {
@@ -44,8 +77,10 @@ export const sortText = (sort: Uint8Array, { parts }: KeyFlags): string =>
   (parts === true ? showSortKey(sort) : undefined) ?? showBytes(sort);
 
 /** How messages name the key or row. */
-export const keyText = (text: string, { sort }: KeyFlags): string =>
-  sort === undefined ? text : `${text} --sort ${sort}`;
+export const keyText = (text: string, { sort, db = 0 }: KeyFlags): string => {
+  if (sort !== undefined) return `${text} --sort ${sort}`;
+  return db === 0 ? text : `${text} --db ${db}`;
+};
 
 /** Throws a usage failure for an escape that `scan` does not use. */
 export const keyFrom = (text: string, { escaped }: KeyFlags): Uint8Array => {
