@@ -14,6 +14,7 @@ import { membership } from './membership/membership-capability.ts';
 import type { NodeParts } from './node-parts.ts';
 import { operating } from './operations/operations-capability.ts';
 import { peerLinks } from './peers/peers-capability.ts';
+import { pubsub } from './pubsub/pubsub-capability.ts';
 import { readiness } from './readiness/readiness-capability.ts';
 import { reap } from './reap/reap-capability.ts';
 import { replication } from './replica/replica-capability.ts';
@@ -43,6 +44,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   strongKeysCapability,
   clientApi,
   watching,
+  pubsub,
   background,
   readiness,
   handoff,

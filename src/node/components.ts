@@ -31,6 +31,7 @@ import { Deadlines } from './peers/deadlines.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
+import { TopicTable } from './pubsub/topic-table.ts';
 import { Phases } from './ring/phases.ts';
 import { Completeness } from './replica/completeness.ts';
 import { ReapRounds } from './replica/reap-rounds.ts';
@@ -99,6 +100,7 @@ export type Components = NodeBasics &
     readonly router: Router;
     readonly sites: SiteRequests;
     readonly ranges: Ranges;
+    readonly topics: TopicTable;
     readonly start: StartId;
     readonly strongKeys: StrongKeys;
     readonly prefixDefaults: PrefixDefaults;
@@ -371,6 +373,7 @@ export const composeComponents = (
     coordinators,
     router,
     ranges,
+    topics: new TopicTable(ring),
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };

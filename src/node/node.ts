@@ -37,6 +37,7 @@ import type { RecordStore } from './storage/record-store.ts';
 import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
 import type { Reply } from './peers/peers-parts.ts';
+import type { TopicTable } from './pubsub/topic-table.ts';
 import { markAsCopy } from './replica/completeness.ts';
 import type { RingView } from './ring/ring-view.ts';
 import type { NodeState, Status } from './telemetry/status.ts';
@@ -209,6 +210,11 @@ export class Node {
   /** Where keys live, as this node sees it. */
   get ringView(): RingView {
     return this.#components.ring;
+  }
+
+  /** Who subscribes to what, as this node sees it. */
+  get topics(): TopicTable {
+    return this.#components.topics;
   }
 
   /** Whether `key` is under a strong prefix (RULES S1). */

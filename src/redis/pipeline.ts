@@ -13,7 +13,7 @@ import type { Statistics } from './commands/statistics.ts';
 import { UNKNOWN, errorOf } from './requests/failures.ts';
 import { COMMANDS_PER_REQUEST, KeyQueues, hasLargeReply } from './requests/key-queues.ts';
 import type { NodeRequests } from './requests/node-requests.ts';
-import { sizeOf } from './resp/reply-writer.ts';
+import { Pushes, sizeOf } from './resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
 
 export type PipelineParts = {
@@ -55,7 +55,7 @@ type Batch = {
 
 type Barrier = {
   readonly name: string;
-  readonly run: () => Result | Promise<Result>;
+  readonly plan: Plan & { readonly type: 'barrier' | 'ordered' };
   hasBegun: boolean;
 };
 
@@ -66,8 +66,10 @@ export class Pipeline {
   readonly #slots = new Line<Slot>();
   /** The last plan, while some of its parts wait for room. */
   #batch: Batch | undefined;
-  /** The last plan, until it is answered. It has no slot before all earlier replies are written. */
+  /** The last plan, until it is answered. It has no slot before it begins. */
   #barrier: Barrier | undefined;
+  /** Slots without a result. */
+  #unanswered = 0;
   #heldBytes = 0;
   #lastValueBytes = Infinity;
 
@@ -108,10 +110,11 @@ export class Pipeline {
 
   /** Only while it has room. Operations begin with `advance`, so that they can travel together. */
   add(name: string, plan: Plan): void {
-    if (plan.type === 'barrier') {
-      this.#barrier = { name, run: plan.run, hasBegun: false };
+    if (plan.type === 'local') this.#fill(this.#newSlot(name), this.#guarded(plan.run));
+    else if (plan.type !== 'keys') {
+      this.#barrier = { name, plan, hasBegun: false };
       this.#beginBarrier();
-    } else if (plan.type === 'local') this.#fill(this.#newSlot(name), this.#guarded(plan.run));
+    } else if (plan.finish !== undefined) this.#addInTwoSteps(name, plan, plan.finish);
     else {
       const slot = this.#newSlot(name);
       const failure = plan.begin && this.#guarded(plan.begin);
@@ -147,6 +150,17 @@ export class Pipeline {
     return reservedBytes === 0 || this.#heldBytes + reservedBytes < this.#owner.allowance();
   }
 
+  /** The first step has no name and writes nothing, so the command counts and answers once. */
+  #addInTwoSteps(name: string, plan: Batch['plan'], finish: () => Promise<void>): void {
+    let gathered: readonly (readonly Result[])[] = [];
+    const reply = (results: typeof gathered): Result => {
+      gathered = results;
+      return new Pushes([]);
+    };
+    this.add('', { ...plan, finish: undefined, reply });
+    this.add(name, { type: 'ordered', run: () => finish().then(() => plan.reply(gathered)) });
+  }
+
   #newSlot(name: string): Slot {
     const beganMs = this.#parts.clock.monotonicMs();
     const slot = {
@@ -158,6 +172,7 @@ export class Pipeline {
       after: undefined,
     };
     this.#slots.add(slot);
+    this.#unanswered += 1;
     return slot;
   }
 
@@ -166,6 +181,7 @@ export class Pipeline {
     statistics.countCall(slot.name, clock.monotonicMs() - slot.beganMs);
     this.#hold(slot, sizeOf(result) - slot.bytes);
     slot.result = result;
+    this.#unanswered -= 1;
     if (isError(result)) this.#parts.failed(result.text);
     this.#owner.progressed();
   }
@@ -212,14 +228,15 @@ export class Pipeline {
 
   #beginBarrier(): void {
     const barrier = this.#barrier;
-    if (barrier === undefined || barrier.hasBegun || this.#slots.size > 0) return;
+    if (barrier === undefined || barrier.hasBegun) return;
+    if ((barrier.plan.type === 'barrier' ? this.#slots.size : this.#unanswered) > 0) return;
     barrier.hasBegun = true;
     const slot = this.#newSlot(barrier.name);
     const end = (result: Result): void => {
       this.#barrier = undefined;
       this.#fill(slot, result);
     };
-    const result = this.#guarded(barrier.run);
+    const result = this.#guarded(barrier.plan.run);
     if (result instanceof Promise) result.then(end, (error) => end(this.#resultOf(error)));
     else end(result);
   }

@@ -49,6 +49,7 @@ export const factsOf = (
   { self, clock, digest }: Pick<NodeParts, 'self' | 'clock' | 'digest'>,
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
+  topics: node.topics,
   state: () => node.state,
   isWritable: () => node.takesOperations,
   partitions: () => node.ringView.inForce.partitions,

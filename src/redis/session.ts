@@ -14,6 +14,7 @@ import type { Admit, ClientAccess } from '../node/client-api/client-access.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
+import { Subscriptions } from './commands/subscriptions.ts';
 import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
 import type { MemoryBudget } from './memory-budget.ts';
@@ -54,6 +55,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly server: SessionHost;
   readonly id: number;
   readonly labels = new Map<string, string>();
+  readonly subscriptions: Subscriptions;
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
   database = 0;
@@ -93,6 +95,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
       progressed: () => this.#stepSoon(),
       allowance: () => this.#allowance(),
     });
+    this.subscriptions = new Subscriptions(server, {
+      writer: this.#writer,
+      protocol: () => this.protocol,
+      received: () => this.#stepSoon(),
+      quit: () => this.quit(),
+    });
     this.#rate = new Rate(server.config.requestsPerSecondMax, server.clock.monotonicMs());
     this.reset();
   }
@@ -131,6 +139,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   closed(): void {
     if (this.isClosed) return;
     this.#state = 'closed';
+    this.subscriptions.close();
     for (const timer of [this.#silence, this.#unread, this.#slowed?.timer]) this.#stopTimer(timer);
     this.#slowed = undefined;
     this.transaction = undefined;
@@ -149,6 +158,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   reset(): void {
+    this.subscriptions.clear();
     this.protocol = 2;
     this.transaction = undefined;
     this.database = 0;
@@ -170,6 +180,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** Acts on what changes without an event of this connection: its token, and the free memory. */
   review(): void {
     this.#checkToken();
+    if (this.#access?.denialOfNeeds(this.subscriptions.needs) !== undefined)
+      this.cut('unauthorized');
     this.#regulateInput();
   }
 
@@ -220,7 +232,10 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #recordUsage(): void {
     const held = this.isClosed
       ? 0
-      : this.#owedBytes + this.#input.bytes + (this.transaction?.bytes ?? 0);
+      : this.#owedBytes +
+        this.#input.bytes +
+        this.subscriptions.bytes +
+        (this.transaction?.bytes ?? 0);
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }
 
@@ -233,10 +248,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly #step = (): void => {
     this.#isStepDue = false;
     this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
+    if (this.subscriptions.bytes > 0) this.#writeMessages();
     this.#takeCommands();
     if (this.#state !== 'serving' && this.#pipeline.isIdle) {
       if (this.#state === 'finishing') {
         this.#state = 'ended';
+        this.subscriptions.close();
         this.#stream.end();
       }
       this.server.finished(this);
@@ -244,6 +261,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.server.budget.connectionToCut()?.cut('unread');
     if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
   };
+
+  #writeMessages(): void {
+    this.subscriptions.flush();
+    const unread = this.#stream.bufferedBytes() + this.subscriptions.bytes;
+    if (unread > this.server.config.clientBufferBytesMax) this.cut('unread');
+  }
 
   /** It parses one chunk at most, so that a long queue of input does not hold up the node. */
   #takeCommands(): void {

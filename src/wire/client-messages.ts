@@ -16,6 +16,7 @@ import type { Degradation } from '../core/quorum/read-tally.ts';
 import type { KeyState } from '../core/record/record.ts';
 import type { OperatedReply, OperationCommand } from './operation-messages.ts';
 import type { FailedReply, PutCommand } from './peer-messages.ts';
+import type { PublishRequest, SubscribeRequest } from './pubsub-messages.ts';
 
 export const PROTOCOL_VERSION = 1;
 /** The WebSocket subprotocol. */
@@ -74,6 +75,8 @@ export const OPS = {
   'watch-group': 33,
   more: 34,
   operate: 35,
+  publish: 36,
+  subscribe: 37,
   changes: 48,
   operated: 49,
 } as const;
@@ -197,6 +200,8 @@ export type HandledRequest =
   | WatchRequest
   | WatchGroupRequest
   | OperateRequest
+  | PublishRequest
+  | SubscribeRequest
   | RingRequest
   | ReplicaGetRequest
   | RepairRequest

@@ -45,6 +45,7 @@ import type { KeyedHash, KeyedRecord, PeerMessage, PutCommand, PutReply } from '
 import { announced, readinessShapes } from './readiness-messages.ts';
 import type { ExpiredEntry } from './expiry-messages.ts';
 import { operationShapes } from './operation-messages.ts';
+import { PUBSUB_SHAPES } from './pubsub-messages.ts';
 import { answer, read, sentRow, write, written } from './replica-forms.ts';
 import { SEGMENT_SHAPES } from './segment-messages.ts';
 import { SITE_SHAPES } from './site-messages.ts';
@@ -298,6 +299,7 @@ const message = variants<PeerMessage>({
   'expiry.ask': { request: uint, history: bytes, asOwner: flag, entries: list(expiredEntry) },
   'expiry.answer': { request: uint, confirmed: list(key), objected: list(key) },
   ...SEGMENT_SHAPES,
+  ...PUBSUB_SHAPES,
 });
 
 /**

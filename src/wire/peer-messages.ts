@@ -14,6 +14,7 @@ import type { KeyPage } from '../core/quorum/key-page.ts';
 import type { ErrorCode, ErrorDetails } from '../core/base/errors.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
 import type { ExpiryMessage } from './expiry-messages.ts';
+import type { PubsubMessage } from './pubsub-messages.ts';
 import type { SegmentMessage } from './segment-messages.ts';
 import type { Watching } from './watch-messages.ts';
 
@@ -533,4 +534,5 @@ export type PeerMessage =
   | Watching
   | OperationMessage
   | SegmentMessage
+  | PubsubMessage
   | Heartbeat;

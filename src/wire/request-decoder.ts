@@ -134,6 +134,21 @@ const requestOf = (fields: Fields, limits: RequestLimits): ClientRequest => {
       return { type: 'more' };
     case OPS.operate:
       return operateOf(fields, limits);
+    case OPS.publish:
+      return {
+        type: 'publish',
+        kind: 'channel',
+        channel: channelOf(fields[2]),
+        payload: bytesAt(fields, 3, 'the message'),
+        timeoutMs: timeoutOf(optionsAt(fields, 4), limits),
+      };
+    case OPS.subscribe:
+      return {
+        type: 'subscribe',
+        kind: flagOf(optionsAt(fields, 3), 'pattern') ? 'pattern' : 'channel',
+        names: eachOf(fields, 'the channels', channelOf),
+        timeoutMs: timeoutOf(optionsAt(fields, 3), limits),
+      };
     case OPS.ring:
       return { type: 'ring' };
     case OPS['replica-get']: {
@@ -376,6 +391,8 @@ const timeoutOf = (
 ): number => (timeout === undefined ? requestTimeoutMs : checkedTimeoutMs(timeout));
 
 const keyAt = (fields: Fields, index: number): Key => keyOfItem(fields[index]);
+
+const channelOf = (item: unknown): string => checkedKey(bytesAt([item], 0, 'a channel'));
 
 const valueAt = (fields: Fields, index: number, bytesMax: number): Uint8Array | 'tombstone' => {
   if (fields[index] === null) return 'tombstone';

@@ -59,6 +59,24 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
       if (request.database) options['database'] = request.database;
       return encodeCbor([OPS.scan, id, partition, after, options]);
     }
+    case 'publish':
+      setOptions(options, request);
+      return encodeCbor([
+        OPS.publish,
+        id,
+        bytesOfString(request.channel),
+        request.payload,
+        options,
+      ]);
+    case 'subscribe':
+      setOptions(options, request);
+      options['pattern'] = request.kind === 'pattern';
+      return encodeCbor([
+        OPS.subscribe,
+        id,
+        request.names.map((name) => bytesOfString(name)),
+        options,
+      ]);
     case 'watch':
       setOptions(options, { ...request, degraded: request.degraded ? 'one-owner' : undefined });
       return encodeCbor([OPS.watch, id, itemOfKey(request.key), options]);

@@ -28,7 +28,7 @@ const replyAt = (text, from) => {
     if (text.length < end + count + 2) return undefined;
     return { reply: `$${text.slice(end, end + count)}`, end: end + count + 2 };
   }
-  if (!'*~%'.includes(sign) || count < 0) return { reply: line, end };
+  if (!'*~%>'.includes(sign) || count < 0) return { reply: line, end };
   const reply = [sign];
   while (reply.length <= (sign === '%' ? 2 * count : count)) {
     const item = replyAt(text, end);
@@ -55,14 +55,15 @@ export const replyParser = (hear) => {
 export const respClient = (url, tls = undefined) => {
   const { hostname: host, port } = new URL(url);
   const socket = tls ? connectTls({ host, port, ...tls }) : connect({ host, port, noDelay: true });
-  const waiting = [];
+  const [waiting, unasked] = [[], []];
   socket.on(
     'data',
-    replyParser((reply) => waiting.shift()(reply)),
+    replyParser((reply) => (waiting.length > 0 ? waiting.shift()(reply) : unasked.push(reply))),
   );
   socket.on('error', () => socket.destroy());
   socket.on('close', () => waiting.splice(0).forEach((resolve) => resolve(CLOSED)));
-  const next = () =>
+  const next = async () =>
+    unasked.shift() ??
     new Promise((resolve) => (socket.destroyed ? resolve(CLOSED) : waiting.push(resolve)));
   const write = (text) => socket.write(text, 'latin1');
   const pipeline = (commands) => {

@@ -165,6 +165,12 @@ const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
       timeoutMs: 5000,
     },
   ],
+  [
+    'PUBLISH',
+    17,
+    { type: 'publish', kind: 'channel', channel: 'news', payload: bytes('hi'), timeoutMs: 5000 },
+  ],
+  ['SUBSCRIBE', 18, { type: 'subscribe', kind: 'pattern', names: ['n*'], timeoutMs: 5000 }],
 ];
 
 const REPLIES: readonly (readonly [string, number, ServerReply])[] = [

@@ -25,6 +25,8 @@ export const STRONG = 'strong';
 export const COLLECTIONS = 'collections';
 /** Keys may belong to databases 1 to 15 (RULES G4). */
 export const DATABASES = 'databases';
+/** Nodes pass messages from publishers to subscribers (RULES P). */
+export const PUBSUB = 'pubsub';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
@@ -39,6 +41,7 @@ export const FEATURES: readonly string[] = [
   STRONG,
   COLLECTIONS,
   DATABASES,
+  PUBSUB,
 ];
 
 /** The feature that a key belongs to, unless it is a plain key. */
@@ -48,7 +51,7 @@ export const featureOfKey = (key: Key): string | undefined => {
 };
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG];
+const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG, PUBSUB];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>

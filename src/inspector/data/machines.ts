@@ -12,6 +12,7 @@ import { getMachine } from '../../../actors/get.ts';
 import { LONG_LIVED } from '../../../actors/long-lived.ts';
 import { nodeMachine } from '../../../actors/node.ts';
 import { operationMachine } from '../../../actors/operation.ts';
+import { publishMachine, subscribeMachine } from '../../../actors/pubsub.ts';
 import { putMachine } from '../../../actors/put.ts';
 import { scanMachine } from '../../../actors/scan.ts';
 import { rangeMachine } from '../../../actors/range.ts';
@@ -28,6 +29,8 @@ export const MACHINES = {
   scan: scanMachine,
   range: rangeMachine,
   watcher: watcherMachine,
+  publish: publishMachine,
+  subscribe: subscribeMachine,
   'batched-put': batchedPutMachine,
   'batched-get': batchedGetMachine,
   node: nodeMachine,

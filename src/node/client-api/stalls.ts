@@ -61,7 +61,8 @@ export class Stalls implements StallCheck {
 
   refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined {
     const { type } = request;
-    if (type !== 'put' && type !== 'put-many' && type !== 'operate') return undefined;
+    if (type !== 'put' && type !== 'put-many' && type !== 'operate' && type !== 'publish')
+      return undefined;
     if (type === 'operate' && isReadOnly(request)) return undefined;
     return this.refusalSince(mark ?? this.mark());
   }

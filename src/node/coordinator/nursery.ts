@@ -20,6 +20,7 @@ import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { causeOf } from '../../ports/watch.ts';
 import type { CoordinatorWatch, Watch, WatchedBatch } from '../../ports/watch.ts';
+import type { PubsubEvent } from '../../../actors/pubsub.ts';
 import type { ScanEvent } from '../../../actors/scan.ts';
 import type { RangeEvent } from '../../../actors/range.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
@@ -37,6 +38,7 @@ export type CoordinatorEvent =
   | BatchedEvent
   | AllSitesEvent
   | OperationEvent
+  | PubsubEvent
   | StrongRequestEvent
   | ConsensusEvent;
 

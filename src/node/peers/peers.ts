@@ -15,7 +15,7 @@
  * dialled stays, so both sides leave the same one. The peer may learn later that there are two, so
  * a link that is left is still heard for a while.
  */
-import type { NodeId } from '../../core/base/ids.ts';
+import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { PeerSigns } from '../../core/ring/suspicion.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
@@ -94,6 +94,11 @@ export class Peers {
   /** Whether the link to `node` is open, or idle and not known to be broken. */
   isInReach(node: NodeId): boolean {
     return this.#links.has(node) || this.#idle.has(node);
+  }
+
+  /** Identifies the life of `node`, while it is in reach. */
+  startOf(node: NodeId): StartId | undefined {
+    return (this.#links.get(node) ?? this.#idle.get(node))?.start;
   }
 
   /** The addresses it knows, and whom it found there. */
@@ -307,8 +312,7 @@ export class Peers {
       random,
     });
     const replyOn = (via: PeerLink) => (message: PeerMessage) => {
-      const last = this.#links.get(via.node) ?? this.#idle.get(via.node);
-      if (last?.start === via.start) this.send(via.node, message);
+      if (this.startOf(via.node) === via.start) this.send(via.node, message);
     };
     this.#connections.set(connection, undefined);
     const silent = clock.setTimeout(

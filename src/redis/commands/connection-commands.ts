@@ -14,6 +14,7 @@ import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
 import { arrayOf, local, mapOf, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import { isOnlySubscriber } from './pubsub-commands.ts';
 
 const LABEL_BYTES_MAX = 1024;
 const utf8 = new TextDecoder();
@@ -132,8 +133,10 @@ const select = ([arg]: Args, connection: RedisConnection): Plan => {
   });
 };
 
-const ping = ([message, ...rest]: Args): Result => {
+const ping = ([message, ...rest]: Args, connection: RedisConnection): Result => {
   if (rest.length > 0) throw new CommandError(wrongArity('ping'));
+  if (isOnlySubscriber(connection))
+    return arrayOf([bytesOfString('pong'), message ?? bytesOfString('')]);
   return message ?? { type: 'status', text: 'PONG' };
 };
 

@@ -7,12 +7,14 @@ import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
+import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
 import type { KeyCommands } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
 import type { ScriptCache } from './script-cache.ts';
 import type { Statistics } from './statistics.ts';
+import type { Subscriptions } from './subscriptions.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Without `needs`, any client that was admitted may run it. */
@@ -26,6 +28,8 @@ export type Plan = {
       readonly parts: readonly KeyCommands[];
       /** Called when the plan is taken, before any later command of the connection runs. */
       readonly begin?: () => void;
+      /** Runs like an `ordered` plan when the parts have been answered, and before `reply`. */
+      readonly finish?: (() => Promise<void>) | undefined;
       /** Makes the reply from the results of each part. */
       readonly reply: (results: readonly (readonly Result[])[]) => Result;
       /** What it needs besides. */
@@ -38,8 +42,11 @@ export type Plan = {
       readonly needs?: readonly Need[];
     }
   | {
-      /** Runs when all earlier commands of the connection are answered, and before any later one. */
-      readonly type: 'barrier';
+      /**
+       * Runs when all earlier commands of the connection have their results, and before any later
+       * one. A barrier also waits until those are written, and cannot be in a transaction.
+       */
+      readonly type: 'barrier' | 'ordered';
       readonly run: () => Result | Promise<Result>;
       readonly needs?: readonly Need[];
     }
@@ -67,6 +74,7 @@ export type RedisConnection = {
   readonly labels: Map<string, string>;
   /** Open between MULTI and EXEC. */
   transaction: Transaction | undefined;
+  readonly subscriptions: Subscriptions;
   database: number;
   /** The database that the client last asked for, if there is no such database. */
   refusedDatabase: bigint | undefined;
@@ -84,6 +92,7 @@ export type RedisConnection = {
 /** What the port asks its node besides requests. */
 export type NodeFacts = {
   readonly id: string;
+  readonly topics: Pick<TopicTable, 'delete' | 'countInSite' | 'namesInSite'>;
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */
   isWritable(): boolean;

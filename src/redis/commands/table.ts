@@ -11,6 +11,7 @@ import { KEY_COMMANDS } from './key-commands.ts';
 import { KEYSPACE_COMMANDS } from './keyspace-commands.ts';
 import { local, shown, unsupported } from './plan.ts';
 import type { Plan, PortCommand, RedisConnection } from './plan.ts';
+import { PUBSUB_COMMANDS, checkSubscribed } from './pubsub-commands.ts';
 import { SCRIPT_COMMANDS } from './script-commands.ts';
 import { SERVER_COMMANDS } from './server-commands.ts';
 import { SET_ALGEBRA_COMMANDS } from './set-algebra.ts';
@@ -22,6 +23,7 @@ export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
     ...SET_ALGEBRA_COMMANDS,
     ...KEYSPACE_COMMANDS,
     ...SCRIPT_COMMANDS,
+    ...PUBSUB_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...SERVER_COMMANDS,
@@ -39,6 +41,7 @@ export const planOf = (
 ): Plan => {
   try {
     const command = checkedCommand(name, words, connection);
+    checkSubscribed(name, connection);
     const named = command.plan(words.slice(1), connection);
     // The keys of EXEC got their databases when they were queued.
     const plan = name === 'exec' ? named : inDatabase(named, connection.transaction ?? connection);

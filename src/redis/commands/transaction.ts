@@ -34,6 +34,8 @@ export class Transaction {
   readonly #replies: Reply[] = [];
   /** The commands that the port answers alone, and their results once EXEC has begun. */
   readonly #locals: { readonly run: () => Result; result: Result }[] = [];
+  /** The commands that follow those of all keys, as PUBLISH does. */
+  readonly #ordered: { readonly run: () => Result | Promise<Result>; result: Result }[] = [];
   readonly #needs = new Set<Need>();
   #isAborted = false;
   #bytes = 0;
@@ -54,6 +56,7 @@ export class Transaction {
     this.#parts.clear();
     this.#replies.length = 0;
     this.#locals.length = 0;
+    this.#ordered.length = 0;
     this.#bytes = 0;
   }
 
@@ -69,9 +72,9 @@ export class Transaction {
       throw new CommandError(`${TOO_LARGE} a transaction takes at most ${bytesMax} bytes`);
     }
     for (const need of plan.needs ?? []) this.#needs.add(need);
-    if (plan.type === 'local') {
+    if (plan.type !== 'keys') {
       const queued = { run: plan.run, result: null };
-      this.#locals.push(queued);
+      (plan.type === 'local' ? this.#locals : this.#ordered).push(queued);
       return void this.#replies.push(() => queued.result);
     }
     const places = plan.parts.map(({ key, commands }) => this.#append(key, commands));
@@ -90,6 +93,7 @@ export class Transaction {
       parts: [...this.#parts.values()],
       needs: [...this.#needs],
       begin: () => this.#runLocals(),
+      finish: this.#ordered.length === 0 ? undefined : () => this.#runOrdered(),
       reply: (results) => arrayOf(this.#replies.map((reply) => reply(results))),
     };
   }
@@ -102,6 +106,10 @@ export class Transaction {
       queued.result = bytes > bytesMax ? tooLarge : resultOf(queued.run);
       bytes += sizeOf(queued.result);
     }
+  }
+
+  async #runOrdered(): Promise<void> {
+    for (const queued of this.#ordered) queued.result = await queued.run();
   }
 
   /** Returns where the results of `commands` will be. */

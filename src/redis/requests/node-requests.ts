@@ -4,6 +4,7 @@
  * overloaded or not ready waits here and is sent again, until the time of a request is up.
  */
 import { CoterieError, marksOf } from '../../core/base/errors.ts';
+import type { Message } from '../../core/base/topics.ts';
 import { Line } from '../../core/collections/line.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -17,6 +18,7 @@ import type {
 } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { PublishRequest, SubscribeRequest } from '../../wire/pubsub-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 
 export type NodeRequestsParts = {
@@ -27,7 +29,7 @@ export type NodeRequestsParts = {
 };
 
 type Pending = {
-  readonly request: OperateRequest | ScanRequest;
+  readonly request: OperateRequest | ScanRequest | PublishRequest | SubscribeRequest;
   readonly done: (reply: HandledReply) => void;
   /** Tells whether it has waited through a stall of the node. */
   readonly mark: number | undefined;
@@ -71,6 +73,27 @@ export class NodeRequests {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
     return new Promise((resolve) =>
       this.#send({ type: 'scan', ...page, timeoutMs }, resolve as Pending['done']),
+    );
+  }
+
+  /** `done` may be called within this call. */
+  publish(
+    { kind, channel, payload }: Message,
+    done: (reply: OperationReply) => void,
+    mark: number | undefined,
+  ): void {
+    const timeoutMs = this.#parts.config.requestTimeoutMs;
+    this.#send(
+      { type: 'publish', kind, channel, payload, timeoutMs },
+      done as Pending['done'],
+      mark,
+    );
+  }
+
+  subscribe(topics: Omit<SubscribeRequest, 'type' | 'timeoutMs'>): Promise<HandledReply> {
+    const timeoutMs = this.#parts.config.requestTimeoutMs;
+    return new Promise((resolve) =>
+      this.#send({ type: 'subscribe', ...topics, timeoutMs }, resolve),
     );
   }
 

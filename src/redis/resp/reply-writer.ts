@@ -1,10 +1,12 @@
 /** Encodes results as RESP2 or RESP3, and gathers small ones into one write. */
+import { ByteWriter } from '../../core/base/byte-writer.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 
 export type Protocol = 2 | 3;
 
 const GATHERED_BYTES_MAX = 64 * 1024;
 const AGGREGATE_SIGNS = { array: '*', set: '~', map: '%' } as const;
+const PUSH_SIGNS = { 2: '*', 3: '>' } as const;
 /** What a small reply costs to keep, roughly. */
 const REPLY_BYTES = 16;
 const utf8 = new TextEncoder();
@@ -24,6 +26,30 @@ export class RespLine {
   }
 }
 
+/** Any number of pushes in place of one reply. RESP2 has arrays for them. */
+export class Pushes {
+  readonly type = 'array';
+  readonly items: readonly { readonly type: 'array'; readonly items: readonly Result[] }[];
+
+  constructor(pushes: readonly (readonly Result[])[]) {
+    this.items = pushes.map((items) => ({ type: 'array', items }));
+  }
+}
+
+/** A push of byte strings and then `payload`, to be written to many connections. */
+export const encodedPush = (
+  words: readonly string[],
+  payload: Uint8Array,
+  protocol: Protocol,
+): Uint8Array => {
+  const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`).join('');
+  const writer = new ByteWriter();
+  writer.byteString(`${PUSH_SIGNS[protocol]}${words.length + 1}\r\n${bulks}$${payload.length}\r\n`);
+  writer.raw(payload);
+  writer.byteString('\r\n');
+  return writer.take();
+};
+
 export class ReplyWriter {
   readonly #output: (bytes: Uint8Array) => void;
 
@@ -37,11 +63,16 @@ export class ReplyWriter {
     else if (typeof result === 'bigint') this.#line(`:${result}`);
     else if (result instanceof Uint8Array) {
       this.#line(`$${result.length}`);
-      this.#bytes(result);
+      this.writeEncoded(result);
       this.#line('');
     } else if (result instanceof RespLine) this.#line(result.text);
     else if ('text' in result) this.#text(result.type === 'error' ? '-' : '+', result.text);
-    else {
+    else if (result instanceof Pushes) {
+      for (const { items } of result.items) {
+        this.#line(`${PUSH_SIGNS[protocol]}${items.length}`);
+        for (const item of items) this.write(item, protocol);
+      }
+    } else {
       const type = protocol === 3 ? result.type : 'array';
       this.#line(`${AGGREGATE_SIGNS[type]}${result.items.length / (type === 'map' ? 2 : 1)}`);
       for (const item of result.items) this.write(item, protocol);
@@ -58,7 +89,7 @@ export class ReplyWriter {
   /** A line break in `text` would let the rest of it pass for another reply. */
   #text(sign: string, text: string): void {
     if (text === 'OK' && sign === '+') return this.#line('+OK');
-    this.#bytes(utf8.encode(sign + text.replace(/[\r\n]/g, ' ')));
+    this.writeEncoded(utf8.encode(sign + text.replace(/[\r\n]/g, ' ')));
     this.#line('');
   }
 
@@ -70,7 +101,7 @@ export class ReplyWriter {
     gathered[length++] = 10;
   }
 
-  #bytes(bytes: Uint8Array): void {
+  writeEncoded(bytes: Uint8Array): void {
     if (length + bytes.length > GATHERED_BYTES_MAX) this.flush();
     if (bytes.length > GATHERED_BYTES_MAX) return this.#output(bytes);
     gathered.set(bytes, length);

@@ -1,0 +1,107 @@
+/** Takes messages to the subscribers at this node, and to the nodes that have others (RULES P3). */
+import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { Message } from '../../core/base/topics.ts';
+import type { Published } from '../../wire/pubsub-messages.ts';
+import type { Phases } from '../ring/phases.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { SiteRing } from '../ring/rings.ts';
+import type { LinkBudgets } from './link-budgets.ts';
+import type { TopicEntry, TopicTable } from './topic-table.ts';
+
+export type MessageRouterDependencies = {
+  readonly self: NodeId;
+  readonly start: StartId;
+  readonly ring: RingView;
+  readonly phases: Pick<Phases, 'of'>;
+  readonly topics: TopicTable;
+};
+
+export type Route = {
+  readonly message: Message;
+  readonly entries: readonly TopicEntry[];
+  /** The other nodes that get the message, in all sites. */
+  readonly peers: readonly NodeId[];
+  /** In this site. */
+  readonly subscribers: number;
+};
+
+export class MessageRouter {
+  deliveries = 0;
+  readonly #dependencies: MessageRouterDependencies;
+  readonly #budgets: LinkBudgets;
+  /** The number of the last message from each start of another node. */
+  readonly #heard = new Map<StartId, number>();
+  #sequence = 0;
+
+  constructor(dependencies: MessageRouterDependencies, budgets: LinkBudgets) {
+    this.#dependencies = dependencies;
+    this.#budgets = budgets;
+  }
+
+  routeOf(message: Message): Route {
+    const { self, ring, phases, topics } = this.#dependencies;
+    const entries = topics.matching(message);
+    const peers = new Set(phases.of(self) === 'ready' ? undefined : ring.nodesOfSite());
+    for (const entry of entries) for (const peer of entry.peers.keys()) peers.add(peer);
+    peers.delete(self);
+    const subscribers = entries.reduce(
+      (sum, { kind, name }) => sum + topics.countInSite(kind, name),
+      0,
+    );
+    return { message, entries, peers: [...peers], subscribers };
+  }
+
+  /** Whether the links that a publisher waits for have room: those to the healthy nodes of this site. */
+  hasRoom({ peers }: Route): boolean {
+    const { ring } = this.#dependencies;
+    return peers.every(
+      (peer) =>
+        this.#budgets.hasRoom(peer) ||
+        ring.healthOf(peer) !== 'healthy' ||
+        ring.otherSiteOf(peer) !== undefined,
+    );
+  }
+
+  send({ message, entries, peers }: Route): void {
+    const { start, ring } = this.#dependencies;
+    const sequence = ++this.#sequence;
+    const published: Published = { type: 'pubsub.message', start, sequence, message, onward: [] };
+    for (const peer of peers) {
+      if (ring.otherSiteOf(peer) === undefined) this.#budgets.send(peer, published);
+    }
+    for (const site of ring.inForce.otherSites) {
+      const there = peers.filter((peer) => ring.otherSiteOf(peer) === site);
+      if (there.length === 0) continue;
+      const relay = this.#relayIn(site) ?? there[0]!;
+      this.#budgets.send(relay, { ...published, onward: there.filter((peer) => peer !== relay) });
+    }
+    this.#deliver(message, entries);
+  }
+
+  receive(published: Published): void {
+    const { start, sequence, message, onward } = published;
+    if (sequence <= (this.#heard.get(start) ?? 0)) return;
+    this.#heard.set(start, sequence);
+    for (const peer of onward) this.#budgets.send(peer, { ...published, onward: [] });
+    this.#deliver(message, this.#dependencies.topics.matching(message));
+  }
+
+  /** The nodes of this site begin their search at different members, which spreads the work. */
+  #relayIn({ members }: SiteRing): NodeId | undefined {
+    const { self, ring } = this.#dependencies;
+    const first = ring.nodesOfSite().indexOf(self);
+    for (let step = 0; step < members.length; step++) {
+      const { id } = members.at((first + step) % members.length)!;
+      if (ring.healthOf(id) !== 'down') return id;
+    }
+    return undefined;
+  }
+
+  #deliver(message: Message, entries: readonly TopicEntry[]): void {
+    for (const topic of entries) {
+      const delivery = { topic, message, encoded: [] };
+      this.deliveries += topic.subscribers.size;
+      for (const subscriber of topic.subscribers) subscriber.deliver(delivery);
+    }
+  }
+}

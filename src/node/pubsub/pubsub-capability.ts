@@ -1,0 +1,111 @@
+/**
+ * Lets clients publish messages and subscribe to channels (RULES P).
+ *
+ *   subscribe ──▶ TopicTable ──▶ Announcer ──topics──▶ PeerTopics ──▶ TopicTable   (at every node)
+ *   subscriber ◀── MessageRouter ◀──message── LinkBudgets ◀── MessageRouter ◀── publish
+ */
+import { prefixOf } from '../../core/base/topics.ts';
+import { PUBSUB } from '../../core/ring/features.ts';
+import type { SubscribeRequest } from '../../wire/pubsub-messages.ts';
+import type { Capability, NodeBasics } from '../capability/capability.ts';
+import { roleOn } from '../capability/client-requests.ts';
+import type { Answer } from '../capability/client-requests.ts';
+import { counter, one, total } from '../telemetry/metric-kinds.ts';
+import { Inbox, Inboxes } from './inboxes.ts';
+import { LinkBudgets } from './link-budgets.ts';
+import { MessageRouter } from './message-router.ts';
+import type { MessageRouterDependencies } from './message-router.ts';
+import { PeerTopics } from './peer-topics.ts';
+import type { PeerTopicsDependencies } from './peer-topics.ts';
+import { PublishRequests } from './publish-requests.ts';
+import { SubscribeRequests } from './subscribe-requests.ts';
+import type { SubscribeRequestsDependencies } from './subscribe-requests.ts';
+
+type Dependencies = SubscribeRequestsDependencies &
+  MessageRouterDependencies &
+  PeerTopicsDependencies &
+  Pick<NodeBasics, 'state'>;
+
+export const pubsub = (dependencies: Dependencies): Capability => {
+  const { topics, ring, state } = dependencies;
+  const budgets = new LinkBudgets(dependencies);
+  const router = new MessageRouter(dependencies, budgets);
+  const publishes = new PublishRequests(dependencies, router);
+  const subscribes = new SubscribeRequests(dependencies);
+  const peerTopics = new PeerTopics(dependencies);
+  const inboxes = new Inboxes(dependencies);
+  const { announcer } = subscribes;
+
+  const subscribe = (request: SubscribeRequest, answer: Answer): void => {
+    if (request.subscriber !== undefined)
+      return subscribes.start(request, request.subscriber, answer);
+    const inbox = new Inbox(inboxes, request);
+    subscribes.start(request, inbox, (reply) => {
+      if (reply.type === 'failed') inbox.cancel();
+      answer(reply.type === 'failed' ? reply : inbox.confirmation);
+    });
+  };
+  const endSubscribers = (): void => {
+    for (const { subscribers } of topics.own()) for (const each of subscribers) each.end();
+  };
+
+  return {
+    requests: {
+      publish: {
+        needs: ({ kind, channel }) => roleOn('write', prefixOf(kind, channel)),
+        feature: () => PUBSUB,
+        handle: (request, answer) => publishes.start(request, answer),
+      },
+      subscribe: {
+        needs: ({ kind, names }) => names.flatMap((name) => roleOn('read', prefixOf(kind, name))),
+        feature: () => PUBSUB,
+        handle: subscribe,
+      },
+    },
+    messages: {
+      'pubsub.topics': (from, page) => peerTopics.take(from, page),
+      'pubsub.ack': (from, ack) => announcer.acked(from, ack),
+      'pubsub.message': (_, published) => router.receive(published),
+      'budget.used': (_, { bytes }, reply) => reply({ type: 'budget.freed', bytes }),
+      'budget.freed': (from, { bytes }) => {
+        budgets.free(from, bytes);
+        publishes.resume();
+      },
+    },
+    on: {
+      peerLost: (node) => announcer.close(node),
+      healthChanged: () => {
+        peerTopics.review();
+        announcer.review();
+        budgets.remind();
+        publishes.resume();
+      },
+      housekeeping: () => {
+        if (state() !== 'serving' || ring.isSiteGone) endSubscribers();
+      },
+      stopping: endSubscribers,
+    },
+    metrics: () => [
+      one(
+        'coterie_pubsub_subscriptions',
+        'Subscriptions to channels and patterns at this node.',
+        topics.subscriptions,
+      ),
+      total(
+        'coterie_pubsub_deliveries_total',
+        'Messages given to subscribers at this node.',
+        router.deliveries,
+      ),
+      counter(
+        'coterie_pubsub_copies_total',
+        'Messages for other nodes: sent, or dropped because the node was down or too far behind.',
+        Object.entries(budgets.copies).map(([outcome, value]) => ({ labels: { outcome }, value })),
+      ),
+      total(
+        'coterie_pubsub_slow_subscribers_total',
+        'Subscriptions ended for too many unread messages, apart from those of the Redis port.',
+        inboxes.cut,
+      ),
+    ],
+  };
+};
