@@ -9,7 +9,7 @@
  */
 import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
-import { keyOfHex } from '../core/base/key-text.ts';
+import { keyOfHex, keyOfTyped } from '../core/base/key-text.ts';
 import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import type { Node } from '../node/node.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
@@ -335,7 +335,7 @@ export class Desk {
 }
 
 const keyAsked = ({ key, hex }: Extract<Ask, { type: 'key' }>): Key =>
-  hex === undefined ? keyOfText(key) : keyOfHex(hex);
+  hex === undefined ? keyOfTyped(key) : keyOfHex(hex);
 
 const shownReply = (reply: object, cause: string, values: 'shown' | 'hidden'): object => {
   const { type, code, message, context, acks, durable, state } = reply as Record<string, unknown>;

@@ -1,6 +1,14 @@
 /** Reads a key back from the escaped text that `showKey` makes of it, or from hex digits. */
 import { DATABASE_COUNT, databaseKey, databaseOf, nameOfKey } from './databases.ts';
-import { ROW_SEPARATOR, bytesOfHex, bytesOfString, byteString, hexOf, keyOfBytes } from './ids.ts';
+import {
+  ROW_SEPARATOR,
+  bytesOfHex,
+  bytesOfString,
+  byteString,
+  hexOf,
+  keyOfBytes,
+  keyOfText,
+} from './ids.ts';
 import type { Key } from './ids.ts';
 import { rowKey } from './row-keys.ts';
 
@@ -18,6 +26,13 @@ export const keyOfHex = (hex: string): Key => {
   const [group, sort] = hex.split('.').map(bytesOfHex);
   const key = keyOfBytes(group!);
   return sort === undefined ? key : rowKey(key, byteString(sort));
+};
+
+/** The plain key `text`, unless that is what `showKey` makes of a key in a database. */
+export const keyOfTyped = (text: string): Key => {
+  const [, shown = '', database] = /^"(.+)" in database (\d+)$/.exec(text) ?? [];
+  const name = Number(database) < DATABASE_COUNT ? unescapeKey(shown) : undefined;
+  return name === undefined ? keyOfText(text) : databaseKey(Number(database), keyOfBytes(name));
 };
 
 const LETTERS: Readonly<Record<string, string>> = {

@@ -1,8 +1,9 @@
 /** A key's escaped text names that key and no other. */
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
+import { databaseKey } from '../../../src/core/base/databases.ts';
 import { keyOfBytes, keyOfText, showKey } from '../../../src/core/base/ids.ts';
-import { unescapeKey } from '../../../src/core/base/key-text.ts';
+import { keyOfTyped, unescapeKey } from '../../../src/core/base/key-text.ts';
 import { suite } from '../../suite.ts';
 
 const test = suite('keys as text');
@@ -16,6 +17,8 @@ test('every key is printable, and reads back as itself', () => {
       const shown = showKey(keyOfBytes(bytes));
       assert.doesNotMatch(shown, /\p{C}/u);
       assert.deepEqual(unescapeKey(shown), bytes);
+      const key = databaseKey(15, keyOfBytes(bytes));
+      assert.equal(keyOfTyped(showKey(key)), key);
     }),
     { numRuns: 300 },
   );
@@ -29,6 +32,12 @@ test('text stays text, and a byte-order mark is not dropped', () => {
 test('a backslash that begins no escape is refused', () => {
   for (const text of ['a\\', '\\q', '\\x1', '\\u{110000}', '\\ud800']) {
     assert.equal(unescapeKey(text), undefined, text);
+  }
+});
+
+test('other typed text is a plain key', () => {
+  for (const text of ['a\\n', '"a" in database 16', '"\\q" in database 1']) {
+    assert.equal(keyOfTyped(text), text);
   }
 });
 

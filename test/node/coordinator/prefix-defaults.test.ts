@@ -1,5 +1,6 @@
 /** What a put gets that does not say otherwise, by the prefix of its key. */
 import * as assert from 'node:assert/strict';
+import { databaseKey } from '../../../src/core/base/databases.ts';
 import { keyOfText, putId } from '../../../src/core/base/ids.ts';
 import {
   defaultsOf,
@@ -22,6 +23,10 @@ const put = (key: string, more: Partial<ClientPut> = {}) => {
   const { mode, expiresAt, w, dw } = resolved(asked, usual, 3);
   return { mode, expiresAt, w, dw };
 };
+
+defaults('a prefix holds in every database', () => {
+  assert.equal(defaultsOf(SET, databaseKey(1, keyOfText('s:'))).ttlMs, 1000);
+});
 
 defaults('the longest prefix counts, as a whole', () => {
   const none = { mode: 'causal', expiresAt: undefined, w: 2, dw: 1 };
