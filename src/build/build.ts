@@ -22,14 +22,7 @@ const STEPS: Readonly<Record<string, readonly string[]>> = {
   /** What a node and the command run. */
   node: ['tsc --noCheck --declaration false', 'node dist/src/inspector/build/page.js'],
   /** What only programs need: the types, which are checked here, and the client for pages. */
-  library: [
-    'tsc --emitDeclarationOnly',
-    'esbuild dist/src/client/browser.js --bundle --minify --format=esm --target=es2022' +
-      ' --alias:xstate=./dist/src/client/small-xstate.js --log-level=warning' +
-      ' --outfile=dist/client/coterie.js',
-    // It takes another twentieth off the gzipped size.
-    'terser dist/client/coterie.js --module --compress passes=2 --mangle -o dist/client/coterie.js',
-  ],
+  library: ['tsc --emitDeclarationOnly', 'node dist/src/build/browser-bundle.js'],
   /** Tests and benchmarks, compiled without checking their types. */
   tests: ['tsc -p test'],
 };

@@ -123,7 +123,7 @@ const GUARDS = {
   isFlipped: ({ context }) => context.outside.isFlipped,
 };
 
-/** What the names in a random chart mean; `assign` is that of XState or of its stand-in. */
+/** What the names in a random chart mean. */
 export const implementationsWith = (assign) => ({
   delays: { fixed: 10, computed: ({ context }) => 5 + 5 * (context.n % 3) },
   guards: {

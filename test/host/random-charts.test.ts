@@ -8,7 +8,6 @@ import { getMachine } from '../../actors/get.ts';
 import { putMachine } from '../../actors/put.ts';
 import { rangeMachine } from '../../actors/range.ts';
 import { scanMachine } from '../../actors/scan.ts';
-import * as standIn from '../../src/client/small-xstate.ts';
 import { chartOf } from '../../src/host/chart.ts';
 import { LightLife } from '../../src/host/light-host.ts';
 import { lightly } from '../../src/host/light-logic.ts';
@@ -19,9 +18,9 @@ import { EVENTS, configOf, implementationsWith, shapes } from './chart-generator
 
 const charts = suite('the compiled host');
 
-const machineOf = (library, config, actions = {}) => {
-  const all = implementationsWith(library.assign);
-  return library.setup({ ...all, actions: { ...all.actions, ...actions } }).createMachine(config);
+const machineOf = (config, actions = {}) => {
+  const all = implementationsWith(xstate.assign);
+  return xstate.setup({ ...all, actions: { ...all.actions, ...actions } }).createMachine(config);
 };
 
 const keysOf = (value) =>
@@ -50,11 +49,10 @@ const asActor = (logic, input, clock, ends) => {
 };
 
 const HOSTS = {
-  xstate: (config, ...rest) => asActor(machineOf(xstate, config), ...rest),
-  compiled: (config, ...rest) => new LightLife(chartOf(machineOf(xstate, config)), ...rest),
-  browser: (config, ...rest) => new LightLife(chartOf(machineOf(standIn, config)), ...rest),
+  xstate: (config, ...rest) => asActor(machineOf(config), ...rest),
+  compiled: (config, ...rest) => new LightLife(chartOf(machineOf(config)), ...rest),
   'compiled inside an actor': (config, input, clock, ends) =>
-    asActor(lightly(machineOf(xstate, config), clock), input, clock, ends),
+    asActor(lightly(machineOf(config), clock), input, clock, ends),
 };
 
 /** `clock`, with the timers that have neither fired nor been cleared in `timers`. */
@@ -109,7 +107,7 @@ const logOf = (host, config, steps) => {
 
 const agreedLog = (config, steps) => {
   const expected = logOf('xstate', config, steps);
-  for (const host of ['compiled', 'browser', 'compiled inside an actor']) {
+  for (const host of ['compiled', 'compiled inside an actor']) {
     assert.deepEqual({ [host]: logOf(host, config, steps) }, { [host]: expected });
   }
   return expected;
@@ -145,7 +143,7 @@ charts('repeats an always without a target only while it assigns', () => {
   assert.equal(agreedLog(assigning, [])[0], '0 in m.first with n=4');
 });
 
-charts('agrees with XState on random charts, in Node and as the browser bundle has it', () => {
+charts('agrees with XState on random charts', () => {
   const steps = fc.array(fc.constantFrom(...EVENTS, ...EVENTS, 5, 10, 25), { maxLength: 12 });
   fc.assert(
     fc.property(shapes, steps, (shape, story) => void agreedLog(configOf(shape), story)),
@@ -182,19 +180,17 @@ const UNSUPPORTED = {
 };
 
 charts('declines what it does not support', () => {
-  for (const library of [xstate, standIn]) {
-    const actions = {
-      useSystem: ({ system }) => system.get('x'),
-      useSnapshot: ({ self }) => self.getSnapshot(),
-      useId: ({ self }) => self.id,
-      useSpawn: library.assign({ child: ({ spawn }) => spawn('x') }),
-    };
-    const chartWith = (first, root) => chartOf(machineOf(library, flat({ first }, root), actions));
-    assert.notEqual(chartWith({}), undefined);
-    assert.equal(chartWith({}, { options: { maxIterations: 3 } }), undefined);
-    for (const [name, first] of Object.entries(UNSUPPORTED)) {
-      assert.equal(chartWith(first), undefined, name);
-    }
+  const actions = {
+    useSystem: ({ system }) => system.get('x'),
+    useSnapshot: ({ self }) => self.getSnapshot(),
+    useId: ({ self }) => self.id,
+    useSpawn: xstate.assign({ child: ({ spawn }) => spawn('x') }),
+  };
+  const chartWith = (first, root) => chartOf(machineOf(flat({ first }, root), actions));
+  assert.notEqual(chartWith({}), undefined);
+  assert.equal(chartWith({}, { options: { maxIterations: 3 } }), undefined);
+  for (const [name, first] of Object.entries(UNSUPPORTED)) {
+    assert.equal(chartWith(first), undefined, name);
   }
 });
 

@@ -3,7 +3,6 @@
  * own connections and returns the value a node would. Its context is that of a replica that holds
  * the whole merged record or, if none does, those of all replicas that answered.
  */
-import { getMachine } from '../../../actors/get.ts';
 import type { GetEvent, GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
@@ -17,7 +16,6 @@ import {
   shownValues,
 } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { chartOf } from '../../host/chart.ts';
 import { LightLife } from '../../host/light-host.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type {
@@ -27,6 +25,7 @@ import type {
   ValueReply,
 } from '../../wire/client-messages.ts';
 import { bundled } from './context-bundle.ts';
+import { GET_CHART } from './get-chart.ts';
 import type { Answer } from './node-connection.ts';
 
 export type ClientReadParts = {
@@ -112,8 +111,6 @@ export const readFromReplicas = (
     },
   };
 };
-
-const GET_CHART = chartOf(getMachine)!;
 
 /** How long to wait for late answers, which only show who needs repair. */
 const LINGER_MS = 500;

@@ -1,0 +1,27 @@
+/** What the bundles of the client share: they hold neither XState nor the compiler of charts. */
+import type { BuildOptions, Plugin } from 'esbuild';
+import { getMachine } from '../../actors/get.ts';
+import { chartOf } from '../host/chart.ts';
+import type { Machine } from '../host/chart.ts';
+import { chartSource } from './chart-source.ts';
+
+const compiledChart: Plugin = {
+  name: 'compiled chart',
+  setup: (build) =>
+    build.onLoad({ filter: /get-chart\.js$/ }, () => {
+      const source = chartSource(getMachine as unknown as Machine, chartOf(getMachine)!);
+      return {
+        contents: `import { getMachine } from '../../../actors/get.js';
+          export const GET_CHART = (${source})(getMachine);`,
+      };
+    }),
+};
+
+export const CLIENT_BUNDLE = {
+  bundle: true,
+  format: 'esm',
+  target: 'es2022',
+  alias: { xstate: './dist/src/client/small-xstate.js' },
+  plugins: [compiledChart],
+  logLevel: 'warning',
+} satisfies BuildOptions;

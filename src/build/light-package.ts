@@ -1,0 +1,76 @@
+/**
+ * Writes the package `coterie-client`: the client, its adapters and the browser bundle, with `ws` as
+ * its only dependency. Run it from the root, after the build.
+ */
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { build } from 'esbuild';
+import { CLIENT_BUNDLE } from './client-bundle.ts';
+
+const OUT = 'dist/coterie-client';
+const ENTRIES = ['index', 'keyv', 'express-session'];
+
+const README = `# coterie-client
+
+The client of coterie, without the node. It has no native code and no install script.
+
+Import \`connect\` from \`coterie-client\`, or in a web page from \`coterie-client/browser\`. The adapters are \`coterie-client/keyv\` and \`coterie-client/express-session\`. The manual comes with the package \`coterie\`.
+`;
+
+const read = (path: string): string => readFileSync(path, 'utf8');
+
+/** Copies the declarations of `entries`, and all that they import. */
+const copyTypes = (entries: readonly string[]): void => {
+  const files = new Set(entries.map((entry) => join('dist/src/client', `${entry}.d.ts`)));
+  // The loop also visits the files that it adds.
+  for (const file of files) {
+    cpSync(file, join(OUT, 'types', relative('dist', file)));
+    for (const [, path] of read(file).matchAll(/(?:from |import\()['"](\.[^'"]*)\.[jt]s['"]/g)) {
+      files.add(join(dirname(file), `${path}.d.ts`));
+    }
+  }
+};
+
+const typesOf = (entry: string): string => `./types/src/client/${entry}.d.ts`;
+const exportOf = (entry: string): object => ({ types: typesOf(entry), default: `./${entry}.js` });
+
+const manifest = (): object => {
+  const full = JSON.parse(read('package.json'));
+  return {
+    name: 'coterie-client',
+    version: full.version,
+    description: 'The client of coterie, an always-writable, replicated key-value store',
+    license: full.license,
+    type: 'module',
+    engines: full.engines,
+    exports: {
+      '.': exportOf('index'),
+      './keyv': exportOf('keyv'),
+      './express-session': exportOf('express-session'),
+      './browser': { types: typesOf('browser'), node: './index.js', default: './browser.js' },
+      './package.json': './package.json',
+    },
+    dependencies: { ws: full.dependencies.ws },
+    peerDependencies: full.peerDependencies,
+    peerDependenciesMeta: full.peerDependenciesMeta,
+  };
+};
+
+rmSync(OUT, { recursive: true, force: true });
+await build({
+  ...CLIENT_BUNDLE,
+  entryPoints: ENTRIES.map((entry) => `dist/src/client/${entry}.js`),
+  platform: 'node',
+  external: ['ws'],
+  // As a dependency, cbor-x would bring an optional native addon. This entry does without it.
+  alias: { ...CLIENT_BUNDLE.alias, 'cbor-x': './node_modules/cbor-x/index.js' },
+  // So that the adapters throw the client's own CoterieError.
+  splitting: true,
+  outdir: OUT,
+});
+copyTypes([...ENTRIES, 'browser']);
+cpSync('dist/client/coterie.js', join(OUT, 'browser.js'));
+const bundled = `This package includes cbor-x:\n\n${read('node_modules/cbor-x/LICENSE')}`;
+writeFileSync(join(OUT, 'LICENSE'), `${read('LICENSE')}\n${bundled}`);
+writeFileSync(join(OUT, 'README.md'), README);
+writeFileSync(join(OUT, 'package.json'), `${JSON.stringify(manifest(), undefined, 2)}\n`);
