@@ -18,7 +18,10 @@ type Scores = SegmentedMap<Field>;
 type Ranking = SegmentedMap<true>;
 
 export class SortedSet {
-  static readonly EMPTY: SortedSet = SortedSet.withoutMembers([]);
+  // Not a static field: tsc would initialize it before the name of this class can be used.
+  static get EMPTY(): SortedSet {
+    return EMPTY;
+  }
 
   readonly scores: Scores;
   #ranking: Ranking | (() => Ranking);
@@ -151,3 +154,5 @@ const afterPrefix = (prefix: string): string => {
   const kept = prefix.replace(/\xff+$/, '');
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 };
+
+const EMPTY = SortedSet.withoutMembers([]);
