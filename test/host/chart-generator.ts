@@ -1,4 +1,4 @@
-/** Random statecharts, as configurations that XState and its stand-in for browsers both accept. */
+/** Random statecharts, as configurations for XState. */
 import * as fc from 'fast-check';
 
 export const EVENTS = ['a', 'b', 'c'];
