@@ -16,12 +16,14 @@ export type {
   Merge,
   OperateOptions,
   OperationOptions,
+  PublishOptions,
   PutOptions,
   RangeBounds,
   RangeOptions,
   ScanOptions,
   SetOptions,
   SiteReadOptions,
+  SubscribeOptions,
   UpdateOptions,
   ValueInput,
   WatchGroupOptions,
@@ -39,6 +41,7 @@ export type { Lease } from './api/lease.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
 export type { Edit, Mergeable, Stamp, Stamped } from './datatypes/mergeable.ts';
+export type { Message } from './api/pubsub.ts';
 export type { Range, Row } from './api/ranges.ts';
 export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';

@@ -247,6 +247,18 @@ it('watches a key and a group while another client writes', async ({ page, urls 
   assert.deepEqual(seen, [[[], { caughtUp: true }], ['7'], [7], true]);
 });
 
+it('hears what another client publishes', async ({ page, urls }) => {
+  const seen = await page.evaluate(async (nodes) => {
+    const [db, other] = nodes.slice(0, 2).map((url) => globalThis.coterie.connect(url));
+    const messages = await db.subscribe('page:*', { pattern: true });
+    const count = await other.publish('page:news', 'grün');
+    const { value } = await messages.next();
+    await Promise.all([db.close(), other.close()]);
+    return [count, value.channel, value.text(), (await messages.next()).done];
+  }, urls);
+  assert.deepEqual(seen, [1, 'page:news', 'grün', true]);
+});
+
 it('keeps carts that two pages edit at once, and Node reads them', async ({ page, urls }) => {
   const cart = await page.evaluate(async (nodes) => {
     const { addWinsMap, connect: open } = globalThis.coterie;

@@ -43,11 +43,13 @@ import type {
   Merge,
   OperateOptions,
   OperationOptions,
+  PublishOptions,
   PutOptions,
   RangeOptions,
   ScanOptions,
   SetOptions,
   SiteReadOptions,
+  SubscribeOptions,
   UpdateOptions,
   WatchGroupOptions,
   WriteOptions,
@@ -64,6 +66,8 @@ import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
 import { acquireLease } from './lease.ts';
 import type { Lease } from './lease.ts';
+import { publish, subscribe } from './pubsub.ts';
+import type { Message } from './pubsub.ts';
 import { Reader } from './reader.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
@@ -395,6 +399,26 @@ export class Client {
     options: WatchGroupOptions = {},
   ): AsyncGenerator<GroupChange, void, void> {
     return watchGroup(this.#executor, group, options);
+  }
+
+  /**
+   * Sends `message` to the subscribers of `channel` at most once, after this client's earlier
+   * messages and the writes that it has sent. Resolves to the number of subscribers in the site.
+   */
+  publish(channel: KeyPart, message: ValueInput, options: PublishOptions = {}): Promise<number> {
+    return publish(this.#executor, channel, message, options);
+  }
+
+  /**
+   * Resolves, once the subscription is confirmed, to the messages from then on. They end when you
+   * leave the loop, `signal` aborts or the client is closed. After a lost node it subscribes again,
+   * and yields `{ reset: true }`.
+   */
+  subscribe(
+    channels: KeyPart | readonly KeyPart[],
+    options: SubscribeOptions = {},
+  ): Promise<AsyncGenerator<Message, void, void>> {
+    return subscribe(this.#executor, channels, options);
   }
 
   /** Who owns which partition, as the connected node knows it. */

@@ -14,6 +14,7 @@ import type { HandledRequest } from '../../wire/client-messages.ts';
 import { Events } from '../transport/events.ts';
 import { runOperation } from '../transport/operation.ts';
 import type { Answered, OperationPlan } from '../transport/operation.ts';
+import { OpenRequests } from './open-requests.ts';
 import { checkOperationOptions } from './option-checks.ts';
 import type { ClientOptions, OperationOptions } from './options.ts';
 import { Stamps } from './stamps.ts';
@@ -50,6 +51,8 @@ export class Executor {
   readonly events: Events;
   /** Dates the writes. */
   readonly stamps: Stamps;
+  /** The unanswered requests for one key or for many. */
+  readonly keyRequests = new OpenRequests();
   readonly #transport: Transport;
   readonly #timeoutMs: number;
   readonly #retriesMax: number;
@@ -151,7 +154,9 @@ export class Executor {
     const [transport, budget] = [this.#transport, this.#budget];
     // A request that continues an earlier try has earned already.
     if (more.earlier === undefined) budget.earn();
-    return runOperation({ transport, clock, random, budget, events }, plan);
+    const answer = runOperation({ transport, clock, random, budget, events }, plan);
+    if (more.key ?? more.part) this.keyRequests.add(answer);
+    return answer;
   }
 
   /** Calls `end` when the client closes, unless the returned function was called before. */

@@ -68,6 +68,7 @@ const OF_OPERATIONS: Readonly<
   Record<
     | keyof (GetOptions & UpdateOptions & WriteOptions & ScanOptions & RangeOptions)
     | 'merge'
+    | 'pattern'
     | 'everyMs',
     Expected
   >
@@ -91,6 +92,7 @@ const OF_OPERATIONS: Readonly<
   merge: CHECKED_WHERE_USED,
   prefix: TEXT_OR_BYTES,
   groups: FLAG,
+  pattern: FLAG,
   database: CHECKED_WHERE_USED,
   from: BOUND,
   to: BOUND,

@@ -10,6 +10,11 @@ export type OperationOptions = {
   /** W3C Trace Context of the parent span; the inspector's spans become part of its trace. */
   readonly traceparent?: string | undefined;
 };
+export type PublishOptions = Pick<OperationOptions, 'timeoutMs' | 'signal'>;
+export type SubscribeOptions = PublishOptions & {
+  /** The names are patterns, with `*`, `?` and `[a-z]` as in Redis. */
+  readonly pattern?: boolean | undefined;
+};
 export type ScopeOptions = {
   /**
    * `all`: the quorum is needed in every site, so the call waits for the farthest and fails while

@@ -90,6 +90,7 @@ const FOR_ANY_NODE: readonly string[] = [
   'range',
   'watch',
   'watch-group',
+  'subscribe',
 ];
 
 type Try = {

@@ -1,0 +1,159 @@
+/** Pub/sub on real nodes, with coterie's client and through the Redis port. */
+import * as assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect as connectTcp } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { connect } from '../../src/client/index.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { eventually } from '../eventually.ts';
+import { startNodes } from '../redis/nodes.ts';
+import { CLOSED, encoded } from '../redis/resp-client.ts';
+import { suite } from '../suite.ts';
+
+const pubsub = suite('pub/sub on real nodes');
+const folder = mkdtempSync(join(tmpdir(), 'coterie-pubsub-'));
+const PATIENT = { timeoutMs: 60_000 };
+let cluster;
+
+pubsub.before(async () => {
+  cluster = await startNodes(3);
+});
+
+pubsub.after(async () => {
+  await cluster?.end();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const next = async (messages) => (await messages.next()).value;
+
+pubsub('all kinds of client hear each other in order, until they leave', async () => {
+  await using db = connect(cluster.nodes[0].url, PATIENT);
+  const inProcess = await cluster.nodes[1]
+    .client()
+    .subscribe('grü?*', { pattern: true, ...PATIENT });
+  const overSocket = await db.subscribe(['other', 'grün']);
+  const texts = Array.from({ length: 300 }, (_, at) => `${at}`);
+  const counts = await Promise.all(texts.map((text) => db.publish('grün', text)));
+  assert.deepEqual(new Set(counts), new Set([2]));
+  for (const messages of [inProcess, overSocket]) {
+    for (const text of texts) {
+      const message = await next(messages);
+      assert.deepEqual([message.channel, message.text()], ['grün', text]);
+    }
+  }
+  assert.equal(await cluster.connect(2).call('PUBLISH other \xff'), ':1');
+  assert.deepEqual((await next(overSocket)).bytes, Uint8Array.of(255));
+  await Promise.all([inProcess.return(), overSocket.return()]);
+  await eventually('no subscriber', async () => (await db.publish('grün', '')) === 0);
+});
+
+pubsub('a message waits for the earlier writes of its client', async () => {
+  await using db = connect(cluster.nodes[0].url, PATIENT);
+  const writes = [() => db.put('a', '1'), () => db.set('b', '1'), () => db.increment('c')];
+  for (const write of writes) {
+    const ended = [];
+    await Promise.all(
+      [write(), db.publish('c', '')].map((each, at) => each.then(() => ended.push(at))),
+    );
+    assert.deepEqual(ended, [0, 1]);
+  }
+});
+
+pubsub(
+  'a PUBLISH waits for the earlier writes of its pipeline, and for all of its MULTI',
+  async () => {
+    using connection = cluster.connect();
+    await connection.pipeline(['HELLO 3', 'SUBSCRIBE own', 'SELECT 1']);
+    const message = ['>', '$message', '$own', '$x'];
+    // A message that did not wait would come before these replies.
+    assert.deepEqual(await connection.pipeline(['SET k v', 'PUBLISH own x']), ['+OK', ':1']);
+    assert.deepEqual(await connection.next(), message);
+    const replies = await connection.pipeline(['MULTI', 'PUBLISH own x', 'SET k w', 'EXEC']);
+    assert.deepEqual([replies.at(-1), await connection.next()], [['*', ':1', '+OK'], message]);
+  },
+);
+
+pubsub('bad input gets an error that names it', async () => {
+  await using db = connect(cluster.nodes[0].url, PATIENT);
+  await assert.rejects(db.publish('c', {}), /text or bytes/);
+  await assert.rejects(db.subscribe(7), /a channel/);
+  await assert.rejects(db.subscribe([]), /the channels/);
+  await assert.rejects(db.subscribe('c', { patterns: true }), /patterns is not an option/);
+  const { call, pipeline } = cluster.connect();
+  assert.match(await call(['SUBSCRIBE', 'c'.repeat(1025)]), /^-TOOLARGE a channel/);
+  assert.match(
+    await call(['SUBSCRIBE', ...Array(16_385).keys()]),
+    /^-TOOLARGE .* 16384 subscriptions/,
+  );
+  assert.match(await call(['EVAL', "redis.call('publish', 'c', 'x')", 0]), /^-ERR .*'publish'/);
+  assert.match((await pipeline(['MULTI', 'SUBSCRIBE c']))[1], /not allowed inside a transaction/);
+});
+
+pubsub('a Redis subscriber that does not read is cut off', async () => {
+  const { hostname, port } = new URL(cluster.nodes[0].redisUrl);
+  const socket = connectTcp(port, hostname).on('error', () => undefined);
+  socket.write(encoded('SUBSCRIBE slow'));
+  await once(socket, 'readable');
+  const [db, payload] = [cluster.nodes[0].client(), new Uint8Array(1024 * 1024)];
+  const { call } = cluster.connect();
+  let mebibytes = 0;
+  while (mebibytes < 100 && (await call('PUBSUB NUMSUB slow'))[2] === ':1')
+    mebibytes += await db.publish('slow', payload);
+  socket.destroy();
+  assert.ok(mebibytes >= 32 && mebibytes < 100, `${mebibytes} MiB`);
+});
+
+pubsub('the prefixes of a token guard channels and patterns, also when they change', async () => {
+  const tokensFile = join(folder, 'tokens');
+  const grant = (...roles) =>
+    writeFileSync(
+      tokensFile,
+      JSON.stringify({ tokens: [{ name: 't', hash: tokenHash(nodeDigest, 't'), roles }] }),
+    );
+  grant('read:in:', 'write:out:', 'read:?');
+  await using own = await startNodes(1, { security: { tokensFile } });
+  await using db = connect(own.nodes[0].url, { token: 't', ...PATIENT });
+  const redis = own.connect();
+  await redis.call('HELLO 3 AUTH default t');
+  const denied = [
+    'PUBLISH in:a x',
+    'SUBSCRIBE in:a b',
+    'SSUBSCRIBE b',
+    'PSUBSCRIBE in*',
+    'PSUBSCRIBE ?*',
+    'PUBSUB CHANNELS',
+    'PUBSUB NUMSUB b',
+  ];
+  for (const command of denied) assert.match(await redis.call(command), /^-NOPERM/, command);
+  for (const command of [
+    'PUBLISH out:a x',
+    'PSUBSCRIBE in:*',
+    'PSUBSCRIBE \\?*',
+    'PUBSUB CHANNELS in:*',
+  ]) {
+    assert.notEqual((await redis.call(command))[0], '-', command);
+  }
+  await assert.rejects(db.publish('in:a', 'x'), { code: 'FORBIDDEN' });
+  await assert.rejects(db.subscribe('?*', { pattern: true }), { code: 'FORBIDDEN' });
+  const messages = await db.subscribe('in:*', { pattern: true });
+  grant('write:out:');
+  own.nodes[0].reload();
+  await assert.rejects(messages.next(), { code: 'FORBIDDEN' });
+  assert.equal(await redis.next(), CLOSED);
+});
+
+pubsub('a client whose node stops subscribes again at another, and says so', async () => {
+  await using db = connect(cluster.nodes[0].url, PATIENT);
+  const messages = await db.subscribe('c');
+  const redis = cluster.connect();
+  await redis.call('SUBSCRIBE c');
+  await cluster.nodes[0].stop();
+  assert.deepEqual([await next(messages), await redis.next()], [{ reset: true }, CLOSED]);
+  assert.equal(await db.publish('c', 'again'), 1);
+  assert.equal((await next(messages)).text(), 'again');
+});
+
+pubsub.run();
