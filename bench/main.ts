@@ -29,6 +29,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'one member of a small set or map, and of a large one',
     run: () => import('./collections/main.ts'),
   },
+  pubsub: {
+    measures: 'latency and deliveries of messages, beside Valkey',
+    run: () => import('./pubsub/main.ts'),
+  },
   scale: {
     measures: 'restarts with many keys, and hundreds of nodes',
     run: () => import('./scale/main.ts'),
