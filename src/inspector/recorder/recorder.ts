@@ -66,6 +66,11 @@ const NEAR_MS = 1000;
 /** Turns in one period of the hot keys, a minute, so that people have time to read the list. */
 const HOT_KEYS_TURNS = 12;
 
+/** Machines that make no key hot: they pass a request on, or name a channel. */
+const UNCOUNTED: ReadonlySet<string> = new Set(['forward', 'all-sites', 'publish', 'subscribe']);
+
+const PUBSUB_MESSAGES: readonly string[] = ['pubsub.message', 'pubsub.topics', 'pubsub.ack'];
+
 /** Messages for which the receiver starts a coordinator. */
 const ROUTED: ReadonlySet<string> = new Set([
   'forward',
@@ -73,6 +78,7 @@ const ROUTED: ReadonlySet<string> = new Set([
   'site.read',
   'site.write',
   'strong.request',
+  ...PUBSUB_MESSAGES,
 ]);
 
 export type RecorderParts = {
@@ -237,7 +243,7 @@ export class Recorder implements Watch {
     const cause = batch === undefined ? this.#cause : undefined;
     const ear = new Ear(this, machine, request, input as object, cause, sampled);
     // What is forwarded is counted where it is coordinated, and a batch by its requests.
-    const isCounted = machine !== 'forward' && machine !== 'all-sites' && batch === undefined;
+    const isCounted = !UNCOUNTED.has(machine) && batch === undefined;
     if (
       this.isWatched &&
       isCounted &&
@@ -285,6 +291,8 @@ export class Recorder implements Watch {
     if (message.type === 'relay' || (this.#isPassingOn && message.type === 'write')) {
       const what = this.#isPassingOn ? 'pass on' : 'relay';
       this.tell('replica', { type: 'sent', what, peer: to, cause, ...messageFacts(message) });
+    } else if (PUBSUB_MESSAGES.includes(message.type)) {
+      this.tell('router', { type: 'sent', what: message.type, peer: to, cause });
     }
     return { ...message, cause };
   }

@@ -22,6 +22,8 @@ const PORTS: Readonly<Record<string, readonly string[]>> = {
   'strong-request': ['read', 'conclude', 'choose', 'submit', 'reply'],
   consensus: ['prepare', 'apply', 'accept', 'reply'],
   scan: ['list', 'reply'],
+  publish: ['send', 'reply'],
+  subscribe: ['announce', 'reply'],
   range: ['readRows', 'checkHealth', 'repair', 'reply'],
 };
 

@@ -19,7 +19,7 @@ const ACK_SHARE = 1 / 8;
 
 export class LinkBudgets {
   /** Copies of messages, by what became of them. */
-  readonly copies = { sent: 0, dropped: 0 };
+  readonly copies = { sent: 0, unreachable: 0, dropped: 0 };
   readonly #dependencies: LinkBudgetsDependencies;
   readonly #budgets = new Map<NodeId, Budget>();
 
@@ -35,9 +35,10 @@ export class LinkBudgets {
   /** Drops `published` if the peer is down or its budget is used up. */
   send(peer: NodeId, published: Published): void {
     const { ring, send } = this.#dependencies;
-    const isSent = ring.healthOf(peer) !== 'down' && this.hasRoom(peer);
-    this.copies[isSent ? 'sent' : 'dropped'] += 1;
-    if (!isSent) return;
+    const isDown = ring.healthOf(peer) === 'down';
+    const outcome = isDown ? 'unreachable' : this.hasRoom(peer) ? 'sent' : 'dropped';
+    this.copies[outcome] += 1;
+    if (outcome !== 'sent') return;
     send(peer, published);
     const budget = this.#budgetOf(peer);
     budget.used += costOf(published.message);

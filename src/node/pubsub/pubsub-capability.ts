@@ -98,7 +98,7 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       ),
       counter(
         'coterie_pubsub_copies_total',
-        'Messages for other nodes: sent, or dropped because the node was down or too far behind.',
+        'Messages for other nodes: sent, lost because the node was unreachable, or dropped because it was too far behind.',
         Object.entries(budgets.copies).map(([outcome, value]) => ({ labels: { outcome }, value })),
       ),
       total(

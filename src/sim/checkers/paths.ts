@@ -88,6 +88,7 @@ export const PATHS = [
   'records offered',
   'change watched',
   'watch reset',
+  'message delivered',
   'write relayed',
   'other site asked',
   'caught up with another site',

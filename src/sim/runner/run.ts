@@ -19,6 +19,7 @@ import { Paths } from '../checkers/paths.ts';
 import { FAULTS_MS, scenarioOf } from '../world/scenario.ts';
 import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
 import { withoutRealTime } from '../runtime/sandbox.ts';
+import { PubsubWorkload } from './pubsub-workload.ts';
 import { Stepper } from './stepper.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
@@ -98,6 +99,7 @@ const run = (options: RunOptions): RunResult => {
   const baskets = basket && new Baskets(basket, world.random('baskets'));
   const workload = new Workload(world, scenario, history, judge, baskets);
   const watchers = new Watchers({ world, scenario, history, paths });
+  const pubsub = new PubsubWorkload({ world, scenario, paths });
   const count = (path: string): void => paths.add(path);
   const side: SideWorkload | undefined =
     Side && new Side({ world, scenario, history, judge, digest, count });
@@ -117,6 +119,7 @@ const run = (options: RunOptions): RunResult => {
     workload.start();
     side?.start();
     watchers.start();
+    pubsub.start();
     for (const strike of scenario.strikes) {
       world.clock.schedule(() => {
         if (phase !== 'faults') return;
@@ -126,11 +129,13 @@ const run = (options: RunOptions): RunResult => {
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
     side?.end(stepper);
+    pubsub.end();
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
     settle(stepper, workload, watchers, scenario, paths, digest, side);
     side?.checkFinal(stepper);
+    pubsub.checkFinal(stepper);
     enter('end');
     stopAll(stepper);
   } catch (error) {

@@ -28,6 +28,10 @@ export const INVARIANTS = {
   'scans are complete': 'a key with an applied value that stays is in every later scan',
   'watchers never go back': 'between two resets, no state of a key follows a newer one',
   'watchers catch up': 'once the faults end, every watcher holds what a get returns',
+  'messages keep their order':
+    'a subscription gets the messages of one node in order, and none twice',
+  'messages arrive':
+    'once the faults end, a message reaches every subscription, and is counted for those of its site',
   'ranges are complete': 'a page shows each row that a get would have to show, and as new',
   'ranges are in order': 'a page lists each row once, in order and within its bounds',
   'pages are full': 'a few deleted rows never make a page shorter than its limit',

@@ -1,0 +1,193 @@
+/** Pub/sub at simulated nodes (RULES P): who gets a message, what it costs, and who waits for whom. */
+import * as assert from 'node:assert/strict';
+import { byteString, bytesOfString } from '../../src/core/base/ids.ts';
+import { Recorder } from '../../src/inspector/recorder/recorder.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
+import { suite } from '../suite.ts';
+import { clusterOf, codeOf, until } from './cluster.ts';
+
+const stories = suite('pub/sub');
+const MiB = 1024 * 1024;
+const TWO_SITES = { nodes: 6, sites: ['eu', 'eu', 'eu', 'us', 'us', 'us'], siteDelayMs: 40 };
+const numbers = (length) => Array.from({ length }, (_, at) => String(at));
+
+const setUp = (options = {}) => {
+  const { world, put } = clusterOf({ seed: 1, nodes: 3, ...options });
+  /** The messages between nodes, as `from>to`. */
+  const copies = [];
+  world.observe(({ type, from, to, frame }) => {
+    if (type !== 'frame') return;
+    for (const each of decodePeerFrame(frame))
+      if (each.type === 'pubsub.message') copies.push(`${from}>${to}`);
+  });
+  const answerTo = (at, request) => {
+    let answer;
+    world.ask(
+      world.hosts[at],
+      { kind: 'channel', timeoutMs: 3000, ...request },
+      (reply) => (answer = reply),
+    );
+    return () => {
+      until(world, 'an answer', () => answer !== undefined, 9000, 0.1);
+      return answer;
+    };
+  };
+  const sendOff = (at, text, channel = 'c') =>
+    answerTo(at, { type: 'publish', channel, payload: bytesOfString(text) });
+  const publish = (...args) => {
+    const reply = sendOff(...args)();
+    return reply.code ?? Number(reply.results[0]);
+  };
+  const open = (at, names = ['c'], kind = 'channel') =>
+    answerTo(at, { type: 'subscribe', kind, names })();
+  /** Returns the list to which each message is added, and the code that ends them. */
+  const read = ({ watch }) => {
+    const heard = [];
+    const hear = ({ code, rows }) => {
+      if (code !== undefined) return heard.push(code);
+      heard.push(...rows.map(({ values }) => byteString(values[0]).trim()));
+      watch.next(hear);
+    };
+    watch.next(hear);
+    return heard;
+  };
+  const subscribe = (...args) => read(open(...args));
+  const pass = (ms) => world.clock.advance(ms);
+  return { world, put, copies, sendOff, publish, open, read, subscribe, pass };
+};
+
+stories('a message goes only to the nodes with subscribers, once to each', () => {
+  const { copies, publish, subscribe, pass } = setUp({ nodes: 5 });
+  const all = [subscribe(1), subscribe(1), subscribe(1, ['c*'], 'pattern'), subscribe(0)];
+  assert.deepEqual([publish(0, 'one'), publish(0, 'two', 'other')], [4, 0]);
+  pass(10);
+  assert.deepEqual(all.map(String), ['one', 'one', 'one', 'one']);
+  assert.deepEqual(copies, ['n1>n2']);
+});
+
+stories('a subscription is confirmed only when a slow node knows all of it', () => {
+  const { world, publish, subscribe, pass } = setUp();
+  const way = [world.hosts[1].name, world.hosts[0].name];
+  world.network.clog(...way);
+  world.clock.schedule(() => world.network.unclog(...way), 100);
+  const heard = subscribe(1, numbers(2000));
+  assert.equal(publish(0, 'one', '1999'), 1);
+  pass(10);
+  assert.deepEqual(heard, ['one']);
+});
+
+stories(
+  'a message crosses to another site once, and nobody waits for that site or counts it',
+  () => {
+    const { world, copies, publish, subscribe, pass } = setUp(TWO_SITES);
+    pass(3000);
+    const beganMs = world.clock.nowMs;
+    const all = [subscribe(1), subscribe(4), subscribe(5)];
+    assert.ok(world.clock.nowMs - beganMs < 20);
+    pass(200);
+    assert.equal(publish(0, 'one'), 1);
+    assert.deepEqual(all[1], []);
+    pass(200);
+    assert.deepEqual(all.map(String), ['one', 'one', 'one']);
+    assert.deepEqual(copies.toSorted(), ['n1>n2', 'n1>n4', 'n4>n5', 'n4>n6']);
+  },
+);
+
+stories('publishers wait in order for the budget of a link, and a put passes them', () => {
+  const { put, copies, sendOff, subscribe, pass } = setUp({ config: { peerBufferBytesMax: MiB } });
+  const heard = subscribe(1);
+  for (const text of numbers(200)) sendOff(0, text.padEnd(40_000));
+  assert.equal(codeOf(put(0, 'v', { w: 3, dw: 0 }, 10)), 'applied');
+  assert.ok(copies.length < 100, `${copies.length} copies`);
+  pass(500);
+  assert.deepEqual(heard, numbers(200));
+});
+
+stories(
+  'a frozen node is sent one budget, holds nobody up for good, and refuses what waited for it',
+  () => {
+    const { world, sendOff, publish, subscribe, pass } = setUp({
+      config: { peerBufferBytesMax: MiB },
+    });
+    const [frozen, awake] = [subscribe(1), subscribe(2)];
+    world.hosts[1].clock.pause(4000);
+    const stale = sendOff(1, 'stale');
+    for (const text of numbers(20)) sendOff(0, text.padEnd(40_000));
+    assert.deepEqual(subscribe(0, ['other']), []);
+    assert.deepEqual([awake, frozen], [numbers(20), []]);
+    assert.equal(stale().details.outcome, 'refused');
+    pass(2000);
+    assert.equal(publish(0, 'later'), 2);
+    pass(10);
+    assert.deepEqual(frozen, [...numbers(4), 'later']);
+  },
+);
+
+stories('a node that restarts ends its subscriptions, and learns those of the others', () => {
+  const { world, publish, subscribe, pass } = setUp();
+  const [kept, ended] = [subscribe(0), subscribe(1), subscribe(2)];
+  world.crash(world.hosts[2]);
+  world.start(world.hosts[2]);
+  world.stop(world.hosts[1], () => undefined);
+  pass(5000);
+  assert.deepEqual([publish(2, 'one'), publish(0, 'two')], [1, 1]);
+  pass(10);
+  assert.deepEqual([kept.toSorted(), ended], [['one', 'two'], ['GOING_AWAY']]);
+});
+
+stories('a slow subscriber is cut off, and others are not', () => {
+  const { publish, open, read, subscribe } = setUp({ config: { clientBufferBytesMax: MiB } });
+  const [slow, quick] = [open(0), subscribe(0)];
+  assert.deepEqual(
+    numbers(4).map((text) => publish(0, text.padEnd(400_000))),
+    [2, 2, 2, 1],
+  );
+  assert.deepEqual([read(slow), quick], [['WATCH_LOST'], numbers(4)]);
+});
+
+stories('the fullest inbox is ended when all together hold too much', () => {
+  const { publish, open, read } = setUp({ config: { clientBufferBytesMax: MiB } });
+  const all = numbers(19).map((name) => open(0, [name]));
+  for (const name of numbers(19)) publish(0, name.padEnd(name === '3' ? 950_000 : 900_000), name);
+  assert.deepEqual(all.flatMap(read), numbers(19).with(3, 'WATCH_LOST'));
+});
+
+stories('requests beyond a limit, or before the feature, are refused', () => {
+  const watches = { ...DEFAULT_CONFIG.watches, perNodeMax: 2000 };
+  const { publish, open } = setUp({ config: { watches } });
+  assert.match(open(0, numbers(2001)).message, /2000 subscriptions/);
+  assert.match(open(0, numbers(1025), 'pattern').message, /1024 different patterns/);
+  assert.equal(publish(0, 'x', '0'), 0);
+  assert.equal(publish(0, 'x'.repeat(MiB + 1)), 'VALUE_TOO_LARGE');
+  const held = setUp({ holdsFeatures: true });
+  assert.deepEqual([held.publish(0, 'x'), held.open(0).code], ['NOT_READY', 'NOT_READY']);
+});
+
+stories('the inspector follows a subscription and a message from node to node', () => {
+  const recorders = [];
+  const watch = (self) => {
+    recorders.push(new Recorder({ self, clock: new LifeClock(new WorldClock()) }));
+    return recorders.at(-1);
+  };
+  const { publish, subscribe, pass } = setUp({ nodes: 2, watch });
+  for (const recorder of recorders) {
+    recorder.subscribe({ record: () => undefined, story: () => undefined });
+    recorder.sample(1);
+  }
+  subscribe(1);
+  publish(0, 'one');
+  pass(10);
+  assert.deepEqual(
+    recorders.map((each) => each.stories().map(({ machine, key }) => `${machine} ${key}`)),
+    [['publish c'], ['subscribe c']],
+  );
+  const records = recorders[0].backlog().filter(({ what }) => what.startsWith('pubsub'));
+  assert.deepEqual(
+    records.map(({ type, what, peer }) => `${type} ${what} ${peer}`),
+    ['heard pubsub.topics n2', 'sent pubsub.ack n2', 'sent pubsub.message n2'],
+  );
+});
+
+stories.run();
