@@ -62,8 +62,7 @@ export const ask = async <T>(
 ): Promise<T> => (await client.admin(command, args)) as unknown as T;
 
 /** The cluster as the asked node sees it. */
-export const statusOf = async (client: Client): Promise<Status> =>
-  (await client.status()) as unknown as Status;
+export const statusOf = async (client: Client): Promise<Status> => client.status();
 
 /** All nodes but removed ones, which nobody should wait for. */
 export const nodesIn = ({ nodes }: Status): Status['nodes'] =>
