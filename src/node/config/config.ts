@@ -178,12 +178,12 @@ export const LIMITS = {
     perConnectionMax: live.count(
       16_384,
       [0, 1_000_000],
-      'Most open watches on one client connection. Further ones fail with `TOO_MANY_WATCHES`.',
+      'Most open watches and subscriptions on one client connection. Further ones fail with `TOO_MANY_WATCHES`.',
     ),
     perNodeMax: live.count(
       100_000,
       [0, 10_000_000],
-      'Most watches that clients have open at this node. Further ones fail with `TOO_MANY_WATCHES`.',
+      'Most watches that clients have open at this node, and as many subscriptions. Further ones fail with `TOO_MANY_WATCHES`.',
     ),
     changedRowsMax: live.count(
       10_000,
@@ -194,7 +194,7 @@ export const LIMITS = {
   peerBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],
-    'Most bytes queued for another node. Further messages to that node are dropped.',
+    'Most bytes queued for another node. Further messages to that node are dropped. Pub/sub may use an eighth of it.',
   ),
   defaultR: live.count(
     2,
