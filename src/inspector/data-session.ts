@@ -3,15 +3,20 @@
  * one query of each type and keeps only its latest result, which the page fetches by long polling.
  * So a slow page costs bounded memory, and a query that the page no longer asks for is stopped.
  */
-import type { Client, KeyInput } from '../client/api/client.ts';
-import type { Values } from '../client/api/values.ts';
+import type { Client } from '../client/api/client.ts';
+import { pause } from '../client/api/pause.ts';
 import { CoterieError } from '../core/base/errors.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
-import { followRows, keyNamed, keyResultOf, search } from './data-queries.ts';
-import type { QueryRun } from './data-queries.ts';
 import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';
 import { bytesOfBase64 } from './data/value-text.ts';
+import { changeEntry, command } from './queries/collection-entries.ts';
+import { followRows } from './queries/group-rows.ts';
+import { KeySearch } from './queries/key-search.ts';
+import { followKey } from './queries/open-key.ts';
+import type { Opened } from './queries/open-key.ts';
+import { TIMEOUT_MS, keyNamed } from './queries/query.ts';
+import type { QueryRun } from './queries/query.ts';
 
 export type DataSessionParts = {
   /** Unique to this page, also across restarts of the node. */
@@ -29,7 +34,7 @@ type Running = {
   latest?: { readonly version: string; readonly build: () => unknown };
   failure?: Error;
   /** Of a key, the state behind `latest`. */
-  opened?: { readonly key: KeyInput; readonly seen: Values };
+  opened?: Opened | undefined;
   /** Ends the poll that waits. */
   wake?: (() => void) | undefined;
   idleTimer?: Timer;
@@ -38,12 +43,12 @@ type Running = {
 const POLL_MS = 3000;
 /** A query that nobody has asked for in this time is stopped. */
 const IDLE_MS = 2 * POLL_MS;
-/** A person waits for the outcome. */
-const WRITE_TIMEOUT_MS = 3000;
 
 export class DataSession {
   readonly #parts: DataSessionParts;
   readonly #running = new Map<DataQuery['type'], Running>();
+  readonly #search = new KeySearch();
+  readonly #awaitingWrite = new Set<() => void>();
   #versions = 0;
 
   constructor(parts: DataSessionParts) {
@@ -53,8 +58,11 @@ export class DataSession {
   /** Rejects with a message for the user. A page may send anything. */
   async answer(request: DataRequest): Promise<unknown> {
     if (request?.type === 'follow') return this.#follow(request.query, request.seen);
-    if (this.#parts.writes === 'allowed') return this.#write(request).catch(withOutcome);
-    throw new Error('writing from the page needs --allow-faults');
+    if (this.#parts.writes !== 'allowed')
+      throw new Error('writing from the page needs --allow-faults');
+    await this.#write(request).catch(withOutcome);
+    for (const wake of this.#awaitingWrite) wake();
+    return 'applied';
   }
 
   close(): void {
@@ -82,7 +90,7 @@ export class DataSession {
       throw failure;
     }
     if (latest === undefined || latest.version === seen) return { version: seen ?? '' };
-    return { version: latest.version, result: latest.build() };
+    return { version: latest.version, result: await latest.build() };
   }
 
   #untilChanged(running: Running): Promise<void> {
@@ -98,7 +106,7 @@ export class DataSession {
   }
 
   #start(query: DataQuery): Running {
-    const { name, client, values } = this.#parts;
+    const { name, client, clock, values } = this.#parts;
     this.#stop(query.type);
     const running: Running = { id: JSON.stringify(query), stop: new AbortController() };
     this.#running.set(query.type, running);
@@ -107,7 +115,10 @@ export class DataSession {
       running.wake?.();
     };
     const { signal } = running.stop;
-    this.#run(query, running, { client, signal, values, changed }).catch((error: Error) => {
+    const untilWrite = (ms = Infinity): Promise<void> =>
+      pause(clock, ms, signal, this.#awaitingWrite);
+    const run = { client, signal, values, changed, untilWrite };
+    this.#run(query, running, run).catch((error: Error) => {
       running.failure = error;
       running.wake?.();
     });
@@ -115,13 +126,9 @@ export class DataSession {
   }
 
   async #run(query: DataQuery, running: Running, run: QueryRun<unknown>): Promise<void> {
-    if (query.type === 'search') return search(query, run);
+    if (query.type === 'search') return this.#search.follow(query, run);
     if (query.type === 'rows') return followRows(query, run);
-    const key = keyNamed(query);
-    for await (const seen of run.client.watch(key, { signal: run.signal })) {
-      running.opened = { key, seen };
-      run.changed(() => keyResultOf(key, seen, run.values));
-    }
+    return followKey(query, run, (opened) => (running.opened = opened));
   }
 
   #stop(type: DataQuery['type']): void {
@@ -133,18 +140,20 @@ export class DataSession {
     running.wake?.();
   }
 
-  async #write(write: DataWrite): Promise<'applied'> {
+  async #write(write: DataWrite): Promise<unknown> {
     const { client } = this.#parts;
-    const seeing = (context: Uint8Array) => ({ context, timeoutMs: WRITE_TIMEOUT_MS });
+    const seeing = (context: Uint8Array) => ({ context, timeoutMs: TIMEOUT_MS });
     switch (write?.type) {
       case 'put': {
         const value = decoded(write.value, 'the value');
-        await client.put(keyNamed(write), value, seeing(decoded(write.context, 'the context')));
-        return 'applied';
+        return client.put(keyNamed(write), value, seeing(decoded(write.context, 'the context')));
       }
       case 'delete':
-        await client.delete(keyNamed(write), seeing(decoded(write.context, 'the context')));
-        return 'applied';
+        return client.delete(keyNamed(write), seeing(decoded(write.context, 'the context')));
+      case 'clear':
+        return command(client, keyNamed(write), ['del']);
+      case 'entry':
+        return changeEntry(client, write);
       case 'keep': {
         // The page may have only the beginning of the sibling, or only its size.
         const { latest, opened } = this.#running.get('key') ?? {};
@@ -153,11 +162,14 @@ export class DataSession {
         }
         const value = opened.seen.values.find((_, index) => index === write.index);
         if (value === undefined) throw badArgument('the index', 'that of a sibling', write.index);
-        await client.put(opened.key, value, seeing(opened.seen.context));
-        return 'applied';
+        return client.put(opened.key, value, seeing(opened.seen.context));
       }
       default:
-        throw badArgument('a request', 'of the type follow, put, delete or keep', write);
+        throw badArgument(
+          'a request',
+          'of the type follow, put, delete, clear, entry or keep',
+          write,
+        );
     }
   }
 }

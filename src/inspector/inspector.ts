@@ -1,11 +1,12 @@
 /** Composes the inspector of one node: recorder, desk and feeds. */
 import { clientOver } from '../client/direct-transport.ts';
 import type { NodeId } from '../core/base/ids.ts';
+import { isReadOnly } from '../core/datatypes/operation.ts';
 import type { Node } from '../node/node.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
-import type { ClientHandler } from '../wire/client-messages.ts';
+import type { ClientHandler, HandledRequest } from '../wire/client-messages.ts';
 import { DataSession } from './data-session.ts';
 import { Desk } from './desk.ts';
 import { measuresOf } from './data/measures.ts';
@@ -51,11 +52,16 @@ export type Inspector = {
   };
 };
 
-/** One search makes hundreds of scans, which would push all other requests out of the page. */
-const withUnsampledScans = (handler: ClientHandler, recorder: Recorder): ClientHandler => ({
+const isLookup = (request: HandledRequest): boolean =>
+  request.type === 'operate'
+    ? isReadOnly(request)
+    : request.type === 'scan' || request.type === 'get';
+
+/** One search makes hundreds of them, which would push all other requests out of the page. */
+const withUnsampledLookups = (handler: ClientHandler, recorder: Recorder): ClientHandler => ({
   welcome: () => handler.welcome(),
   handle: (request, reply) => {
-    if (request.type === 'scan') recorder.unsampled(() => handler.handle(request, reply));
+    if (isLookup(request)) recorder.unsampled(() => handler.handle(request, reply));
     else handler.handle(request, reply);
   },
 });
@@ -81,7 +87,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
       const shown = { mayFault: faults !== undefined, valuesShown: values === 'shown' };
       const writes = shown.mayFault ? 'allowed' : 'refused';
       const openData = (name: string): DataSession => {
-        const client = clientOver(withUnsampledScans(node.handler, recorder), { clock, random });
+        const client = clientOver(withUnsampledLookups(node.handler, recorder), { clock, random });
         return new DataSession({ name, client, clock, values, writes });
       };
       const feed = new Feed({ self, clock, node, desk, openData, ...shown });

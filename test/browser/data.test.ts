@@ -80,10 +80,13 @@ data('keys and groups are found and opened by keyboard, and stay text', async ()
   await page.goto(nodes.open.inspectorUrl);
   await page.keyboard.press('7');
   await says('search', 'other');
+  await panel('search').locator('tr', { hasText: /shop:\s*3 keys/ }).click();
+  await says('search', 'shop:rows');
   await page.keyboard.type('/shop:\n');
   await says('search', '3 found');
   const names = [`shop:${MARKUP}`, 'shop:\\xff', 'shop:rows'];
-  assert.deepEqual((await firstCells('search')).sort(), names);
+  assert.deepEqual(await firstCells('search'), names);
+  await page.keyboard.press('ArrowDown');
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
   await sibling('of a binary key').waitFor();
@@ -91,8 +94,7 @@ data('keys and groups are found and opened by keyboard, and stay text', async ()
   await sibling('of a binary key').waitFor();
   await panel('search').getByText(MARKUP).click();
   await sibling(MARKUP).waitFor();
-  await page.keyboard.press('ArrowDown');
-  await page.keyboard.press('Enter');
+  await panel('search').getByText('shop:rows').click();
   await panel('group').locator('tbody tr').click();
   await sibling(MARKUP).waitFor();
   assert.deepEqual(await firstCells('group'), [MARKUP]);
@@ -113,6 +115,7 @@ data('siblings appear live as text, JSON and hex, and one can be kept', async ()
   await says('value', '2 siblings');
   const [left, right] = await Promise.all(['milk', 'id'].map((t) => sibling(t).boundingBox()));
   assert.equal(left.y, right.y);
+  assert.match((await shownValues())[1], /\n {2}"id"/);
   await button('hex').click();
   await sibling('6d 69 6c 6b').waitFor();
   await button('JSON').click();
@@ -251,13 +254,15 @@ data(
     frames = [];
     await visit('closed', { group: 'typed', sort: 'tags' });
     await says('group', 'map of 1 field');
-    await says('value', 'set of 2 members');
+    await says('value', 'set, 2 members');
     assert.doesNotMatch(frames.join(), /marlin|haddock/);
     await visit('open', { group: 'typed', sort: 'tags' });
     await says('group', 'name=haddock');
     await tags.add(...Array.from({ length: 200 }, (_, i) => `tag ${i}`));
-    await says('value', 'And 2 more');
+    await says('value', '202 members');
     assert.deepEqual((await firstCells('value')).slice(0, 2), [MARKUP, 'marlin']);
+    await button('next').click();
+    await says('value', 'tag 150');
     assert.equal(await button('new value').count(), 0);
     await button('delete').click();
     await button('yes, delete').click();
@@ -265,6 +270,31 @@ data(
     assert.equal(await tags.size(), 0);
   },
 );
+
+data('the entries of a collection in another database are added, edited and removed', async () => {
+  const key = { database: 2, name: 'scores' };
+  await db.operate(key, [['zadd', 1, 'ann'], ['expire', 36_000]]);
+  await visit('open');
+  await page.getByLabel('database').selectOption('2');
+  await panel('search').locator('tr', { hasText: /sorted set\s*1 member\s*10 h/ }).click();
+  const row = (text) => panel('value').locator('tr', { hasText: text });
+  const score = async (text) => {
+    await page.getByLabel('score').fill(text);
+    await page.keyboard.press('Enter');
+  };
+  await page.getByLabel('member').fill('bob');
+  await score('many');
+  await says('value', 'Nothing was written: value is not a valid float');
+  await score('2');
+  await says('search', '2 members');
+  await button('edit', row('ann')).click();
+  await score('2.5');
+  await row('2.5').waitFor();
+  page.once('dialog', (dialog) => dialog.accept());
+  await button('remove', row('bob')).click();
+  await row('bob').waitFor({ state: 'detached' });
+  assert.deepEqual(await panel('value').locator('td.key').allInnerTexts(), ['ann', '2.5']);
+});
 
 data('an increment is one request, with its write nested below it', async () => {
   await page.goto(`${nodes.open.inspectorUrl}#requests`);

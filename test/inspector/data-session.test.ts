@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { systemClock } from '../../src/adapters/system-clock.ts';
+import { addWinsMap } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { DataSession } from '../../src/inspector/data-session.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
@@ -14,12 +15,14 @@ import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');
 
+const SEARCH = { type: 'search', prefix: '', database: 0, turn: 0, batches: 1, open: [], page: 0 };
+
 let dataDir, node, db;
 let opened = [];
 
 sessions.before(async () => {
   dataDir = mkdtempSync(join(tmpdir(), 'coterie-session-'));
-  node = await startNode({ dataDir, admin: '127.0.0.1:0', partitions: 8, logLevel: 'silent' });
+  node = await startNode({ dataDir, admin: '127.0.0.1:0', partitions: 8, strong: ['lock:'], logLevel: 'silent' });
   db = node.client();
 });
 
@@ -38,7 +41,11 @@ const open = (parts = {}) => {
   const session = new DataSession({ ...usual, client: node.client(), ...parts });
   opened.push(session);
   const follow = (query, seen) => session.answer({ type: 'follow', query, seen });
-  return { session, follow };
+  const search = async (query, seen) => {
+    const { version, result } = await follow({ ...SEARCH, ...query }, seen);
+    return result !== undefined && result.state !== 'scanning' ? result : search(query, version);
+  };
+  return { session, follow, search };
 };
 const watches = (count) =>
   eventually(`${count} watches`, () => node.status().watches.open === count);
@@ -69,17 +76,92 @@ sessions('a sibling is not kept by a page that has not seen the latest state', a
   assert.equal((await db.get('kept')).values.length, 2);
 });
 
-sessions('a search stops at 500 names', async () => {
-  const keys = Array.from({ length: 600 }, (_, n) => ({ key: `many:${n}`, value: '' }));
-  for await (const { error } of db.putMany(keys)) assert.equal(error, undefined);
+sessions('a scan pauses, goes on where it was, and keeps a bounded number of names', async () => {
+  let scanned = 0;
+  const client = Object.assign(node.client(), {
+    async *scan({ groups }) {
+      for (let n = 0; n < 7000 && !groups; n++) yield Buffer.from(`many:${scanned++}`);
+    },
+  });
+  const { search } = open({ client });
+  const first = await search({});
+  assert.deepEqual([first.state, first.rows.map(({ count }) => count)], ['paused', [5000]]);
+  const { rows, pages } = await search({ open: ['many:'], page: 1 });
+  assert.deepEqual([rows[0].name, rows.length, pages, scanned], ['many:49', 50, 101, 5000]);
+  const { state, found, dropped } = await search({ batches: 20 });
+  assert.deepEqual([state, found, dropped, scanned], ['ended', 46_000, 10_000, 56_000]);
+});
+
+sessions('the tree tells the type, size and time left of each key in an open folder', async () => {
+  await db.put('t:a:10', 'four', { ttlMs: 3_600_000 });
+  await db.increment('t:a:9');
+  for (const key of ['t:b:1', 't:b:2', 't:twice', 't:twice']) await db.put(key, 'x');
+  await db.setOf('t:only:set').add('a', 'b');
+  await db.put('t:json', '{"v":{}}');
+  await db.put({ database: 3, name: 't:elsewhere' }, 'x');
+  const { search } = open({ values: 'hidden' });
+  const { rows } = await search({ prefix: 't:', open: ['t:a:'] });
+  assert.deepEqual(
+    rows.map(({ depth, name, count, type, size }) => [depth, name, count ?? `${type} ${size}`]),
+    [[0, 't:a:', 2], [1, 't:a:9', 'counter 1 B'], [1, 't:a:10', 'string 4 B'], [0, 't:b:', 2], [0, 't:json', 'string 8 B'], [0, 't:only:set', 'set 2 members'], [0, 't:twice', '2 siblings 2 B']],
+  );
+  assert.deepEqual([rows[1].ttlMs, Math.round(rows[2].ttlMs / 600_000)], [undefined, 6]);
+  const other = await search({ database: 3 });
+  assert.deepEqual(other.rows.map(({ name, size }) => [name, size]), [['t:elsewhere', '1 B']]);
+});
+
+sessions('the siblings of a cart are shown as its items, unless values are hidden', async () => {
+  for (const item of ['milk', 'eggs']) {
+    await using writer = node.client();
+    await writer.update(item, (cart) => cart.set(item, { n: 2 }), { merge: addWinsMap() });
+    await db.put('cart', (await db.get(item)).bytes());
+  }
+  const query = { type: 'key', key: 'cart' };
+  const { page } = (await open().follow(query)).result;
+  assert.deepEqual(page.entries.map(({ cells }) => cells.join(' ')), ['eggs {"n":2}', 'milk {"n":2}']);
+  const { result } = await open({ values: 'hidden' }).follow(query);
+  assert.deepEqual([result.summary, result.page], ['mergeable, 2 items', undefined]);
+});
+
+sessions('a lease shows its token, before and after it is renewed', async () => {
+  await using lease = await db.lease('lock:a', { ttlMs: 6000 });
   const { follow } = open();
-  const search = async (prefix, seen) => {
-    const { version, result } = await follow({ type: 'search', prefix, turn: 0 }, seen);
-    const isOver = result !== undefined && result.state !== 'searching';
-    return isOver ? [result.state, result.found.length] : search(prefix, version);
-  };
-  assert.deepEqual(await search('many:'), ['full', 500]);
-  assert.deepEqual(await search('many:59'), ['complete', 11]);
+  let seen;
+  do {
+    seen = await follow({ type: 'key', key: 'lock:a' }, seen?.version);
+    assert.equal(seen.result.summary, `lease, token ${lease.token}`);
+  } while (seen.result.strongVersion === lease.token);
+});
+
+sessions('the pages of a collection hold each entry once, and it is not watched', async () => {
+  const { follow } = open();
+  for (const [add, length, argsOf, cellsOf = argsOf] of [
+    ['sadd', 10_001, (n) => [`m${n}`]],
+    ['hset', 101, (n) => [`f${n}`, n]],
+    ['zadd', 100, (n) => [n, `m${n}`], (n) => [`m${n}`, n]],
+    ['rpush', 101, (n) => [n]],
+  ]) {
+    const numbers = Array.from({ length }, (_, n) => n);
+    for (let at = 0; at < length; at += 5000) await db.operate(add, [[add, ...numbers.slice(at, at + 5000).flatMap(argsOf)]]);
+    const pages = [];
+    do pages.push((await follow({ type: 'key', key: add, start: pages.at(-1)?.next })).result.page);
+    while (pages.at(-1).next !== undefined);
+    assert.equal(pages.length, Math.ceil(length / 50));
+    assert.deepEqual(pages.flatMap(({ entries }) => entries.map(({ cells }) => `${cells}`)).sort(), numbers.map((n) => `${cellsOf(n)}`).sort());
+    await watches(0);
+  }
+});
+
+sessions('of equal elements of a list, the chosen one is removed or none', async () => {
+  const { session, follow } = open();
+  const change = (action, cell, index) => session.answer({ type: 'entry', key: 'list', collection: 'list', action, cells: [cell], index });
+  for (const cell of 'abaca') await change('add', cell);
+  await assert.rejects(change('remove', 'a', 2), /Nothing was written: of equal elements/);
+  await change('remove', 'a', 4);
+  await change('remove', 'a', 0);
+  await change('prepend', '\\xff"');
+  const { page } = (await follow({ type: 'key', key: 'list' })).result;
+  assert.deepEqual(page.entries.flatMap(({ cells }) => cells), ['\\xff"', 'b', 'a', 'c']);
 });
 
 sessions('a query stops when another of its type comes, or nobody asks for it', async () => {
@@ -99,6 +181,10 @@ sessions('what is no request is refused with a reason', async () => {
     [{ type: 'follow' }, /a query/],
     [{ type: 'follow', query: { type: 'key', key: 7 } }, /the key/],
     [{ type: 'follow', query: rowsOf('') }, /group/],
+    [{ type: 'follow', query: { type: 'key', key: 'k', start: '-1' } }, /the start/],
+    [{ type: 'follow', query: { ...SEARCH, page: -1 } }, /the page/],
+    [{ type: 'entry', key: 'k', collection: 'constructor' }, /the collection/],
+    [{ type: 'entry', key: 'k', collection: 'set', action: 'add' }, /the entry/],
     [{ type: 'put', key: 'k', value: '!', context: '' }, /the value/],
     [{ type: 'delete', key: 'k', context: 'AAAA' }, /context/],
   ]) {
@@ -124,7 +210,7 @@ sessions('a node without --allow-faults writes nothing, and forgets a closed pag
   };
   const { answer } = await ask({ type: 'follow', query: { type: 'key', key: 'guarded' } });
   const write = { key: 'guarded', value: '', index: 0, ...answer, ...answer.result };
-  for (const type of ['put', 'delete', 'keep']) {
+  for (const type of ['put', 'delete', 'keep', 'clear', 'entry']) {
     assert.match((await ask({ ...write, type })).reason, /needs --allow-faults/);
   }
   assert.equal((await db.get('guarded')).text(), 'stays');

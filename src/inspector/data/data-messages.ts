@@ -2,13 +2,28 @@
  * What the Data view asks of the node that serves it, and what it gets. Keys, groups and sort keys
  * are escaped text, as `showKey` writes it; values and contexts are base64.
  */
+import type { CollectionType } from '../../core/datatypes/content.ts';
 
-/** A plain key, or with `sort` a row of the group `key`. */
-export type KeyName = { readonly key: string; readonly sort?: string | undefined };
+/** A key of a database, 0 by default, or with `sort` a row of the group `key`. */
+export type KeyName = {
+  readonly key: string;
+  readonly sort?: string | undefined;
+  readonly database?: number;
+};
 
 export type DataQuery =
-  /** Another `turn` searches again. */
-  | { readonly type: 'search'; readonly prefix: string; readonly turn: number }
+  | {
+      readonly type: 'search';
+      /** The scan begins anew when one of these three changes. */
+      readonly prefix: string;
+      readonly database: number;
+      readonly turn: number;
+      /** The scan pauses after so many batches of names. */
+      readonly batches: number;
+      /** The folders that are open, and the page of the tree, from 0. */
+      readonly open: readonly string[];
+      readonly page: number;
+    }
   | {
       readonly type: 'rows';
       readonly group: string;
@@ -18,11 +33,24 @@ export type DataQuery =
       /** The `next` of the page before. */
       readonly start?: string | undefined;
     }
-  | ({ readonly type: 'key' } & KeyName);
+  /** `start` is the `next` of the page of entries before. */
+  | ({ readonly type: 'key'; readonly start?: string | undefined } & KeyName);
+
+/** A change of a collection. `add` also replaces a field's value or a member's score. */
+export type EntryChange = {
+  readonly action: 'add' | 'prepend' | 'remove';
+  /** The escaped member, field or element, and its value or score. */
+  readonly cells: readonly string[];
+  /** Where the element stood, which tells equal ones in a list apart. */
+  readonly index?: number;
+};
 
 export type DataWrite =
   | ({ readonly type: 'put'; readonly value: string; readonly context: string } & KeyName)
   | ({ readonly type: 'delete'; readonly context: string } & KeyName)
+  /** Deletes a collection. Its pages have no context. */
+  | ({ readonly type: 'clear' } & KeyName)
+  | ({ readonly type: 'entry'; readonly collection: CollectionType } & EntryChange & KeyName)
   /** Replaces all siblings of the open key with one of them, unless `version` is outdated. */
   | { readonly type: 'keep'; readonly index: number; readonly version: string };
 
@@ -34,12 +62,45 @@ export type DataRequest =
 /** Without `result`, nothing has changed. */
 export type Followed<Result> = { readonly version: string; readonly result?: Result };
 
+export type KeyFacts = {
+  /** In words, such as "sorted set" and "3 members". */
+  readonly type: string;
+  readonly size?: string;
+  /** The time left, if it expires. */
+  readonly ttlMs?: number | undefined;
+};
+
+export type TreeRow = Partial<KeyFacts> & {
+  /** The name of a folder is the prefix of all in it, and ends with a colon. */
+  readonly name: string;
+  readonly kind: 'folder' | 'key' | 'group';
+  readonly depth: number;
+  /** The scanned names in a folder, at any depth. */
+  readonly count?: number;
+};
+
 export type SearchResult = {
-  readonly found: readonly { readonly name: string; readonly kind: 'key' | 'group' }[];
-  /** The share of the partitions that has been searched, 0 to 1. */
+  /** One page of the tree. Keys have their facts once the state is not `scanning`. */
+  readonly rows: readonly TreeRow[];
+  readonly page: number;
+  readonly pages: number;
+  /** The names in the tree, and the earlier ones that have left it to bound the node's memory. */
+  readonly found: number;
+  readonly dropped: number;
+  /** The share of the partitions that has been scanned, 0 to 1. */
   readonly progress: number;
-  /** `full`: it stopped at `FOUND_MAX`. */
-  readonly state: 'searching' | 'complete' | 'full';
+  readonly state: 'scanning' | 'paused' | 'ended';
+  /** Why the scan ended early. */
+  readonly failure?: string | undefined;
+};
+
+export type EntryPage = {
+  /** The cells are escaped. Those from `cutFrom` on may be only a beginning. */
+  readonly entries: readonly { readonly cells: readonly string[]; readonly cutFrom?: number }[];
+  /** In a list or a sorted set, the index of the first entry. */
+  readonly first: number;
+  /** Absent on the last page. */
+  readonly next?: string | undefined;
 };
 
 export type RowSummary = {
@@ -63,7 +124,9 @@ export type RowsResult = {
 export type KeyResult = {
   readonly label?: RowSummary['label'];
   readonly state: 'found' | 'deleted' | 'never-seen';
+  /** Empty for a collection. */
   readonly context: string;
+  readonly ttlMs?: KeyFacts['ttlMs'];
   readonly degraded: boolean;
   /** Only of a strong key that has been written. */
   readonly strongVersion?: number;
@@ -71,18 +134,13 @@ export type KeyResult = {
   readonly sizes: readonly number[];
   /** Each sibling, or its beginning. Only with `--show-values`. */
   readonly values?: readonly string[] | undefined;
-  readonly typed?: RowSummary['typed'];
-  /**
-   * In place of `values`: the total of a counter, the first members of a set, or the first fields of
-   * a map as a name and a value. Each is escaped and may be cut short. Only with `--show-values`.
-   */
-  readonly entries?: readonly (readonly string[])[] | undefined;
-  /** How many members or fields are not among `entries`. */
-  readonly more?: number | undefined;
+  /** Such as "counter" or "lease, token 7". Absent for an ordinary value. */
+  readonly summary?: string | undefined;
+  readonly collection?: CollectionType;
+  /** Of a collection, or the merged items of a mergeable value. Only with `--show-values`. */
+  readonly page?: EntryPage | undefined;
 };
 
-export const FOUND_MAX = 500;
 export const PAGE_ROWS = 50;
-export const ENTRIES_MAX = 200;
 /** The most that is shown or edited of one value. With a key and a context it fits into a frame. */
 export const VALUE_BYTES_MAX: number = 32 * 1024;

@@ -1,5 +1,5 @@
 /** The bytes of a value as text, JSON and hex, and back. */
-import { bytesOfString, hexOf } from '../../core/base/ids.ts';
+import { bytesOfString, hexOf, showBytes } from '../../core/base/ids.ts';
 
 export const FORMATS = ['text', 'JSON', 'hex'] as const;
 export type Format = (typeof FORMATS)[number];
@@ -7,6 +7,11 @@ export type Format = (typeof FORMATS)[number];
 const HEX_LINE_BYTES = 8;
 /** Deeper levels are indented no further, so that the text grows only linearly. */
 const INDENT_LEVELS_MAX = 12;
+
+/** At most `bytesMax` of a value, escaped as keys are. Quotes stay, since JSON is full of them. */
+export const previewOf = (value: Uint8Array, bytesMax: number): string =>
+  showBytes(value.subarray(0, bytesMax)).replaceAll('\\"', '"') +
+  (value.length > bytesMax ? '…' : '');
 
 export const base64Of = (bytes: Uint8Array): string =>
   btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));

@@ -3,20 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { VALUE_BYTES_MAX } from '../data/data-messages.ts';
 import { FORMATS, base64Of, bytesOfTyped, isJson, spacedHex, textOf } from '../data/value-text.ts';
 import type { Format } from '../data/value-text.ts';
-
-export const Formats = (props: {
-  readonly label: string;
-  readonly chosen: Format;
-  readonly choose: (format: Format) => void;
-}) => (
-  <div class="segments" role="group" aria-label={props.label}>
-    {FORMATS.map((each) => (
-      <button type="button" aria-pressed={each === props.chosen} onClick={() => props.choose(each)}>
-        {each}
-      </button>
-    ))}
-  </div>
-);
+import { Segments } from './bits.tsx';
 
 type Typed = { readonly format: Format; readonly text: string };
 
@@ -81,7 +68,12 @@ export const Editor = (props: {
         save
       </button>
       <button onClick={props.cancel}>cancel</button>
-      <Formats label="edit as" chosen={format} choose={(to) => attempt(() => convert(to))} />
+      <Segments
+        all={FORMATS}
+        label="edit as"
+        chosen={format}
+        choose={(to) => attempt(() => convert(to))}
+      />
       <span class="muted">Saving replaces all that was shown when you began.</span>
     </div>
   );

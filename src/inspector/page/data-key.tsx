@@ -12,19 +12,15 @@ import {
   textOf,
 } from '../data/value-text.ts';
 import type { Format } from '../data/value-text.ts';
-import { Empty, Panel } from './bits.tsx';
-import { Editor, Formats } from './data-editor.tsx';
+import { Empty, Panel, Segments } from './bits.tsx';
+import { CursorPager, TimeLeft, Trouble } from './data-bits.tsx';
+import { Editor } from './data-editor.tsx';
+import { Entries } from './data-entries.tsx';
 import { askData, closeInnermost, useLive } from './data-store.ts';
 import { welcome } from './store.ts';
 
-const format = signal<Format>(FORMATS[0]);
-
-export const Trouble = ({ text }: { readonly text: string | undefined }) =>
-  text === undefined ? null : (
-    <p class="note failed" role="alert">
-      {text}
-    </p>
-  );
+/** Until one is chosen, each value is shown in the format that suits it. */
+const format = signal<Format | undefined>(undefined);
 
 /** A change that is being prepared. It replaces only what `context` had seen when it began. */
 type Draft = { readonly context: string } & (
@@ -36,13 +32,19 @@ export const OpenKey = (props: {
   readonly onCreatedOrDeleted: () => void;
 }) => {
   const { name } = props;
-  const { version = '', result, trouble } = useLive<KeyResult>({ type: 'key', ...name });
+  const [starts, setStarts] = useState<readonly string[]>([]);
+  const start = starts.at(-1);
+  const live = useLive<KeyResult>({ type: 'key', ...name, start });
+  const { version = '', result, trouble, atMs = 0, isStale } = live;
   const [draft, setDraft] = useState<Draft | undefined>(undefined);
   const [refusal, setRefusal] = useState<string | undefined>(undefined);
   const isWriting = useRef(false);
   const body = useRef<HTMLDivElement>(null);
   const { mayFault: mayWrite = false, valuesShown = false } = welcome.value ?? {};
-  const { sizes = [], values, typed, strongVersion, context = '' } = result ?? {};
+  const { sizes = [], values, strongVersion, context = '' } = result ?? {};
+  const { summary, collection, page, ttlMs } = result ?? {};
+  const isFound = result?.state === 'found';
+  const isTyped = collection !== undefined || summary === 'counter';
   const begin = (next: Draft | undefined): void => {
     setDraft(next);
     setRefusal(undefined);
@@ -50,17 +52,22 @@ export const OpenKey = (props: {
     body.current?.focus();
   };
   const edit = (bytes: Uint8Array): void => begin({ type: 'edit', bytes, context });
-  const write = async (request: DataWrite): Promise<void> => {
-    if (isWriting.current) return;
+  const write = async (request: DataWrite): Promise<boolean> => {
+    if (isWriting.current) return false;
     isWriting.current = true;
     try {
       await askData(request);
-      begin(undefined);
-      if (request.type === 'delete' || sizes.length === 0) props.onCreatedOrDeleted();
+      // The form of a collection keeps the focus for the next entry.
+      if (request.type === 'entry') setRefusal(undefined);
+      else begin(undefined);
+      if (draft?.type === 'delete' || !isFound) props.onCreatedOrDeleted();
+      return true;
     } catch (error) {
       setRefusal((error as Error).message);
+      return false;
+    } finally {
+      isWriting.current = false;
     }
-    isWriting.current = false;
   };
   const isIdle = mayWrite && result !== undefined && draft === undefined;
   return (
@@ -71,19 +78,30 @@ export const OpenKey = (props: {
           {name.sort === undefined ? 'Key' : 'Row'}{' '}
           <code title={name.sort}>{result?.label ?? name.sort ?? name.key}</code>{' '}
           {sizes.length > 1 ? <span class="tag siblings">{sizes.length} siblings</span> : null}{' '}
+          {summary && <span class="tag">{summary}</span>}{' '}
+          {ttlMs !== undefined && (
+            <span class="tag">
+              <TimeLeft untilMs={atMs + ttlMs} /> left
+            </span>
+          )}{' '}
           {strongVersion ? <span class="tag">strong, version {strongVersion}</span> : null}{' '}
           {result?.degraded ? <span class="tag slow">too few owners in reach</span> : null}
         </>
       }
       aside={
         <>
-          {valuesShown && typed === undefined ? (
-            <Formats label="show as" chosen={format.value} choose={(to) => (format.value = to)} />
+          {valuesShown && !isTyped ? (
+            <Segments
+              all={FORMATS}
+              label="show as"
+              chosen={format.value}
+              choose={(to) => (format.value = to)}
+            />
           ) : null}
-          {isIdle && typed === undefined ? (
+          {isIdle && !isTyped ? (
             <button onClick={() => edit(new Uint8Array())}>new value</button>
           ) : null}
-          {isIdle && sizes.length > 0 ? (
+          {isIdle && isFound ? (
             <button class="danger" onClick={() => begin({ type: 'delete', context })}>
               delete
             </button>
@@ -94,7 +112,7 @@ export const OpenKey = (props: {
     >
       <div ref={body} tabIndex={-1} class="open-key">
         <Trouble text={trouble} />
-        {draft === undefined || draft.context === context || typed !== undefined ? null : (
+        {draft === undefined || draft.context === context || isTyped ? null : (
           <p class="note">
             It has changed since you began.{' '}
             {strongVersion
@@ -105,7 +123,7 @@ export const OpenKey = (props: {
         {draft?.type === 'edit' ? (
           <Editor
             bytes={draft.bytes}
-            preferred={format.value}
+            preferred={format.value ?? 'text'}
             save={(value) => void write({ type: 'put', ...name, value, context: draft.context })}
             refuse={setRefusal}
             cancel={() => begin(undefined)}
@@ -113,10 +131,16 @@ export const OpenKey = (props: {
         ) : null}
         {draft?.type === 'delete' ? (
           <p class="data-bar">
-            Delete {sizes.length > 1 ? `all ${sizes.length} siblings` : `this ${typed ?? 'value'}`}?
+            Delete {sizes.length > 1 ? `all ${sizes.length} siblings` : 'this key'}?
             <button
               class="danger"
-              onClick={() => void write({ type: 'delete', ...name, context: draft.context })}
+              onClick={() =>
+                void write(
+                  collection
+                    ? { type: 'clear', ...name }
+                    : { type: 'delete', ...name, context: draft.context },
+                )
+              }
             >
               yes, delete
             </button>
@@ -124,30 +148,52 @@ export const OpenKey = (props: {
           </p>
         ) : null}
         <Trouble text={refusal} />
+        {page && (
+          <>
+            <Entries
+              key={start}
+              type={collection ?? 'mergeable'}
+              page={page}
+              change={
+                isIdle && collection
+                  ? (change) => write({ type: 'entry', collection, ...name, ...change })
+                  : undefined
+              }
+            />
+            <CursorPager
+              starts={starts}
+              next={isStale ? undefined : page.next}
+              setStarts={setStarts}
+            />
+          </>
+        )}
         {result === undefined ? (
           trouble === undefined && <p class="muted pad">Reading…</p>
-        ) : sizes.length === 0 ? (
+        ) : !isFound ? (
           <Empty title={result.state === 'deleted' ? 'Deleted or expired' : 'No value'}>
             One appears here as soon as it is written.
           </Empty>
-        ) : typed !== undefined ? (
-          <TypedKey result={result} />
-        ) : (
-          <div class="values">
-            {sizes.map((size, index) => (
-              <Sibling
-                title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
-                size={size}
-                base64={values?.[index]}
-                edit={isIdle ? edit : undefined}
-                keep={
-                  isIdle && sizes.length > 1
-                    ? () => void write({ type: 'keep', index, version })
-                    : undefined
-                }
-              />
-            ))}
-          </div>
+        ) : collection ? null : (
+          <details open={!page}>
+            <summary class="pad muted" hidden={!page}>
+              as stored
+            </summary>
+            <div class="values">
+              {sizes.map((size, index) => (
+                <Sibling
+                  title={sizes.length > 1 ? `sibling ${index + 1}` : 'value'}
+                  size={size}
+                  base64={values?.[index]}
+                  edit={isIdle && !isTyped ? edit : undefined}
+                  keep={
+                    isIdle && sizes.length > 1
+                      ? () => void write({ type: 'keep', index, version })
+                      : undefined
+                  }
+                />
+              ))}
+            </div>
+          </details>
         )}
         {valuesShown && mayWrite ? null : (
           <p class="muted pad">
@@ -157,39 +203,6 @@ export const OpenKey = (props: {
         )}
       </div>
     </Panel>
-  );
-};
-
-const TypedKey = ({ result }: { readonly result: KeyResult }) => {
-  const { typed, sizes, entries, more = 0 } = result;
-  return (
-    <div class="values">
-      <article aria-label={typed}>
-        <h3>
-          {typed} <span class="muted">{bytesText(sizes[0]!)}</span>
-        </h3>
-        {entries === undefined ? null : (
-          <div class="entries" tabIndex={0}>
-            <table>
-              <tbody>
-                {entries.map((entry) => (
-                  <tr>
-                    {entry.map((text) => (
-                      <td>{text === '' ? <i class="muted">empty</i> : text}</td>
-                    ))}
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
-        )}
-        {entries === undefined || more === 0 ? null : (
-          <p class="muted">
-            And {more} more; <code>coterie get</code> has all of them.
-          </p>
-        )}
-      </article>
-    </div>
   );
 };
 
@@ -226,7 +239,7 @@ const Sibling = (props: {
 };
 
 const shownAs = (
-  wanted: Format,
+  wanted: Format | undefined,
   bytes: Uint8Array,
   isWhole: boolean,
 ): { readonly text: string; readonly note?: string } => {
@@ -235,5 +248,6 @@ const shownAs = (
   if (text === undefined) return { text: hexDump(bytes), note: 'Not UTF-8, so shown as hex.' };
   if (wanted === 'text') return { text };
   const mayBeJson = isWhole ? isJson(text) : /^\s*[[{]/.test(text);
-  return mayBeJson ? { text: indentedJson(text) } : { text, note: 'Not JSON, so shown as text.' };
+  if (mayBeJson) return { text: indentedJson(text) };
+  return wanted ? { text, note: 'Not JSON, so shown as text.' } : { text };
 };

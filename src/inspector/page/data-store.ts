@@ -6,6 +6,7 @@ import { ask, link, welcome } from './store.ts';
 
 /** All names are escaped text. With `group`, the open key is its row `sort`. */
 export type DataPlace = {
+  readonly db?: string | undefined;
   readonly find?: string | undefined;
   readonly key?: string | undefined;
   readonly group?: string | undefined;
@@ -14,47 +15,61 @@ export type DataPlace = {
 
 export const place = signal<DataPlace>({});
 
-export const openKeyOf = ({ key, group, sort }: DataPlace): KeyName | undefined => {
+export const openKeyOf = ({ db = '0', key, group, sort }: DataPlace): KeyName | undefined => {
   if (group !== undefined) return sort === undefined ? undefined : { key: group, sort };
-  return key === undefined ? undefined : { key };
+  return key === undefined ? undefined : { key, database: Number(db) };
 };
 
 /** The place as the parts of an address. */
 export const partsOfPlace = (): Record<string, string> =>
   Object.fromEntries(
-    (['find', 'key', 'group', 'sort'] as const).flatMap((name) => {
+    (['db', 'find', 'key', 'group', 'sort'] as const).flatMap((name) => {
       const value = place.value[name];
       return value === undefined ? [] : [[name, value]];
     }),
   );
 
-/** Closes the open key or row, or else the open group. */
-export const closeInnermost = (): void => {
-  const { find, group, sort } = place.value;
-  place.value = sort === undefined ? { find } : { find, group };
+/** Replaces what is open, and keeps the search. */
+export const openOnly = (opened: DataPlace): void => {
+  const { db, find } = place.value;
+  place.value = { db, find, ...opened };
 };
 
-/** Longer than a poll waits and a write may take. */
-const ANSWER_MS = 8000;
+/** Closes the open key or row, or else the open group. */
+export const closeInnermost = (): void => {
+  const { group, sort } = place.value;
+  openOnly(sort === undefined ? {} : { group });
+};
+
+/** Longer than a poll waits and two reads may take. */
+const ANSWER_MS = 10_000;
 /** A key that changes all the time is drawn only this often. */
 const REDRAW_MS = 150;
 const RETRY_MS = 2000;
 
-export const askData = <T>(request: DataRequest): Promise<T> =>
-  ask<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
+/** A frame of over 64 KiB would end the connection. */
+const REQUEST_BYTES_MAX = 65_000;
+
+export const askData = async <T>(request: DataRequest): Promise<T> => {
+  if (new Blob([JSON.stringify(request)]).size > REQUEST_BYTES_MAX) {
+    throw new RangeError(`the page sends at most ${REQUEST_BYTES_MAX} bytes at once`);
+  }
+  return ask<T>(welcome.value?.node ?? '', { type: 'data', request }, ANSWER_MS);
+};
 
 export type Live<Result> = {
   readonly version?: string;
   readonly result?: Result;
+  /** When the result arrived. */
+  readonly atMs?: number;
+  /** The result is still that of the query before. */
+  readonly isStale?: boolean;
   /** Why there is no result, or why it may be outdated. */
   readonly trouble?: string;
 };
 
-/** The latest result of `query`. One with `isFinal` ends when that says so, or when it fails. */
-export const useLive = <Result>(
-  query: DataQuery,
-  isFinal?: (result: Result) => boolean,
-): Live<Result> => {
+/** The latest result of `query`. */
+export const useLive = <Result>(query: DataQuery): Live<Result> => {
   const id = JSON.stringify(query);
   const [live, setLive] = useState<Live<Result> & { readonly id?: string }>({});
   const isConnected = link.value === 'connected';
@@ -73,8 +88,7 @@ export const useLive = <Result>(
         if (isOver) return;
         if (result !== undefined) {
           seen = version;
-          setLive({ id, version, result });
-          if (isFinal?.(result)) return;
+          setLive({ id, version, result, atMs: Date.now() });
         }
         setTimeout(poll, REDRAW_MS);
       } catch (error) {
@@ -82,11 +96,11 @@ export const useLive = <Result>(
         seen = undefined;
         const trouble = (error as Error).message;
         setLive((before) => ({ ...(before.id === id && before), id, trouble }));
-        if (isFinal === undefined) setTimeout(poll, RETRY_MS);
+        setTimeout(poll, RETRY_MS);
       }
     };
     void poll();
     return () => (isOver = true);
   }, [id, isConnected]);
-  return live.id === id ? live : {};
+  return { ...live, isStale: live.id !== id };
 };

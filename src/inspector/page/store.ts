@@ -56,7 +56,7 @@ const chosenSample = (): string | null => localStorage.getItem('coterie.sample')
 export const sampleEvery = signal(Number(chosenSample() ?? 100));
 /** Grows when records or stories have changed, at most a few times a second. */
 export const tick = signal(0);
-const now = signal(Date.now());
+export const now = signal(Date.now());
 /** The time shown of a recording, ms: what is later has not happened yet. */
 export const playhead = signal(Infinity);
 export const droppedTotal = signal(0);

@@ -111,6 +111,7 @@ export class Recorder implements Watch {
   #turns = 0;
   #seq = 0;
   #sampleEvery = 0;
+  #isUnsampled = false;
   #siblingsSeen = 0;
   readonly #storyRate: Rate;
   /** Separate, or refusals under overload would leave no room for what is slow or fails. */
@@ -161,14 +162,13 @@ export class Recorder implements Watch {
     this.#sampleEvery = every;
   }
 
-  /** Requests that begin within `task` are kept only if they are slow or fail. */
+  /** Requests that begin within `task` are kept only if they are slow or fail, and make no key hot. */
   unsampled(task: () => void): void {
-    const every = this.#sampleEvery;
-    this.#sampleEvery = 0;
+    this.#isUnsampled = true;
     try {
       task();
     } finally {
-      this.#sampleEvery = every;
+      this.#isUnsampled = false;
     }
   }
 
@@ -234,7 +234,7 @@ export class Recorder implements Watch {
     input: unknown,
     batch?: WatchedBatch,
   ): CoordinatorWatch {
-    const every = this.#sampleEvery;
+    const every = this.#isUnsampled ? 0 : this.#sampleEvery;
     const isWanted = this.#cause !== undefined || batch?.isRecorded === true;
     // A batch is sampled with its requests, or it would be listed without them.
     const sampled =
@@ -247,6 +247,7 @@ export class Recorder implements Watch {
     if (
       this.isWatched &&
       isCounted &&
+      !this.#isUnsampled &&
       !wasPassedOn(input as object) &&
       !goesElsewhere(input as object, this.#self)
     ) {

@@ -1,0 +1,141 @@
+/** The tree of keys and groups in the Data view. */
+import { signal } from '@preact/signals';
+import { useEffect, useState } from 'preact/hooks';
+import { DATABASES } from '../../core/base/databases.ts';
+import type { SearchResult, TreeRow } from '../data/data-messages.ts';
+import { Empty, Panel } from './bits.tsx';
+import { Choice, NameField, Pager, TimeLeft, Trouble } from './data-bits.tsx';
+import { openOnly, place, useLive } from './data-store.ts';
+
+/** Counts scans, since the same prefix may find other keys now. */
+const turn = signal(0);
+const TOP = { batches: 1, page: 0, open: [] as readonly string[] };
+
+export const scanAgain = (): void => {
+  turn.value += 1;
+};
+
+export const Tree = () => {
+  const { find = '', db = '0' } = place.value;
+  const [typed, setTyped] = useState(find);
+  const [shown, setShown] = useState(TOP);
+  useEffect(() => {
+    setTyped(find);
+    setShown(TOP);
+  }, [find, db]);
+  // The node keeps its scan, which would be outdated at the next visit.
+  useEffect(() => scanAgain, []);
+  const {
+    result,
+    trouble,
+    atMs = 0,
+  } = useLive<SearchResult>({
+    type: 'search',
+    prefix: find,
+    database: Number(db),
+    turn: turn.value,
+    ...shown,
+  });
+  const { rows = [], page = 0, pages = 1, found = 0, dropped = 0, progress = 0 } = result ?? {};
+  const { open, batches } = shown;
+  const choose = (kind: TreeRow['kind'], name: string): void => {
+    if (kind !== 'folder') return openOnly({ [kind]: name });
+    setShown({
+      batches,
+      page,
+      open: open.includes(name) ? open.filter((each) => each !== name) : [...open, name],
+    });
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    place.value = { ...place.value, find: typed || undefined };
+    scanAgain();
+  };
+  return (
+    <Panel
+      name="search"
+      title="Keys and groups"
+      aside={
+        <>
+          <span class="muted" role="status">
+            {found.toLocaleString('en')} found
+            {progress < 1 && `, ${Math.floor(100 * progress)} % scanned`}
+          </span>
+          {result?.state === 'paused' && (
+            <button onClick={() => setShown({ ...shown, batches: batches + 1 })}>scan more</button>
+          )}
+        </>
+      }
+    >
+      <form class="data-bar" onSubmit={submit}>
+        <NameField label="prefix or name" typed={typed} setTyped={setTyped} />
+        <select
+          aria-label="database"
+          value={db}
+          onChange={(event) => (place.value = { find, db: event.currentTarget.value })}
+        >
+          {Array.from({ length: DATABASES }, (_, each) => (
+            <option value={each}>db {each}</option>
+          ))}
+        </select>
+        <button class="primary">find</button>
+        {(['key', 'group'] as const).map((kind) => (
+          <button
+            type="button"
+            disabled={typed === '' || (kind === 'group' && db !== '0')}
+            onClick={() => choose(kind, typed)}
+          >
+            open as {kind}
+          </button>
+        ))}
+      </form>
+      <Trouble text={trouble ?? result?.failure} />
+      {dropped > 0 && <p class="note">The first {dropped} names are no longer listed.</p>}
+      {progress === 1 && found === 0 ? (
+        <Empty title={find === '' ? 'This database is empty' : 'Nothing begins with that'} />
+      ) : (
+        <div class="scroll tall" key={page}>
+          <table class="rows" aria-label="keys and groups">
+            <thead>
+              <tr>
+                <th>name</th>
+                <th>type</th>
+                <th class="number">size</th>
+                <th class="number">time left</th>
+              </tr>
+            </thead>
+            <tbody>
+              {rows.map(({ name, kind, depth, count, type, size, ttlMs }) => (
+                <Choice
+                  key={kind + name}
+                  isOpen={kind !== 'folder' && name === place.value[kind]}
+                  open={() => choose(kind, name)}
+                >
+                  <td class="key" style={{ paddingLeft: `${10 + 16 * depth}px` }}>
+                    {kind === 'folder' ? (
+                      <b>
+                        {open.includes(name) ? '▾' : '▸'} {name}
+                      </b>
+                    ) : (
+                      name
+                    )}
+                  </td>
+                  <td class="muted">{kind === 'group' ? kind : type}</td>
+                  <td class="number">{count ? `${count.toLocaleString('en')} keys` : size}</td>
+                  <td class="number">
+                    {ttlMs !== undefined && <TimeLeft untilMs={atMs + ttlMs} />}
+                  </td>
+                </Choice>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+      <Pager
+        page={page}
+        hasNext={page + 1 < pages}
+        turnTo={(to) => setShown({ ...shown, page: to })}
+      />
+    </Panel>
+  );
+};

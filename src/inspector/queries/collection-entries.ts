@@ -1,0 +1,117 @@
+/** Reads a collection a page at a time, and changes one entry of it, with the commands of Redis. */
+import type { Client, KeyInput } from '../../client/api/client.ts';
+import { succeeded } from '../../client/api/operate.ts';
+import type { CommandInput, Result } from '../../client/api/operate.ts';
+import { byteString } from '../../core/base/ids.ts';
+import { isCollection } from '../../core/datatypes/collections.ts';
+import type { CollectionType } from '../../core/datatypes/content.ts';
+import { badArgument } from '../../wire/fields.ts';
+import { PAGE_ROWS } from '../data/data-messages.ts';
+import type { DataWrite, EntryPage } from '../data/data-messages.ts';
+import { byOrder } from '../data/key-tree.ts';
+import { previewOf } from '../data/value-text.ts';
+import { TIMEOUT_MS, bytesNamed, keyNamed } from './query.ts';
+
+type Entry = readonly Uint8Array[];
+
+/** A page begins `skip` entries after the cursor of a scan. A range has the cursor 0. */
+export type PageStart = { readonly cursor: number; readonly skip: number };
+
+export const COLLECTIONS = {
+  set: { redisType: 'set', count: 'scard', read: 'sscan', add: 'sadd', remove: 'srem' },
+  map: { redisType: 'hash', count: 'hlen', read: 'hscan', add: 'hset', remove: 'hdel' },
+  'sorted-set': { redisType: 'zset', count: 'zcard', read: 'zrange', add: 'zadd', remove: 'zrem' },
+  list: { redisType: 'list', count: 'llen', read: 'lrange', add: 'rpush', remove: 'lrem' },
+} as const;
+
+const CELL_BYTES_MAX = 2048;
+
+export const command = async (
+  client: Client,
+  key: KeyInput,
+  input: CommandInput,
+): Promise<Result> => {
+  const { results } = await client.operate(key, [input], { timeoutMs: TIMEOUT_MS });
+  return succeeded(results[0] ?? null);
+};
+
+export const pageStartOf = (text = '0 0'): PageStart => {
+  const [, cursor, skip] = /^(\d{1,10}) (\d{1,10})$/.exec(text) ?? [];
+  if (skip === undefined) throw badArgument('the start', 'that of a page', text);
+  return { cursor: Number(cursor), skip: Number(skip) };
+};
+
+/** `rest` are the entries from the start on. */
+export const entryPageOf = (rest: readonly Entry[], { cursor, skip }: PageStart): EntryPage => ({
+  entries: rest.slice(0, PAGE_ROWS).map((entry) => {
+    const cutFrom = entry.findIndex(({ length }) => length > CELL_BYTES_MAX);
+    return {
+      cells: entry.map((cell) => previewOf(cell, CELL_BYTES_MAX)),
+      ...(cutFrom >= 0 && { cutFrom }),
+    };
+  }),
+  first: skip,
+  next: rest.length > PAGE_ROWS ? `${cursor} ${skip + PAGE_ROWS}` : undefined,
+});
+
+const bytesIn = (result: Result): readonly Uint8Array[] => {
+  if (result instanceof Uint8Array) return [result];
+  return (result as { readonly items: readonly Result[] }).items.flatMap(bytesIn);
+};
+
+const entriesOf = (cells: readonly Uint8Array[], type: CollectionType): readonly Entry[] => {
+  const width = type === 'map' || type === 'sorted-set' ? 2 : 1;
+  return Array.from({ length: cells.length / width }, (_, at) =>
+    cells.slice(at * width, (at + 1) * width),
+  );
+};
+
+export const readEntries = async (
+  client: Client,
+  key: KeyInput,
+  type: CollectionType,
+  start: PageStart,
+): Promise<EntryPage> => {
+  const { cursor, skip } = start;
+  const { read } = COLLECTIONS[type];
+  if (type === 'list' || type === 'sorted-set') {
+    const scores = type === 'list' ? [] : ['withscores'];
+    const range = await command(client, key, [read, skip, skip + PAGE_ROWS, ...scores]);
+    return entryPageOf(entriesOf(bytesIn(range), type), start);
+  }
+  // A scan of a small collection returns all of it, whatever the count.
+  const [after, ...cells] = bytesIn(await command(client, key, [read, cursor, 'count', PAGE_ROWS]));
+  const sorted = entriesOf(cells, type)
+    .map((entry) => ({ order: byteString(entry[0]!), entry }))
+    .toSorted(byOrder)
+    .map(({ entry }) => entry);
+  const page = entryPageOf(sorted.slice(skip), start);
+  const nextCursor = byteString(after!);
+  return nextCursor === '0' ? page : { ...page, next: page.next ?? `${nextCursor} 0` };
+};
+
+export const changeEntry = async (
+  client: Client,
+  write: Extract<DataWrite, { readonly type: 'entry' }>,
+): Promise<Result> => {
+  const { collection, action, cells, index } = write;
+  if (!isCollection(collection)) throw badArgument('the collection', 'its type', collection);
+  const key = keyNamed(write);
+  const run = (...input: CommandInput): Promise<Result> => command(client, key, input);
+  const { add, remove } = COLLECTIONS[collection];
+  const name = bytesNamed(cells?.[0], 'the entry');
+  if (action === 'prepend') return run('lpush', name);
+  if (action === 'add') {
+    if (collection === 'map') return run(add, name, bytesNamed(cells[1], 'the value'));
+    return collection === 'sorted-set'
+      ? run(add, bytesNamed(cells[1], 'the score'), name)
+      : run(add, name);
+  }
+  if (action !== 'remove') throw badArgument('the action', 'add, prepend or remove', action);
+  if (collection !== 'list') return run(remove, name);
+  // No command removes by index. LREM takes the first or the last of equal elements.
+  const [first, last] = await Promise.all([1, -1].map((rank) => run('lpos', name, 'rank', rank)));
+  if (first === last || Number(first) === index) return run(remove, 1, name);
+  if (Number(last) === index) return run(remove, -1, name);
+  throw new RangeError('of equal elements, only the first or the last can be removed');
+};

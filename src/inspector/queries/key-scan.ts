@@ -1,0 +1,67 @@
+/** A scan of keys and groups that goes on in batches, for as long as the page asks for more. */
+import type { Client } from '../../client/api/client.ts';
+import { showBytes } from '../../core/base/ids.ts';
+import { foundOf } from '../data/key-tree.ts';
+import type { Found } from '../data/key-tree.ts';
+
+/** A batch ends at the first of these limits. */
+const BATCH_NAMES = 5000;
+const BATCH_CHARACTERS = 500_000;
+const BATCHES_KEPT = 10;
+
+export class KeyScan {
+  /** The batches that are full. */
+  batches = 0;
+  /** The names of the oldest batches, which are no longer kept. */
+  dropped = 0;
+  progress = 0;
+  hasEnded = false;
+  failure: string | undefined;
+  readonly #kept: Found[][] = [[]];
+  readonly #steps: AsyncGenerator<void>;
+  #characters = 0;
+
+  constructor(client: Client, prefix: Uint8Array, database: number) {
+    this.#steps = this.#scan(client, prefix, database);
+  }
+
+  get found(): readonly Found[] {
+    return this.#kept.flat();
+  }
+
+  /** Scans to the end of a partition or of a batch. */
+  async step(): Promise<void> {
+    await this.#steps.next();
+  }
+
+  async *#scan(client: Client, prefix: Uint8Array, database: number): AsyncGenerator<void> {
+    try {
+      const { partitions } = await client.ring();
+      for (let partition = 0; partition < partitions; partition++) {
+        // Only database 0 has groups.
+        for (const groups of database === 0 ? [true, false] : [false]) {
+          for await (const name of client.scan({ partition, prefix, groups, database })) {
+            if (this.#add(foundOf(showBytes(name), groups ? 'group' : 'key'))) yield;
+          }
+        }
+        this.progress = (partition + 1) / partitions;
+        yield;
+      }
+    } catch (error) {
+      this.failure = (error as Error).message;
+    }
+    this.hasEnded = true;
+  }
+
+  /** Returns whether that has filled a batch. */
+  #add(found: Found): boolean {
+    if (this.#kept.length > BATCHES_KEPT) this.dropped += this.#kept.shift()!.length;
+    const names = this.#kept.at(-1)!.push(found);
+    this.#characters += found.name.length;
+    if (names < BATCH_NAMES && this.#characters < BATCH_CHARACTERS) return false;
+    this.#kept.push([]);
+    this.#characters = 0;
+    this.batches += 1;
+    return true;
+  }
+}

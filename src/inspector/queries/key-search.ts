@@ -1,0 +1,51 @@
+/** One page of the tree of names. The scan is kept while folders are opened and pages are turned. */
+import { showBytes } from '../../core/base/ids.ts';
+import { badArgument } from '../../wire/fields.ts';
+import { PAGE_ROWS } from '../data/data-messages.ts';
+import type { SearchResult, TreeRow } from '../data/data-messages.ts';
+import { treeOf } from '../data/key-tree.ts';
+import { factsOf } from './key-facts.ts';
+import { KeyScan } from './key-scan.ts';
+import { bytesNamed, keyNamed } from './query.ts';
+import type { Query, QueryRun } from './query.ts';
+
+export class KeySearch {
+  #last: { readonly id: string; readonly scan: KeyScan } | undefined;
+
+  async follow(query: Query<'search'>, run: QueryRun<SearchResult>): Promise<void> {
+    const { client, signal, changed, untilWrite } = run;
+    const { database, turn, batches, open, page } = query;
+    const prefix = bytesNamed(query.prefix, 'the prefix');
+    if (!Array.isArray(open)) throw badArgument('the open folders', 'a list', open);
+    if (!Number.isInteger(page) || page < 0) throw badArgument('the page', 'a count', page);
+    const id = JSON.stringify([query.prefix, database, turn]);
+    if (this.#last?.id !== id) this.#last = { id, scan: new KeyScan(client, prefix, database) };
+    const { scan } = this.#last;
+    const names = (): SearchResult => pageOf(scan, showBytes(prefix), query);
+    while (!signal.aborted && !scan.hasEnded && scan.batches < batches) {
+      await scan.step();
+      changed(names);
+    }
+    const withFacts = async (row: TreeRow): Promise<TreeRow> =>
+      row.kind === 'key'
+        ? { ...row, ...(await factsOf(keyNamed({ key: row.name, database }), run)) }
+        : row;
+    while (!signal.aborted) {
+      changed(async () => {
+        const result = names();
+        const rows = await Promise.all(result.rows.map(withFacts));
+        return { ...result, rows, state: scan.hasEnded ? 'ended' : 'paused' };
+      });
+      await untilWrite();
+    }
+  }
+}
+
+const pageOf = (scan: KeyScan, prefix: string, query: Query<'search'>): SearchResult => {
+  const { found, dropped, progress, failure } = scan;
+  const tree = treeOf(found, prefix, new Set(query.open));
+  const pages = Math.max(1, Math.ceil(tree.length / PAGE_ROWS));
+  const page = Math.min(query.page, pages - 1);
+  const rows = tree.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
+  return { rows, page, pages, found: found.length, dropped, progress, failure, state: 'scanning' };
+};

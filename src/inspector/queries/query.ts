@@ -1,0 +1,33 @@
+/** What the queries of the Data view share. Each uses an ordinary client until its signal aborts. */
+import type { Client, KeyInput } from '../../client/api/client.ts';
+import { unescapeKey } from '../../core/base/key-text.ts';
+import { badArgument } from '../../wire/fields.ts';
+import type { DataQuery, KeyName } from '../data/data-messages.ts';
+
+export type QueryRun<Result> = {
+  readonly client: Client;
+  readonly signal: AbortSignal;
+  readonly values: 'shown' | 'hidden';
+  /** Announces a newer result. It is only built if the page asks before the next one comes. */
+  readonly changed: (build: () => Result | Promise<Result>) => void;
+  /** Resolves when the page has written something, and after `ms` at the latest. */
+  readonly untilWrite: (ms?: number) => Promise<void>;
+};
+
+export type Query<Type> = Extract<DataQuery, { readonly type: Type }>;
+
+/** A person waits for the outcome. */
+export const TIMEOUT_MS = 3000;
+
+export const bytesNamed = (text: unknown, what: string): Uint8Array => {
+  if (typeof text !== 'string') throw badArgument(what, 'text', text);
+  const bytes = unescapeKey(text);
+  if (bytes !== undefined) return bytes;
+  throw new RangeError(`a backslash in ${what} begins no escape: write \\\\, or \\xff for a byte`);
+};
+
+/** Throws if a name is no escaped text. */
+export const keyNamed = ({ key, sort, database = 0 }: KeyName): KeyInput =>
+  sort === undefined
+    ? { database, name: bytesNamed(key, 'the key') }
+    : [bytesNamed(key, 'the group'), bytesNamed(sort, 'the sort key')];
