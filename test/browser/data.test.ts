@@ -80,7 +80,9 @@ data('keys and groups are found and opened by keyboard, and stay text', async ()
   await page.goto(nodes.open.inspectorUrl);
   await page.keyboard.press('7');
   await says('search', 'other');
-  await panel('search').locator('tr', { hasText: /shop:\s*3 keys/ }).click();
+  await panel('search')
+    .locator('tr', { hasText: /shop:\s*3 keys/ })
+    .click();
   await says('search', 'shop:rows');
   await page.keyboard.type('/shop:\n');
   await says('search', '3 found');
@@ -273,10 +275,15 @@ data(
 
 data('the entries of a collection in another database are added, edited and removed', async () => {
   const key = { database: 2, name: 'scores' };
-  await db.operate(key, [['zadd', 1, 'ann'], ['expire', 36_000]]);
+  await db.operate(key, [
+    ['zadd', 1, 'ann'],
+    ['expire', 36_000],
+  ]);
   await visit('open');
   await page.getByLabel('database').selectOption('2');
-  await panel('search').locator('tr', { hasText: /sorted set\s*1 member\s*10 h/ }).click();
+  await panel('search')
+    .locator('tr', { hasText: /sorted set\s*1 member\s*10 h/ })
+    .click();
   const row = (text) => panel('value').locator('tr', { hasText: text });
   const score = async (text) => {
     await page.getByLabel('score').fill(text);
@@ -311,7 +318,7 @@ data('an increment is one request, with its write nested below it', async () => 
   await page.getByLabel('filter requests').fill('passed on');
   await page.locator('.part', { hasText: 'put' }).first().click();
   await says('story', 'put coordinator');
-  assert.equal(await rows.filter({ hasNotText: 'incrby' }).count(), 0);
+  assert.equal(await rows.filter({ hasText: /get|put/ }).count(), 0);
 });
 
 data('a strong key shows its version, and refuses an edit that was overtaken', async () => {
@@ -357,7 +364,7 @@ data('a strong put leads to its round, with both phases and their ballot', async
   const isCutOff = () => page.locator('.chart').evaluate((it) => it.scrollWidth > it.clientWidth);
   assert.equal(await isCutOff(), false);
   await button('150%', panel('story')).click();
-  assert.equal(await isCutOff(), true);
+  await eventually('the chart is zoomed', isCutOff);
 });
 
 data("with a tokens file, keys show only while the page has an admin's token", async () => {

@@ -22,7 +22,13 @@ let opened = [];
 
 sessions.before(async () => {
   dataDir = mkdtempSync(join(tmpdir(), 'coterie-session-'));
-  node = await startNode({ dataDir, admin: '127.0.0.1:0', partitions: 8, strong: ['lock:'], logLevel: 'silent' });
+  node = await startNode({
+    dataDir,
+    admin: '127.0.0.1:0',
+    partitions: 8,
+    strong: ['lock:'],
+    logLevel: 'silent',
+  });
   db = node.client();
 });
 
@@ -80,7 +86,8 @@ sessions('a scan pauses, goes on where it was, and keeps a bounded number of nam
   let scanned = 0;
   const client = Object.assign(node.client(), {
     async *scan({ groups }) {
-      for (let n = 0; n < 7000 && !groups; n++) yield Buffer.from(`many:${scanned++}`);
+      if (groups) return;
+      for (let n = 0; n < 7000; n++) yield Buffer.from(`many:${scanned++}`);
     },
   });
   const { search } = open({ client });
@@ -103,11 +110,22 @@ sessions('the tree tells the type, size and time left of each key in an open fol
   const { rows } = await search({ prefix: 't:', open: ['t:a:'] });
   assert.deepEqual(
     rows.map(({ depth, name, count, type, size }) => [depth, name, count ?? `${type} ${size}`]),
-    [[0, 't:a:', 2], [1, 't:a:9', 'counter 1 B'], [1, 't:a:10', 'string 4 B'], [0, 't:b:', 2], [0, 't:json', 'string 8 B'], [0, 't:only:set', 'set 2 members'], [0, 't:twice', '2 siblings 2 B']],
+    [
+      [0, 't:a:', 2],
+      [1, 't:a:9', 'counter 1 B'],
+      [1, 't:a:10', 'string 4 B'],
+      [0, 't:b:', 2],
+      [0, 't:json', 'string 8 B'],
+      [0, 't:only:set', 'set 2 members'],
+      [0, 't:twice', '2 siblings 2 B'],
+    ],
   );
   assert.deepEqual([rows[1].ttlMs, Math.round(rows[2].ttlMs / 600_000)], [undefined, 6]);
   const other = await search({ database: 3 });
-  assert.deepEqual(other.rows.map(({ name, size }) => [name, size]), [['t:elsewhere', '1 B']]);
+  assert.deepEqual(
+    other.rows.map(({ name, size }) => [name, size]),
+    [['t:elsewhere', '1 B']],
+  );
 });
 
 sessions('the siblings of a cart are shown as its items, unless values are hidden', async () => {
@@ -118,7 +136,10 @@ sessions('the siblings of a cart are shown as its items, unless values are hidde
   }
   const query = { type: 'key', key: 'cart' };
   const { page } = (await open().follow(query)).result;
-  assert.deepEqual(page.entries.map(({ cells }) => cells.join(' ')), ['eggs {"n":2}', 'milk {"n":2}']);
+  assert.deepEqual(
+    page.entries.map(({ cells }) => cells.join(' ')),
+    ['eggs {"n":2}', 'milk {"n":2}'],
+  );
   const { result } = await open({ values: 'hidden' }).follow(query);
   assert.deepEqual([result.summary, result.page], ['mergeable, 2 items', undefined]);
 });
@@ -142,26 +163,41 @@ sessions('the pages of a collection hold each entry once, and it is not watched'
     ['rpush', 101, (n) => [n]],
   ]) {
     const numbers = Array.from({ length }, (_, n) => n);
-    for (let at = 0; at < length; at += 5000) await db.operate(add, [[add, ...numbers.slice(at, at + 5000).flatMap(argsOf)]]);
+    for (let at = 0; at < length; at += 5000)
+      await db.operate(add, [[add, ...numbers.slice(at, at + 5000).flatMap(argsOf)]]);
     const pages = [];
     do pages.push((await follow({ type: 'key', key: add, start: pages.at(-1)?.next })).result.page);
     while (pages.at(-1).next !== undefined);
     assert.equal(pages.length, Math.ceil(length / 50));
-    assert.deepEqual(pages.flatMap(({ entries }) => entries.map(({ cells }) => `${cells}`)).sort(), numbers.map((n) => `${cellsOf(n)}`).sort());
+    assert.deepEqual(
+      pages.flatMap(({ entries }) => entries.map(({ cells }) => `${cells}`)).sort(),
+      numbers.map((n) => `${cellsOf(n)}`).sort(),
+    );
     await watches(0);
   }
 });
 
 sessions('of equal elements of a list, the chosen one is removed or none', async () => {
   const { session, follow } = open();
-  const change = (action, cell, index) => session.answer({ type: 'entry', key: 'list', collection: 'list', action, cells: [cell], index });
+  const change = (action, cell, index) =>
+    session.answer({
+      type: 'entry',
+      key: 'list',
+      collection: 'list',
+      action,
+      cells: [cell],
+      index,
+    });
   for (const cell of 'abaca') await change('add', cell);
   await assert.rejects(change('remove', 'a', 2), /Nothing was written: of equal elements/);
   await change('remove', 'a', 4);
   await change('remove', 'a', 0);
   await change('prepend', '\\xff"');
   const { page } = (await follow({ type: 'key', key: 'list' })).result;
-  assert.deepEqual(page.entries.flatMap(({ cells }) => cells), ['\\xff"', 'b', 'a', 'c']);
+  assert.deepEqual(
+    page.entries.flatMap(({ cells }) => cells),
+    ['\\xff"', 'b', 'a', 'c'],
+  );
 });
 
 sessions('a query stops when another of its type comes, or nobody asks for it', async () => {

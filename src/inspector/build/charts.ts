@@ -28,9 +28,10 @@ const OPTIONS = {
   'elk.aspectRatio': '0.9',
   'elk.hierarchyHandling': 'INCLUDE_CHILDREN',
   'elk.edgeRouting': 'POLYLINE',
-  'elk.spacing.nodeNode': '28',
+  'elk.spacing.nodeNode': '16',
   'elk.spacing.edgeLabel': '4',
-  'elk.spacing.edgeNode': '18',
+  'elk.spacing.edgeNode': '12',
+  'elk.layered.nodePlacement.strategy': 'NETWORK_SIMPLEX',
   'elk.layered.spacing.nodeNodeBetweenLayers': '34',
   'elk.layered.spacing.edgeNodeBetweenLayers': '14',
   'elk.layered.considerModelOrder.strategy': 'NODES_AND_EDGES',
@@ -38,7 +39,7 @@ const OPTIONS = {
 const TEXT_PX = 6.3;
 const LINE_PX = 14;
 /** Regions of a parallel machine fill rows of this width. */
-const ROW_PX = 620;
+const ROW_PX = 840;
 
 export const layOutCharts = async (): Promise<Readonly<Record<string, Chart>>> => {
   const charts: Record<string, Chart> = {};
@@ -120,13 +121,15 @@ const sharedState = (root: StateNode, regions: readonly StateNode[]): StateNode 
   };
 };
 
+/** A guard gets a line of its own, which keeps the chart narrow. */
+const linesOf = (label: string): readonly string[] => label.split(/ (?=\[)/);
+
 /** Arrows between the same two states become one, with a label of several lines. */
 const merged = (edges: readonly ElkExtendedEdge[]): ElkExtendedEdge[] => {
   const byEnds = new Map<string, string[]>();
   for (const { sources, targets, labels } of edges) {
     const ends = `${sources[0]} ${targets[0]}`;
-    // A guard gets a line of its own, which keeps the chart narrow.
-    const lines = (labels ?? []).flatMap(({ text }) => text!.split(/ (?=\[)/));
+    const lines = (labels ?? []).flatMap(({ text }) => linesOf(text!));
     byEnds.set(ends, [...(byEnds.get(ends) ?? []), ...lines]);
   }
   return [...byEnds].map(([ends, lines]) => {
@@ -185,7 +188,7 @@ const addTransitions = (
       edges.push({ id: '', sources: [state.id], targets: [to.id], ...labels });
     }
   }
-  inner.set(state.id, [...new Set(told)]);
+  inner.set(state.id, [...new Set(told)].flatMap(linesOf));
 };
 
 const eventText = (type: string): string => {

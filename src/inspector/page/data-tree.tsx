@@ -1,7 +1,7 @@
 /** The tree of keys and groups in the Data view. */
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
-import { DATABASES } from '../../core/base/databases.ts';
+import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
 import { Empty, Panel } from './bits.tsx';
 import { Choice, NameField, Pager, TimeLeft, Trouble } from './data-bits.tsx';
@@ -74,7 +74,7 @@ export const Tree = () => {
           value={db}
           onChange={(event) => (place.value = { find, db: event.currentTarget.value })}
         >
-          {Array.from({ length: DATABASES }, (_, each) => (
+          {Array.from({ length: DATABASE_COUNT }, (_, each) => (
             <option value={each}>db {each}</option>
           ))}
         </select>

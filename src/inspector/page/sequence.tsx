@@ -19,6 +19,9 @@ const LANE_PX = { least: 112, leastOfMany: 80, most: 190 } as const;
 /** With more lanes, as in a request that reaches other sites, the overview matters more. */
 const FEW_LANES = 6;
 const MARGIN_PX = 44;
+const LETTER_PX = 6.6;
+/** A diagram shrinks to fit its pane. Below this it would be unreadable, so it scrolls. */
+const SCALE_MIN = 0.65;
 
 /** The client, then the nodes by id. */
 const lanesOf = (steps: readonly Step[]): readonly string[] => {
@@ -33,23 +36,26 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
   const leastPx = lanes.length > FEW_LANES ? LANE_PX.leastOfMany : LANE_PX.least;
   const lanePx = Math.max(leastPx, Math.min(LANE_PX.most, share));
   const width = TIME_PX + lanes.length * lanePx + MARGIN_PX - 16;
+  const scale = Math.max(SCALE_MIN, Math.min(1, roomPx / width));
   const height = steps.length * ROW_PX + 10;
   const x = (lane: string): number => TIME_PX + (Math.max(0, lanes.indexOf(lane)) + 0.5) * lanePx;
   // Before the chosen step is painted, which may be out of sight.
   useLayoutEffect(() => {
     const box = place.current!;
-    const end = HEAD_PX + (cursor + 2) * ROW_PX;
-    box.scrollTop = Math.min(cursor * ROW_PX, Math.max(box.scrollTop, end - box.clientHeight));
-    const at = x(steps[cursor]?.from ?? CLIENT);
+    const end = (HEAD_PX + (cursor + 2) * ROW_PX) * scale;
+    box.scrollTop = Math.min(
+      cursor * ROW_PX * scale,
+      Math.max(box.scrollTop, end - box.clientHeight),
+    );
+    const at = x(steps[cursor]?.from ?? CLIENT) * scale;
     box.scrollLeft = Math.min(at - lanePx, Math.max(box.scrollLeft, at + lanePx - box.clientWidth));
-  }, [cursor]);
+  }, [cursor, scale]);
   return (
     <div class="diagram" ref={place} tabIndex={0}>
       <svg
         class="heads"
         viewBox={`0 0 ${width} ${HEAD_PX}`}
-        width={width}
-        height={HEAD_PX}
+        width={width * scale}
         aria-hidden="true"
       >
         {lanes.map((lane) => (
@@ -64,8 +70,7 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
       <svg
         class="sequence"
         viewBox={`0 0 ${width} ${height}`}
-        width={width}
-        height={height}
+        width={width * scale}
         role="list"
         aria-label="steps of this request"
       >
@@ -86,7 +91,7 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
             <text class="time" x={TIME_PX - 10} y={i * ROW_PX + 17} text-anchor="end">
               {step.atMs.toFixed(step.atMs < 10 ? 2 : 1)}
             </text>
-            <StepMark step={step} x={x} y={i * ROW_PX + 13} />
+            <StepMark step={step} x={x} y={i * ROW_PX + 13} right={width} />
           </g>
         ))}
       </svg>
@@ -94,7 +99,17 @@ export const Sequence = ({ steps, cursor, onSelect }: Props) => {
   );
 };
 
-const StepMark = ({ step, x, y }: { step: Step; x: (lane: string) => number; y: number }) => {
+const StepMark = ({
+  step,
+  x,
+  y,
+  right,
+}: {
+  step: Step;
+  right: number;
+  x: (lane: string) => number;
+  y: number;
+}) => {
   const { kind, from, to, label, times, certainty } = step;
   if (to !== undefined && to !== from) {
     const [a, b] = [x(from), x(to)];
@@ -118,9 +133,9 @@ const StepMark = ({ step, x, y }: { step: Step; x: (lane: string) => number; y: 
       </g>
     );
   }
-  const at = x(from);
+  const width = label.length * LETTER_PX + 22;
+  const at = Math.min(x(from), right - width / 2);
   if (kind === 'state') {
-    const width = label.length * 6.6 + 22;
     return (
       <g class={colourOf(from)}>
         <rect class="pill" x={at - width / 2} y={y - 9} width={width} height="19" rx="9.5" />

@@ -78,4 +78,3 @@ const summaryOf = (row: Row, values: 'shown' | 'hidden'): RowSummary => {
     text: values === 'shown' ? texts.join(', ') : undefined,
   };
 };
-

@@ -1,7 +1,7 @@
 /** A scan of keys and groups that goes on in batches, for as long as the page asks for more. */
 import type { Client } from '../../client/api/client.ts';
 import { showBytes } from '../../core/base/ids.ts';
-import { foundOf } from '../data/key-tree.ts';
+import { byOrder, foundOf } from '../data/key-tree.ts';
 import type { Found } from '../data/key-tree.ts';
 
 /** A batch ends at the first of these limits. */
@@ -56,9 +56,12 @@ export class KeyScan {
   /** Returns whether that has filled a batch. */
   #add(found: Found): boolean {
     if (this.#kept.length > BATCHES_KEPT) this.dropped += this.#kept.shift()!.length;
-    const names = this.#kept.at(-1)!.push(found);
+    const batch = this.#kept.at(-1)!;
+    batch.push(found);
     this.#characters += found.name.length;
-    if (names < BATCH_NAMES && this.#characters < BATCH_CHARACTERS) return false;
+    if (batch.length < BATCH_NAMES && this.#characters < BATCH_CHARACTERS) return false;
+    // Each page sorts the names again, which then only merges the batches.
+    batch.sort(byOrder);
     this.#kept.push([]);
     this.#characters = 0;
     this.batches += 1;
