@@ -45,7 +45,7 @@ const ORDER = {
   client: 'datatypes transport api .',
   redis: 'resp requests commands .',
   sim: 'runtime world checkers runner .',
-  inspector: 'data recorder . page build',
+  inspector: 'data recorder queries . page build',
   cli: 'shared data admin backup import run .',
 };
 

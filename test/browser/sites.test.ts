@@ -75,7 +75,7 @@ sites('a put for all sites is answered after the other site, by its own machine'
   const answeredMs = Number(await step('applied · all sites').locator('.time').textContent());
   assert.ok(answeredMs >= 115, `${answeredMs} ms are less than the way there and back`);
   const row = page.locator('[data-cause]', { hasText: 'everywhere' });
-  assert.match(await row.innerText(), /\tput\t/);
+  assert.match(await row.innerText(), /^put\t/);
   const story = await cli(
     ['story', (await row.getAttribute('data-cause'))!],
     cluster.nodes[0]!.url,

@@ -15,7 +15,7 @@ import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');
 
-const SEARCH = { type: 'search', prefix: '', database: 0, turn: 0, batches: 1, open: [], page: 0 };
+const SEARCH = { type: 'search', prefix: '', turn: 0 };
 
 let dataDir, node, db;
 let opened = [];

@@ -16,13 +16,13 @@ export type DataQuery =
       readonly type: 'search';
       /** The scan begins anew when one of these three changes. */
       readonly prefix: string;
-      readonly database: number;
+      readonly database?: number;
       readonly turn: number;
       /** The scan pauses after so many batches of names. */
-      readonly batches: number;
+      readonly batches?: number;
       /** The folders that are open, and the page of the tree, from 0. */
-      readonly open: readonly string[];
-      readonly page: number;
+      readonly open?: readonly string[];
+      readonly page?: number;
     }
   | {
       readonly type: 'rows';

@@ -14,14 +14,14 @@ export class KeySearch {
 
   async follow(query: Query<'search'>, run: QueryRun<SearchResult>): Promise<void> {
     const { client, signal, changed, untilWrite } = run;
-    const { database, turn, batches, open, page } = query;
+    const { database = 0, turn, batches = 1, open = [], page = 0 } = query;
     const prefix = bytesNamed(query.prefix, 'the prefix');
     if (!Array.isArray(open)) throw badArgument('the open folders', 'a list', open);
     if (!Number.isInteger(page) || page < 0) throw badArgument('the page', 'a count', page);
     const id = JSON.stringify([query.prefix, database, turn]);
     if (this.#last?.id !== id) this.#last = { id, scan: new KeyScan(client, prefix, database) };
     const { scan } = this.#last;
-    const names = (): SearchResult => pageOf(scan, showBytes(prefix), query);
+    const names = (): SearchResult => pageOf(scan, showBytes(prefix), new Set(open), page);
     while (!signal.aborted && !scan.hasEnded && scan.batches < batches) {
       await scan.step();
       changed(names);
@@ -41,11 +41,16 @@ export class KeySearch {
   }
 }
 
-const pageOf = (scan: KeyScan, prefix: string, query: Query<'search'>): SearchResult => {
+const pageOf = (
+  scan: KeyScan,
+  prefix: string,
+  open: ReadonlySet<string>,
+  wanted: number,
+): SearchResult => {
   const { found, dropped, progress, failure } = scan;
-  const tree = treeOf(found, prefix, new Set(query.open));
+  const tree = treeOf(found, prefix, open);
   const pages = Math.max(1, Math.ceil(tree.length / PAGE_ROWS));
-  const page = Math.min(query.page, pages - 1);
+  const page = Math.min(wanted, pages - 1);
   const rows = tree.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
   return { rows, page, pages, found: found.length, dropped, progress, failure, state: 'scanning' };
 };
