@@ -31,11 +31,12 @@ import {
   fitsReply,
 } from './limits.ts';
 import type { DatatypeLimits } from './limits.ts';
-import { List } from './list.ts';
+import { EMPTY_LIST } from './list.ts';
+import type { List } from './list.ts';
 import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, OVERFLOW, WRONG_TYPE } from './results.ts';
 import { REMOVED_FIELDS_MAX, SegmentedMap } from './segments/segmented-map.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
-import { SortedSet } from './sorted-set.ts';
+import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
 import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
 
@@ -345,19 +346,19 @@ export class Draft {
   }
 
   sortedSet(): SortedSet {
-    return this.#is('sorted-set') ? this.#state.sorted! : SortedSet.EMPTY;
+    return this.#is('sorted-set') ? this.#state.sorted! : EMPTY_SORTED_SET;
   }
 
   changeSortedSet(change: (sorted: SortedSet, dot: Dotted) => SortedSet): void {
     const before = this.#is('sorted-set') ? this.#state.sorted : this.#clearedSortedSet();
-    const sorted = change(before ?? SortedSet.EMPTY, this.#dot());
+    const sorted = change(before ?? EMPTY_SORTED_SET, this.#dot());
     this.#resizeTo('sorted-set', sorted.scores);
     this.#changed().sorted = sorted;
     if (sorted.size === 0) this.clear();
   }
 
   list(): List {
-    return this.#is('list') ? this.#state.list! : List.EMPTY;
+    return this.#is('list') ? this.#state.list! : EMPTY_LIST;
   }
 
   changeList(change: (list: List, dot: Dotted) => List): void {

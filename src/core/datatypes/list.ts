@@ -16,8 +16,6 @@ const POSITIONS_PER_MS = 256;
 const CLOCK_POSITION_MAX = 2 ** 52;
 
 export class List {
-  static readonly EMPTY: List = new List(SegmentedMap.of(ELEMENTS, []));
-
   readonly elements: SegmentedMap<Element>;
 
   constructor(elements: SegmentedMap<Element>) {
@@ -63,3 +61,5 @@ export class List {
     return this.size === 0 ? undefined : new List(this.elements.settled(dotOf, inlineBytesMax));
   }
 }
+
+export const EMPTY_LIST: List = new List(SegmentedMap.of(ELEMENTS, []));

@@ -18,11 +18,6 @@ type Scores = SegmentedMap<Field>;
 type Ranking = SegmentedMap<true>;
 
 export class SortedSet {
-  // Not a static field: tsc would initialize it before the name of this class can be used.
-  static get EMPTY(): SortedSet {
-    return EMPTY;
-  }
-
   readonly scores: Scores;
   #ranking: Ranking | (() => Ranking);
 
@@ -38,8 +33,8 @@ export class SortedSet {
 
   /** Rankings are not merged: that of the closer side is corrected, when it is first needed. */
   static merged(
-    a = SortedSet.EMPTY,
-    b = SortedSet.EMPTY,
+    a = EMPTY_SORTED_SET,
+    b = EMPTY_SORTED_SET,
     merge: (a: Scores, b: Scores) => Scores,
   ): SortedSet {
     const scores = merge(a.scores, b.scores);
@@ -123,6 +118,8 @@ export class SortedSet {
   }
 }
 
+export const EMPTY_SORTED_SET: SortedSet = SortedSet.withoutMembers([]);
+
 const corrected = (before: Ranking, changes: Iterable<Change<Field>>): Ranking => {
   const ranking = before.copy();
   for (const [member, ...fields] of changes) {
@@ -154,5 +151,3 @@ const afterPrefix = (prefix: string): string => {
   const kept = prefix.replace(/\xff+$/, '');
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 };
-
-const EMPTY = SortedSet.withoutMembers([]);

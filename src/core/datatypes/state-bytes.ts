@@ -23,13 +23,13 @@ import {
   RANKING,
   SCORES,
 } from './entry-bytes.ts';
-import { List } from './list.ts';
+import { EMPTY_LIST, List } from './list.ts';
 import { Entries } from './segments/entries.ts';
 import { NO_SEGMENTS, Segment, changedRange } from './segments/segment.ts';
 import type { Range, SegmentSource } from './segments/segment.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
 import type { EntryKind } from './segments/segmented-map.ts';
-import { SortedSet } from './sorted-set.ts';
+import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_STAMP } from './state.ts';
 import type { Collection, Dotted, Stamp, State, WriterId } from './state.ts';
 
@@ -48,8 +48,8 @@ export const decodeState = (bytes: Uint8Array, source = NO_SEGMENTS): State =>
 
 const orderedMapsOf = ({ sorted, list }: State): readonly SegmentedMap<unknown>[] => {
   if (sorted === undefined && list === undefined) return [];
-  const { scores, ranking } = sorted ?? SortedSet.EMPTY;
-  return [scores, ranking, (list ?? List.EMPTY).elements];
+  const { scores, ranking } = sorted ?? EMPTY_SORTED_SET;
+  return [scores, ranking, (list ?? EMPTY_LIST).elements];
 };
 
 class StateWriter extends EntryWriter {

@@ -8,7 +8,7 @@
 import { mergeSegmented } from './segments/merge.ts';
 import type { MergeEntry, Side } from './segments/merge.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
-import { List } from './list.ts';
+import { EMPTY_LIST, List } from './list.ts';
 import { SortedSet } from './sorted-set.ts';
 import {
   EMPTY_STATE,
@@ -91,7 +91,7 @@ const stringsAbove = (floor: Stamp, strings: StringValue[]): readonly StringValu
 const NO_DOTS: readonly Dotted[] = [];
 const membersOf = ({ members }: State): State['members'] => members;
 const fieldsOf = ({ fields }: State): State['fields'] => fields;
-const elementsOf = ({ list = List.EMPTY }: State): List['elements'] => list.elements;
+const elementsOf = ({ list = EMPTY_LIST }: State): List['elements'] => list.elements;
 
 const mergeCollections = <T>(
   a: State,
