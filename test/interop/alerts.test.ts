@@ -188,6 +188,7 @@ rule('a site that falls behind or never compares is told, one whose node restart
 for (const [alert, metric, labels, others] of [
   ['CoterieDamagedRows', 'coterie_scrub_found_total', ',kind="miscounted"', ['damaged_rows']],
   ['CoterieUnreadablePage', 'coterie_storage_read_errors_total', '', []],
+  ['CoterieMessagesDropped', 'coterie_pubsub_copies_total', ',outcome="dropped"', []],
   ['CoterieLogDropped', 'coterie_log_lines_dropped_total', '', []],
   ['CoterieNoRoomForConnections', 'coterie_descriptors_low_total', '', ['connections_refused']],
   ['CoterieNoRoomForConnections', 'coterie_connections_refused_total', '', ['descriptors_low']],

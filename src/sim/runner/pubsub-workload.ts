@@ -66,6 +66,10 @@ export class PubsubWorkload {
     const hosts = this.#runningHosts().filter(
       ({ node }) => node!.state === 'serving' && !node!.ringView.isSiteGone,
     );
+    const wanted = this.#confirmed.size + hosts.length;
+    for (const host of hosts) this.#subscribe(host);
+    stepper.advanceUntil('subscriptions are confirmed', () => this.#confirmed.size >= wanted);
+    stepper.advance(TRAVEL_MS);
     const open = [...this.#confirmed].filter(
       ({ host, node }) => hosts.includes(host) && host.node === node,
     );
