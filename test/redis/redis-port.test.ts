@@ -24,7 +24,7 @@ const token = (name, more = {}) => ({
 });
 
 /** `asked` lists the requests that reached the node, each with ways to answer it. */
-const portWith = ({ tokens, links, stalls, ...config } = {}) => {
+const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
   const time = new WorldClock();
   const clock = new LifeClock(time);
   const asked = [];
@@ -43,7 +43,7 @@ const portWith = ({ tokens, links, stalls, ...config } = {}) => {
       ),
     });
   const port = new RedisPort({
-    handler: { handle, stalls: stalls?.(clock) },
+    handler: { handle: intercept?.(handle) ?? handle, stalls: stalls?.(clock) },
     node: { partitions: () => 0, nowMs: () => clock.wallMs() },
     config: { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } },
     clock,
@@ -511,6 +511,19 @@ redis('loading scripts counts against the rate of a token, also in a transaction
     time.advance(3000);
     assert.equal(client.heard().length, 20, command);
   }
+});
+
+redis('a command that waits for a cluster feature holds up no other connection', () => {
+  const refusal = { type: 'failed', code: 'NOT_READY', details: { feature: 'collections' } };
+  const { client, connect, texts, time } = portWith({
+    intercept: (handle) => (request, reply) =>
+      request.commands[0].name === 'zcard' ? reply(refusal) : handle(request, reply),
+  });
+  client.send('ZCARD z');
+  connect().send('INCR a');
+  assert.deepEqual(texts(), ['a: incr']);
+  time.advance(DEFAULT_CONFIG.requestTimeoutMs + 100);
+  assert.deepEqual(client.heard(), ['-REFUSED']);
 });
 
 redis.run();

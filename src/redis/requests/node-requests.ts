@@ -121,9 +121,9 @@ export class NodeRequests {
       if (!isWithinCall && this.#waiting.size > 0) this.#resumeSoon();
       if (reply.type !== 'failed' || !isPassing(reply)) return pending.done(reply);
       const leftMs = this.#timeLeftMs(pending);
-      const { sameKey, retryAfterMs = RETRY_AFTER_MS } = reply.details;
+      const { sameKey, feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
       if (leftMs <= 0) pending.done(reply);
-      else if (isWithinCall && sameKey !== true) hasRoom = false;
+      else if (isWithinCall && sameKey !== true && feature === undefined) hasRoom = false;
       else {
         clock.setTimeout(
           () => {
