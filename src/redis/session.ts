@@ -262,10 +262,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
   };
 
+  /** The limit comes first, since a message is encoded once for each pattern that matches it. */
   #writeMessages(): void {
-    this.subscriptions.flush();
     const unread = this.#stream.bufferedBytes() + this.subscriptions.bytes;
     if (unread > this.server.config.clientBufferBytesMax) this.cut('unread');
+    else this.subscriptions.flush();
   }
 
   /** It parses one chunk at most, so that a long queue of input does not hold up the node. */

@@ -106,6 +106,22 @@ pubsub('a Redis subscriber that does not read is cut off', async () => {
   assert.ok(mebibytes >= 32 && mebibytes < 100, `${mebibytes} MiB`);
 });
 
+pubsub(
+  'a message for many patterns is not copied beyond the limit of their subscriber',
+  async () => {
+    using redis = cluster.connect();
+    for (let stars = 1; stars <= 40; stars++)
+      await redis.call(`PSUBSCRIBE wide${'*'.repeat(stars)}`);
+    const { call } = cluster.connect();
+    const written = async () =>
+      Number(/total_net_output_bytes:(\d+)/.exec(await call('INFO stats'))[1]);
+    const before = await written();
+    await cluster.nodes[0].client().publish('wide', new Uint8Array(1024 * 1024));
+    assert.ok((await redis.next()) === CLOSED, 'cut off');
+    assert.ok((await written()) - before < 1024 * 1024, 'nothing written');
+  },
+);
+
 pubsub('the prefixes of a token guard channels and patterns, also when they change', async () => {
   const tokensFile = join(folder, 'tokens');
   const grant = (...roles) =>
