@@ -11,6 +11,7 @@ import { clusterOf, codeOf, until } from './cluster.ts';
 const stories = suite('pub/sub');
 const MiB = 1024 * 1024;
 const TWO_SITES = { nodes: 6, sites: ['eu', 'eu', 'eu', 'us', 'us', 'us'], siteDelayMs: 40 };
+const FEW_LINKS = { neighbours: 2, linkIdleMs: 1000, exchangeIntervalMs: 600_000 };
 const numbers = (length) => Array.from({ length }, (_, at) => String(at));
 
 const setUp = (options = {}) => {
@@ -135,6 +136,39 @@ stories('a node that restarts ends its subscriptions, and learns those of the ot
   assert.deepEqual([publish(2, 'one'), publish(0, 'two')], [1, 1]);
   pass(10);
   assert.deepEqual([kept.toSorted(), ended], [['one', 'two'], ['GOING_AWAY']]);
+});
+
+stories('a node that has just joined sends and gets all messages', () => {
+  const { world, copies, publish, subscribe, pass } = setUp({ nodes: 4, founders: 3 });
+  const [first, , , last] = world.hosts;
+  const heard = subscribe(1);
+  pass(15_000);
+  first.node.changeMembership({ type: 'join', node: last.id, zone: 'default', weight: 1 });
+  until(world, 'the join', () => last.node.state === 'serving', 9000, 0.1);
+  publish(3, 'from it');
+  const own = subscribe(3, ['other']);
+  assert.equal(publish(2, 'to it', 'other'), 1);
+  pass(3000);
+  assert.deepEqual([heard, own], [['from it'], ['to it']]);
+  copies.length = 0;
+  publish(3, 'later');
+  pass(10);
+  assert.deepEqual(copies, ['n4>n2']);
+});
+
+stories('a burst waits for an idle link, and leaves room for other messages', () => {
+  const { world, sendOff, subscribe, pass } = setUp({ nodes: 5, config: FEW_LINKS });
+  const all = [1, 2, 3, 4].map((at) => subscribe(at));
+  pass(12_000);
+  for (const text of numbers(9000)) sendOff(0, text);
+  world.clock.advance(0);
+  for (const { id } of world.hosts.slice(1)) world.hosts[0].node.sendTo(id, { type: 'ping' });
+  pass(500);
+  assert.deepEqual(
+    all.map(({ length }) => length),
+    [9000, 9000, 9000, 9000],
+  );
+  assert.equal(world.hosts[0].node.status().peerMailDropped, 0);
 });
 
 stories('a slow subscriber is cut off, and others are not', () => {

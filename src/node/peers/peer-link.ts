@@ -63,6 +63,8 @@ export class PeerLink {
   offeredAtMs = -Infinity;
   /** When the link, being idle, was dialled again. */
   reopenedAtMs: number | undefined;
+  /** The messages, apart from published ones, that have come for it while it was idle. */
+  waiting = 0;
   /** When a message that is not incidental was last sent, and whether no ping has followed it. */
   #usedAtMs: number;
   #isInUse = true;

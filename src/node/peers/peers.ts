@@ -46,7 +46,7 @@ const PEER_CLOSE = {
 const UNPROVED = 'not admitted';
 /** Largest frame before the greeting is done. */
 const GREETING_BYTES_MAX = 4096;
-/** Messages that may wait for an idle link to open again. */
+/** Messages that may wait for an idle link to open again. Published ones have their own budget (P4). */
 const WAITING_MAX = 8192;
 
 export class Peers {
@@ -238,7 +238,8 @@ export class Peers {
 
   #sendOnceOpen(to: NodeId, message: PeerMessage): void {
     const idle = this.#idle.get(to);
-    if (idle === undefined || idle.outbox.length >= WAITING_MAX) this.#dropped += 1;
+    const isCounted = message.type !== 'pubsub.message';
+    if (idle === undefined || (isCounted && ++idle.waiting > WAITING_MAX)) this.#dropped += 1;
     else idle.queue(message, this.#parts.clock.monotonicMs());
     this.#reopen(to);
   }

@@ -67,9 +67,7 @@ export class Announcer {
   announce(): void {
     const { self, ring } = this.#dependencies;
     if (this.#version === 0) return;
-    const peers = new Set(
-      ring.nodes().filter((node) => node !== self && ring.healthOf(node) !== 'down'),
-    );
+    const peers = new Set(ring.nodes().filter((node) => node !== self && !ring.isKnownDown(node)));
     for (const peer of this.#sessions.keys()) if (!peers.has(peer)) this.#sessions.delete(peer);
     for (const peer of peers) this.#sendPage(peer, this.#sessions.get(peer) ?? this.#open(peer));
   }

@@ -35,7 +35,7 @@ export class LinkBudgets {
   /** Drops `published` if the peer is down or its budget is used up. */
   send(peer: NodeId, published: Published): void {
     const { ring, send } = this.#dependencies;
-    const isDown = ring.healthOf(peer) === 'down';
+    const isDown = ring.isKnownDown(peer);
     const outcome = isDown ? 'unreachable' : this.hasRoom(peer) ? 'sent' : 'dropped';
     this.copies[outcome] += 1;
     if (outcome !== 'sent') return;
@@ -54,7 +54,7 @@ export class LinkBudgets {
   remind(): void {
     for (const [peer, budget] of this.#budgets) {
       const isDue = budget.freed < budget.told || !this.hasRoom(peer);
-      if (isDue && this.#dependencies.ring.healthOf(peer) !== 'down') this.#tell(peer, budget);
+      if (isDue && !this.#dependencies.ring.isKnownDown(peer)) this.#tell(peer, budget);
     }
   }
 

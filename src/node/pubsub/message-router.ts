@@ -1,6 +1,7 @@
 /** Takes messages to the subscribers at this node, and to the nodes that have others (RULES P3). */
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { Message } from '../../core/base/topics.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Published } from '../../wire/pubsub-messages.ts';
 import type { Phases } from '../ring/phases.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -11,6 +12,7 @@ import type { TopicEntry, TopicTable } from './topic-table.ts';
 export type MessageRouterDependencies = {
   readonly self: NodeId;
   readonly start: StartId;
+  readonly clock: Clock;
   readonly ring: RingView;
   readonly phases: Pick<Phases, 'of'>;
   readonly topics: TopicTable;
@@ -25,6 +27,9 @@ export type Route = {
   readonly subscribers: number;
 };
 
+/** The time in which all peers hear of a join, and announce their topics. */
+const JOIN_MS = 2000;
+
 export class MessageRouter {
   deliveries = 0;
   readonly #dependencies: MessageRouterDependencies;
@@ -32,16 +37,25 @@ export class MessageRouter {
   /** The number of the last message from each start of another node. */
   readonly #heard = new Map<StartId, number>();
   #sequence = 0;
+  #unlistedAtMs = -Infinity;
 
   constructor(dependencies: MessageRouterDependencies, budgets: LinkBudgets) {
     this.#dependencies = dependencies;
     this.#budgets = budgets;
   }
 
+  /** Call on each tick of the failure detector. */
+  review(): void {
+    const { clock, ring } = this.#dependencies;
+    if (!ring.isListed()) this.#unlistedAtMs = clock.monotonicMs();
+  }
+
   routeOf(message: Message): Route {
-    const { self, ring, phases, topics } = this.#dependencies;
+    const { self, clock, ring, phases, topics } = this.#dependencies;
     const entries = topics.matching(message);
-    const peers = new Set(phases.of(self) === 'ready' ? undefined : ring.nodesOfSite());
+    const knowsTopics =
+      phases.of(self) === 'ready' && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
+    const peers = new Set(knowsTopics ? undefined : ring.nodesOfSite());
     for (const entry of entries) for (const peer of entry.peers.keys()) peers.add(peer);
     peers.delete(self);
     const subscribers = entries.reduce(

@@ -75,6 +75,7 @@ export const pubsub = (dependencies: Dependencies): Capability => {
     on: {
       peerLost: (node) => announcer.close(node),
       healthChanged: () => {
+        router.review();
         peerTopics.review();
         announcer.review();
         budgets.remind();

@@ -93,7 +93,7 @@ export class TopicTable {
     const ring = this.#ring;
     let sum = this.countHere(kind, name);
     for (const [peer, count] of this.#entries[kind].get(name)?.peers ?? []) {
-      if (ring.healthOf(peer) !== 'down' && ring.otherSiteOf(peer) === undefined) sum += count;
+      if (!ring.isKnownDown(peer) && ring.otherSiteOf(peer) === undefined) sum += count;
     }
     return sum;
   }

@@ -105,6 +105,10 @@ export class PreferenceLists {
     return node === this.#self ? 'healthy' : (this.#health.get(node) ?? 'down');
   }
 
+  isJudged(node: NodeId): boolean {
+    return this.#health.has(node);
+  }
+
   listOf(partition: PartitionId): readonly PreferenceEntry[] {
     return this.#at(partition).list;
   }
