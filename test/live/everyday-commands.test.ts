@@ -174,7 +174,7 @@ commands('lease runs one program at a time, with its token, signals and exit cod
   assert.deepEqual([await first.end('SIGINT'), first.log()], [7, '']);
   assert.ok(token > 0 && Number(await next) > token);
   assert.equal((await second.exited)[0], 143);
-  await says('lease lock:a -- ./absent', 127, '', /no such program/);
+  await says('lease lock:a -- ./absent', 127, '', /^coterie: .*absent: (?:not found|No such file)/);
   assert.equal((await db.get('lock:a')).text(), undefined);
   await says('lease lock:a echo --json', 2, '', /write -- before/);
 });

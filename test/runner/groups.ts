@@ -20,6 +20,7 @@ const LONG: readonly string[] = [
   'live/command',
   'live/coordination',
   'live/doc-programs',
+  'live/everyday-commands',
   'live/keys-and-values',
   'live/membership',
   'live/operations',

@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandFailure } from '../shared/exit.ts';
 
 export type ProcessGroup = {
   /** The program's exit code, or as in a shell 128 plus the number of the signal that ended it. */
@@ -22,14 +21,14 @@ const FORWARDED = [
   'SIGWINCH',
 ] as const;
 const POLL_MS = 10;
-/** The exit codes of a shell. */
-const [NOT_EXECUTABLE, NOT_FOUND] = [126, 127];
 /** Reads the group's id, and kills the group when its input ends, which it does if this process dies. */
 const WATCHDOG = 'read group || exit; read rest; kill -s KILL -- "-$group"';
+/** Gives the watchdog that id before it becomes the program, which therefore never runs unwatched. */
+const LAUNCHER = 'echo $$ >&3 && exec "$@" 3>&-';
 
-/** The caller must call `end`. Rejects with a CommandFailure if the program cannot be started. */
+/** The caller must call `end`. A program that cannot be started exits with 126 or 127. */
 export const startProcessGroup = async (
-  [file, ...args]: readonly string[],
+  words: readonly string[],
   env: NodeJS.ProcessEnv,
 ): Promise<ProcessGroup> => {
   const watchdog = spawn('/bin/sh', ['-c', WATCHDOG], {
@@ -58,9 +57,12 @@ export const startProcessGroup = async (
   // Ctrl-Z would stop only this process, and leave the program running unwatched.
   process.on('SIGTSTP', () => undefined);
   try {
-    const child = spawn(file!, args, { detached: true, stdio: 'inherit', env });
+    const child = spawn('/bin/sh', ['-c', LAUNCHER, 'coterie', ...words], {
+      detached: true,
+      stdio: ['inherit', 'inherit', 'inherit', watchdog.stdin],
+      env,
+    });
     group = child.pid;
-    if (group !== undefined) watchdog.stdin.write(`${group}\n`);
     await once(child, 'spawn');
     const exited = new Promise<number>((resolve) => {
       child.once('exit', (code, name) => resolve(code ?? 128 + constants.signals[name!]));
@@ -68,8 +70,6 @@ export const startProcessGroup = async (
     return { exited, end };
   } catch (error) {
     await end(0);
-    const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT') throw new CommandFailure(`${file}: no such program`, NOT_FOUND);
-    throw new CommandFailure(`cannot run ${file}: ${message}`, NOT_EXECUTABLE);
+    throw error;
   }
 };
