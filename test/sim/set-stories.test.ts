@@ -158,6 +158,25 @@ stories('sets of one client keep their order, even if the first has to be sent a
   }),
 );
 
+stories('overlapping sets whose stamps are refused are written while more keep coming', () =>
+  simulated(async ({ connect, after }) => {
+    const { client, link } = connect(0);
+    await connect(1, 4000).client.set('k', 'dated ahead');
+    const { send } = link;
+    link.send = (request, reply, ...rest) =>
+      send.call(link, request, (answer) => void after(20).then(() => reply(answer)), ...rest);
+    const sets = [];
+    let answered = 0;
+    for (let n = 0; n < 100; n++) {
+      sets.push(client.set('k', String(n)).then(() => answered++));
+      await after(5);
+    }
+    assert.ok(answered > 50, `${answered} were answered`);
+    await Promise.all(sets);
+    assert.deepEqual(await textsOf(client), ['99']);
+  }),
+);
+
 stories('a stamp that is far ahead, too old or not of a plain SET writes nothing', () => {
   const { world, ask, run } = typed();
   const stamped = (line, aheadMs) => {

@@ -12,11 +12,18 @@ import { isConflict } from './requests.ts';
 
 /** `isReplaced` tells whether this client's next set of the key was applied. */
 type OpenSet = { isReplaced?: Promise<boolean> };
+type Send = (kind: 'stamped' | 'write') => Promise<void>;
+type Waiting = (() => void)[];
 
 export class Setter {
   readonly #executor: Executor;
   /** The last set of each key, while it is under way. */
   readonly #open = new Map<Key, OpenSet>();
+  /**
+   * New sets of a key wait for one whose stamp was refused. Otherwise each of a steady stream would
+   * leave the write to the next, and none would be written.
+   */
+  readonly #waiting = new Map<Key, Waiting>();
 
   constructor(executor: Executor) {
     this.#executor = executor;
@@ -30,16 +37,34 @@ export class Setter {
       ttlMs === Infinity ? [['set', value], ...expiry] : [['set', value, 'px', ttlMs]],
     );
     const operation = { key, commands, stopsAtError: true };
-    const executor = this.#executor;
+    return this.#executor.whole(
+      options,
+      (timed) =>
+        new Promise((resolve) => {
+          const send: Send = async (kind) =>
+            void succeeded(
+              (await sendCommands(this.#executor, operation, timed, kind)).results[0]!,
+            );
+          const begin = (): void => resolve(this.#begin(key, send));
+          const waiting = this.#waiting.get(key);
+          if (waiting) waiting.push(begin);
+          else begin();
+        }),
+    );
+  }
+
+  #begin(key: Key, send: Send): Promise<void> {
     const open: OpenSet = {};
-    const done = executor.whole(options, async (timed) => {
+    const done = send('stamped').catch(async (error: unknown) => {
+      if (!isConflict(error)) throw error;
+      const waiting: Waiting | undefined = this.#waiting.has(key) ? undefined : [];
+      if (waiting) this.#waiting.set(key, waiting);
       try {
-        succeeded((await sendCommands(executor, operation, timed, 'stamped')).results[0]!);
-      } catch (error) {
-        if (!isConflict(error)) throw error;
         // The node dates this sending after all that it finds, so it would undo the next set.
-        if (await open.isReplaced) return;
-        succeeded((await sendCommands(executor, operation, timed, 'write')).results[0]!);
+        if (!(await open.isReplaced)) await send('write');
+      } finally {
+        if (waiting) this.#waiting.delete(key);
+        waiting?.forEach((begin) => begin());
       }
     });
     const before = this.#open.get(key);
