@@ -50,7 +50,7 @@ commands('subcommands win, and a near miss writes nothing', async () => {
   await db.setOf('s').add('a', 'b');
   await says('set delete s a --json', 0, /"removed":1/);
   await says('map set m a 1', 0, '1 added\n');
-  for (const words of ['members', 'lsit', '--json list']) {
+  for (const words of ['members', 'read', 'lsit', '--json list']) {
     await says(`set ${words} s`, 2, '', /looks like a subcommand/);
     assert.equal((await db.get(words.split(' ').at(-1))).state, 'never-seen');
   }

@@ -14,7 +14,7 @@ type SetFlags = ConnectionFlags &
 
 /** What Redis, the client and other tools call the operations on a set. */
 const LIKE_A_SUBCOMMAND =
-  /^(?:s?(?:members?|ismember|card|rem|pop|scan)|del|rm|ls|get|put|show|size|values|clear|contains)$/;
+  /^(?:s?(?:members?|ismember|card|rem|pop|scan)|del|rm|ls|get|read|put|show|size|values|clear|contains)$/;
 
 export const addSetValueCommand = (set: Command): void => {
   const example = 'set session:7 alice --ttl 30m';
