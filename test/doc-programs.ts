@@ -5,6 +5,7 @@
  * - It is a complete ES module in a `js` block, and ends by itself unless it is an HTTP server.
  * - If its first line is `// name.mjs`, the other programs of that document can import that file.
  * - It reaches a running cluster at the ports 7400 to 7402. If it starts a node, those are its own.
+ * - If it imports no other package, `name:` and `lock:` are strong prefixes of that cluster.
  * - A server listens on a port of 80xx or 84xx, answers `GET /` with 200, and ends on SIGTERM.
  * - If it reads `process.env.NAME`, it is started three times, as n1, n2 and n3.
  * - A comment at the end of a `console.log(…);` line is a line of its output.

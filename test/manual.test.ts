@@ -1,7 +1,7 @@
 /** The manual stays readable, and its references stay complete. Links are in tidy.test.ts. */
 import * as assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { programFor } from '../src/cli/program.ts';
 import { Client } from '../src/client/api/client.ts';
@@ -17,6 +17,7 @@ const filesIn = (folder, ending) =>
   readdirSync(join(ROOT, folder), { recursive: folder !== '.' })
     .filter((path) => path.endsWith(ending))
     .map((path) => join(folder, path));
+const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
 
 /** The paragraphs, list items and table rows of a page, without its code blocks. */
 const passagesOf = (text) =>
@@ -32,7 +33,6 @@ const missingIn = (page, names) => {
 };
 
 manual(`no paragraph, list item or table row has over ${WORDS_MAX} words`, () => {
-  const pages = ['.', 'actors', 'bench', 'src', 'test'].flatMap((each) => filesIn(each, '.md'));
   assert.ok(pages.length > 12);
   const walls = pages.flatMap((page) =>
     passagesOf(read(page))
@@ -42,9 +42,12 @@ manual(`no paragraph, list item or table row has over ${WORDS_MAX} words`, () =>
   assert.deepEqual(walls, []);
 });
 
-manual('the README leads to every page of src/docs', () => {
-  const readme = read('README.md');
-  const unlisted = filesIn('src/docs', '.md').filter((page) => !readme.includes(`](${page})`));
+manual('the README leads to the index, and the index to every page', () => {
+  const index = 'src/docs/README.md';
+  assert.ok(read('README.md').includes(`](${index})`));
+  const links = [...read(index).matchAll(/\]\(([^)#]+)/g)];
+  const listed = ['README.md', index, ...links.map(([, path]) => join(dirname(index), path))];
+  const unlisted = pages.filter((page) => !listed.includes(page));
   assert.deepEqual(unlisted, []);
 });
 

@@ -101,8 +101,8 @@ embedded('gives an operator bytes of his own, in which nothing else of the node 
   assert.equal(record.buffer.byteLength, record.length);
 });
 
-embedded('makes a service of three processes, as the guide for operators shows', async () => {
-  const guide = readFileSync(join(ROOT, 'src/ops/README.md'), 'utf8');
+embedded('makes a service of three processes, as the guide shows', async () => {
+  const guide = readFileSync(join(ROOT, 'src/docs/guides/embedding.md'), 'utf8');
   const [, shown] = /^```js\n(.*?)^```/ms.exec(guide)!;
   // Inside this package, so that `coterie` is this package.
   const folder = mkdtempSync(join(ROOT, 'dist', 'service-'));
