@@ -11,6 +11,12 @@ import { suite } from './suite.ts';
 const manual = suite('the manual');
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const WORDS_MAX = 120;
+/** Where releases had these pages of src/docs. */
+const MOVED = {
+  'src/node/CONFIGURATION.md': 'settings.md',
+  'src/ops/README.md': 'operations.md',
+  'src/wire/PROTOCOL.md': 'protocol.md',
+};
 
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 const filesIn = (folder, ending) =>
@@ -46,9 +52,19 @@ manual('the README leads to the index, and the index to every page', () => {
   const index = 'src/docs/README.md';
   assert.ok(read('README.md').includes(`](${index})`));
   const links = [...read(index).matchAll(/\]\(([^)#]+)/g)];
-  const listed = ['README.md', index, ...links.map(([, path]) => join(dirname(index), path))];
+  const listed = [
+    'README.md',
+    index,
+    ...Object.keys(MOVED),
+    ...links.map(([, path]) => join(dirname(index), path)),
+  ];
   const unlisted = pages.filter((page) => !listed.includes(page));
   assert.deepEqual(unlisted, []);
+});
+
+manual('a page that has moved leaves a pointer', () => {
+  for (const [old, page] of Object.entries(MOVED))
+    assert.ok(read(old).includes(`(../docs/${page})`), old);
 });
 
 manual('api.md names every method of the client and every option', () => {

@@ -1,4 +1,4 @@
-/** A comparison as Markdown, ready to be pasted into bench/README.md. */
+/** A comparison as Markdown, ready to be pasted into src/docs/benchmarks.md. */
 import { figure, markdownTable } from '../support/markdown.ts';
 import { settingNow } from '../support/table.ts';
 import { LOADED_RATIOS, RATIOS } from './cases.ts';

@@ -1,4 +1,4 @@
-/** Tables that read well in a terminal and can be pasted into bench/README.md. */
+/** Tables that read well in a terminal and can be pasted into src/docs/benchmarks.md. */
 
 export const markdownTable = (
   heading: readonly string[],

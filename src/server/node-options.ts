@@ -87,7 +87,7 @@ export type NodeOptions = {
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
   /** Keeps the cluster from enabling new features until `coterie features enable`. */
   readonly holdFeatures?: boolean | undefined;
-  /** Certificate, cluster secret and tokens (src/ops/README.md). */
+  /** Certificate, cluster secret and tokens (src/docs/operations.md). */
   readonly security?: SecurityFiles | undefined;
   /** Allows listening beyond loopback without proof of who nodes and clients are. */
   readonly insecure?: boolean | undefined;
@@ -95,7 +95,7 @@ export type NodeOptions = {
   readonly origins?: readonly string[] | undefined;
   /** Names this node answers to, besides loopback names and those it listens on and advertises. */
   readonly hosts?: readonly string[] | undefined;
-  /** Settings that differ from the defaults, by group and name (src/node/CONFIGURATION.md). */
+  /** Settings that differ from the defaults, by group and name (src/docs/settings.md). */
   readonly config?: DeepPartial<Config> | undefined;
   /** Defaults of requests by key prefix: `session:=lww+ttl:30m`, `cart:=r:2+w:2`. */
   readonly defaults?: readonly string[] | undefined;

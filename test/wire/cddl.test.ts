@@ -23,7 +23,7 @@ const obeys = (rule: string, frame: Uint8Array): void =>
   assert.equal(RULES.mismatch(rule, decodeCbor(frame)), undefined);
 
 cddl('is obeyed by every worked example of PROTOCOL.md', () => {
-  const examples = [...wire('PROTOCOL.md').matchAll(/```hex (\S+)\n([^`]*)```/g)];
+  const examples = [...wire('../docs/protocol.md').matchAll(/```hex (\S+)\n([^`]*)```/g)];
   assert.ok(examples.length >= Object.keys(OPS).length, `${examples.length} examples`);
   for (const [, name, block] of examples) {
     const hex = block!.split('\n').map((line) => /^(?:\s*[0-9a-f]{2,}(?=\s|$))*/.exec(line)![0]);

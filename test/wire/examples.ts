@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 
 // From the root of the repository, where the tests run.
-export const PROTOCOL = readFileSync('src/wire/PROTOCOL.md', 'utf8');
+export const PROTOCOL = readFileSync('src/docs/protocol.md', 'utf8');
 
 /** The blocks ```hex NAME: on each line the hex ends where two spaces or a word begin a comment. */
 export const examples = [...PROTOCOL.matchAll(/```hex (\S+)\n([^`]*)```/g)].map(

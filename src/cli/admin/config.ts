@@ -22,7 +22,7 @@ export const addConfigCommand = (program: Command): void => {
     .description('list every setting; accepts the same flags, variables and file as start')
     .option('--effective', 'show the value of each setting and where it comes from')
     .option('--json', 'print JSON')
-    .option('--markdown', 'print CONFIGURATION.md')
+    .option('--markdown', 'print the settings page of the manual')
     .addHelpText('after', '\nExample:\n  COTERIE_PATIENCE_MS=50ms coterie config --effective\n')
     .action((flags: ConfigFlags, command: Command) => {
       const settings = settingsOf(command);

@@ -70,4 +70,4 @@ The rows above them are options of \`startNode\` itself, some under another name
 
 ## All settings
 
-This file is generated: \`coterie config --markdown > src/node/CONFIGURATION.md\`.`;
+This file is generated: \`coterie config --markdown > src/docs/settings.md\`.`;

@@ -17,7 +17,7 @@ import type { Sources } from '../../../src/node/config/settings.ts';
 import { suite } from '../../suite.ts';
 
 const settings = suite('settings');
-const DOCUMENT = fileURLToPath(new URL('../../../../src/node/CONFIGURATION.md', import.meta.url));
+const DOCUMENT = fileURLToPath(new URL('../../../../src/docs/settings.md', import.meta.url));
 
 const sources = (given: Partial<Sources> = {}): Sources => ({
   flags: new Map(),
