@@ -171,10 +171,13 @@ class FinalJudge {
     return this.#ending.epochMs !== undefined && earlier.beginByMs + slackMs < later.startedMs;
   }
 
-  #mayTake({ id, kind, isPlain, saw, expiresAt }: Change, add: Change): boolean {
+  #mayTake(change: Change, add: Change): boolean {
+    const { id, kind, isPlain, saw, expiresAt } = change;
     const { epochMs } = this.#ending;
     if (kind === 'expire') {
-      return epochMs === undefined || epochMs + add.startedMs < expiresAt + SLACK_MS;
+      if (epochMs === undefined || epochMs + add.startedMs < expiresAt + SLACK_MS) return true;
+      // An expiry that is applied after its time is a delete, as in Redis.
+      return saw === undefined ? !this.#isOverBefore(change, add) : holds(saw, add.id);
     }
     // A plain put is refused where an increment shows.
     if (kind !== 'delete' && (kind !== 'set' || isPlain)) return false;
