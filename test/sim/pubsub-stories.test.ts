@@ -156,8 +156,12 @@ stories('a node that has just joined sends and gets all messages', () => {
   assert.deepEqual(copies, ['n4>n2']);
 });
 
-stories('a burst waits for an idle link, and leaves room for other messages', () => {
-  const { world, sendOff, subscribe, pass } = setUp({ nodes: 5, config: FEW_LINKS });
+stories('a burst waits for the idle link to a site, and leaves room for other messages', () => {
+  const { world, sendOff, subscribe, pass } = setUp({
+    nodes: 5,
+    sites: [...'abcde'],
+    config: FEW_LINKS,
+  });
   const all = [1, 2, 3, 4].map((at) => subscribe(at));
   pass(12_000);
   for (const text of numbers(9000)) sendOff(0, text);
@@ -169,6 +173,23 @@ stories('a burst waits for an idle link, and leaves room for other messages', ()
     [9000, 9000, 9000, 9000],
   );
   assert.equal(world.hosts[0].node.status().peerMailDropped, 0);
+});
+
+stories('nodes that all publish after a long silence lose nothing', () => {
+  const { world, sendOff, subscribe, pass } = setUp({ nodes: 6, config: FEW_LINKS });
+  const all = world.hosts.map((_, at) => subscribe(at));
+  for (let round = 0; round < 3; round++) {
+    pass(12_000);
+    for (const text of numbers(100)) {
+      world.hosts.forEach((_, at) => sendOff(at, text));
+      pass(0.05);
+    }
+  }
+  pass(500);
+  assert.deepEqual(
+    all.map(({ length }) => length),
+    Array(6).fill(1800),
+  );
 });
 
 stories('a slow subscriber is cut off, and others are not', () => {

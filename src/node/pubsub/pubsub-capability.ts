@@ -10,6 +10,7 @@ import type { SubscribeRequest } from '../../wire/pubsub-messages.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import type { Answer } from '../capability/client-requests.ts';
+import type { Peers } from '../peers/peers.ts';
 import { counter, one, total } from '../telemetry/metric-kinds.ts';
 import { Inbox, Inboxes } from './inboxes.ts';
 import { LinkBudgets } from './link-budgets.ts';
@@ -24,10 +25,10 @@ import type { SubscribeRequestsDependencies } from './subscribe-requests.ts';
 type Dependencies = SubscribeRequestsDependencies &
   MessageRouterDependencies &
   PeerTopicsDependencies &
-  Pick<NodeBasics, 'state'>;
+  Pick<NodeBasics, 'state'> & { readonly peers: Pick<Peers, 'keepOpen'> };
 
 export const pubsub = (dependencies: Dependencies): Capability => {
-  const { topics, ring, state } = dependencies;
+  const { topics, peers, ring, state } = dependencies;
   const budgets = new LinkBudgets(dependencies);
   const router = new MessageRouter(dependencies, budgets);
   const publishes = new PublishRequests(dependencies, router);
@@ -83,6 +84,7 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       },
       housekeeping: () => {
         if (state() !== 'serving' || ring.isSiteGone) endSubscribers();
+        if (topics.subscriptions > 0) peers.keepOpen(ring.nodesOfSite());
       },
       stopping: endSubscribers,
     },
