@@ -101,19 +101,20 @@ packaging('what is packed is what a user runs or reads, and no more', async () =
   ];
   const paths = packed.files.map(({ path }) => path);
   const wanted =
-    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/coterie\.js|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|node\/CONFIGURATION\.md|docs\/\w+\.md))$/;
+    /^(?:package\.json|LICENSE|README\.md|actors\/README\.md|dist\/client\/coterie\.js|dist\/(?:actors|src)\/.+\.(?:js|d\.ts|html|css|svg)|src\/ops\/[\w.-]+|src\/(?:wire\/PROTOCOL\.md|wire\/protocol\.cddl|core\/RULES\.md|inspector\/screens\/\w+\.png|node\/CONFIGURATION\.md|docs\/[\w/-]+\.md))$/;
   assert.deepEqual(
     paths.filter((path) => !wanted.test(path)),
     [],
   );
   assert.deepEqual(
-    paths.filter((path) => /test|bench|inspector\/build|\.map$/.test(path)),
+    paths.filter((path) => /test|bench(?!marks\.md)|inspector\/build|\.map$/.test(path)),
     [],
   );
   for (const needed of ['dist/src/cli/main.js', 'dist/src/index.js', 'dist/src/index.d.ts']) {
     assert.ok(paths.includes(needed), `${needed} is missing`);
   }
-  for (const page of readdirSync(join(ROOT, 'src/docs'))) {
+  const docs = readdirSync(join(ROOT, 'src/docs'), { recursive: true });
+  for (const page of docs.filter((path) => path.endsWith('.md'))) {
     assert.ok(paths.includes(`src/docs/${page}`), `${page} is missing`);
   }
   // It has over 4 MB unpacked: a doubling is something that was packed by mistake.
