@@ -1,7 +1,7 @@
 /**
  * Every limit and interval of a node, in one table: default, bounds, reason, and what turning it
  * costs. The name carries the unit. Each one is a flag, an environment variable and a key of the
- * JSON file (settings.ts), and a row of CONFIGURATION.md, which a test holds true.
+ * JSON file (settings.ts), and a row of settings.md, which a test holds true.
  */
 import { RECORD_LIMITS } from '../../core/record/record.ts';
 import { bytes, count, live, ms, valuesOf } from './limits.ts';
@@ -31,7 +31,7 @@ export const LIMITS = {
     freeBytesMin: bytes(
       64 * MiB,
       [0, 1024 * GiB],
-      'With less free space, on the disk and inside the data file, the node refuses puts and other nodes take them. Deletes work until a quarter of this (at most 16 MiB) is left on the disk.',
+      'Free space, on the disk and inside the data file, below which the node leaves puts to others. Deletes work until a quarter of this (at most 16 MiB) is left on the disk.',
     ),
     rowCacheBytes: bytes(
       64 * MiB,
@@ -128,7 +128,7 @@ export const LIMITS = {
     oneKeyMax: live.count(
       8,
       [1, 1_000_000],
-      'Requests for one key that may wait while this node is overloaded, or was in the last second; further ones fail with `OVERLOADED`. Gets and puts in batches may instead fill half of the places for waiting requests. This keeps one hot key from blocking the others. The limit doubles each second while the key needs more.',
+      'Most requests for one key that may wait at an overloaded node; further ones fail with `OVERLOADED`. Batched gets and puts may instead make up half of all waiting requests. After the overload, the limit doubles each second.',
     ),
     lateMs: live.ms(
       25,
@@ -145,7 +145,7 @@ export const LIMITS = {
     membersMax: live.count(
       150_000,
       [10_000, 250_000],
-      'Most entries of a collection: a set, map, sorted set or list. Listing all of them at once keeps the node from other work, and for longer with higher values.',
+      'Most entries of a set, map, sorted set or list. With higher values, reading a whole one blocks the node for longer.',
     ),
     bytesMax: live.bytes(
       8 * MiB,
@@ -155,7 +155,7 @@ export const LIMITS = {
     inlineBytesMax: live.bytes(
       16 * 1024,
       [1, MiB],
-      'A larger collection is stored in segments, so that a change rewrites only a part of it. Each entry counts at least 16 bytes more than its size. Higher values also make segments larger.',
+      'Size above which a collection is split into segments, so that a change rewrites only a part. Each entry counts at least 16 extra bytes. Higher values also make segments larger.',
     ),
     cacheBytes: bytes(
       64 * MiB,
@@ -172,7 +172,7 @@ export const LIMITS = {
   clientBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],
-    'Unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together have 16 times as much unread.',
+    'Size of unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together have 16 times as much unread.',
   ),
   watches: {
     perConnectionMax: live.count(
@@ -188,7 +188,7 @@ export const LIMITS = {
     changedRowsMax: live.count(
       10_000,
       [2, 1_000_000],
-      "Changed rows that may wait for a group's watcher; with more it is reset. Also the rows whose expiry it is told at once; it learns of the others with the next sweep (`reap.intervalMs`).",
+      "Most unread changes of a group's watch before it is reset. Also the most rows whose expiry it reports on time; others wait for the next sweep (`reap.intervalMs`).",
     ),
   },
   peerBufferBytesMax: live.bytes(
@@ -235,7 +235,7 @@ export const LIMITS = {
   groupCommitMs: ms(
     0,
     [0, 1000],
-    'How long two or more durable writes wait for further ones to share their commit; after a commit, as long as that took, but at most five times this. A lone write never waits. With 0 none does, and writes that arrive during a commit still share the next. Higher values mean fewer commits and slower puts.',
+    'How long concurrent durable writes wait for others to share their commit; up to five times this after a slow commit. A lone write never waits. Higher values mean fewer commits and slower puts.',
   ),
   hintScanIntervalMs: ms(
     1000,
@@ -290,7 +290,7 @@ export const LIMITS = {
   looksMax: count(
     10_000,
     [1, 1_000_000],
-    'Most differences per peer that wait for that second comparison. A later exchange finds the rest again.',
+    'Most differences per peer that wait for `lookAgainMs` to pass. A later exchange finds the rest again.',
   ),
   reap: {
     scanIntervalMs: ms(
@@ -321,7 +321,7 @@ export const LIMITS = {
     expiredBytesMin: bytes(
       128,
       [0, 2 ** 30],
-      'An expired typed key whose stored state has this size is deleted by the next sweep. Smaller ones wait to be purged, since a delete takes about as much room.',
+      'Smallest expired typed key that is deleted early to free its bytes. Smaller ones wait to be purged, since a tombstone takes about as much room.',
     ),
     pruneAtLeast: count(
       16,
@@ -375,7 +375,7 @@ export const LIMITS = {
     thresholdMs: live.ms(
       50,
       [1, 60_000],
-      'Target for the 99th percentile latency of reads and writes. Near or above it, background work backs off at a smaller slowdown of requests. Lower values make it back off sooner.',
+      'Target for the 99th percentile latency of reads and writes. Lower values make background work yield to clients sooner.',
     ),
     slicesMin: live.count(
       4,

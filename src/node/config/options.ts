@@ -57,11 +57,13 @@ export const OPTIONS = {
     'ws:// or wss:// address at which other nodes and clients reach this node. Default: the listen address.',
   ),
   bootstrap: text(
-    'The first nodes of a new cluster: [site/]id[@zone][*weight],… Give each of them the same list. Ignored after the first start.',
+    'The nodes that found a new cluster, such as `a,b,c`; an entry is [site/]id[@zone][*weight]. Give each of them the same list. Ignored after the first start.',
   ),
-  seed: list('ws:// addresses of other nodes to contact. Seeds alone never create a cluster.'),
+  seed: list(
+    'Addresses of other nodes, through which this one finds its cluster. Seeds alone never create a cluster.',
+  ),
   site: text(
-    'Site (data centre) of this node; it never changes. Must match the bootstrap list if that names the node. A later node is let into this site only.',
+    'Site (data centre) of this node; it never changes. Must match the bootstrap list if that names the node. The node can join no other site.',
   ),
   zone: text(
     'Zone (rack or other failure domain) of a node listed in bootstrap; must match that list. Later nodes use `coterie node join --zone`.',
@@ -77,7 +79,7 @@ export const OPTIONS = {
     16,
   ),
   siteN: text(
-    'N of the sites of a new cluster in which it is not n: eu=3,us=2. Change it later with `coterie node set-n --site`.',
+    'Number of replicas in single sites of a new cluster, such as `eu=3,us=2`. Change it later with `coterie node set-n --site`.',
   ),
   partitions: count(
     'Number of partitions in a new cluster: a power of two (default 256). It cannot be changed later.',
@@ -85,11 +87,11 @@ export const OPTIONS = {
     65_536,
   ),
   strong: list(
-    'Key prefixes whose keys are linearizable: lock:,user:. Give each first node the same list. A member adds those that its cluster lacks, as `coterie strong add` does.',
+    'Prefixes of strong (linearizable) keys, for locks and unique names, such as `lock:,user:`. Give each founder the same list. Later starts add new prefixes to the cluster.',
   ),
   strongSite: text('Home site of new strong prefixes. Required if the cluster has several sites.'),
   restored: flag(
-    'The data directory was put back to an earlier state, as by a volume snapshot. The node then trusts none of it until it has caught up. For one start only.',
+    'Set this for one start after restoring the data directory from a snapshot. The node then catches up before it trusts its data.',
   ),
   recoverStrong: flag(
     'In a cluster of one member, go on with the strong keys of a data directory that was copied, moved or restored. Writes that it lacks are lost.',

@@ -1,43 +1,67 @@
-/** CONFIGURATION.md, made of the table of settings. */
-import { SETTINGS, readable } from './settings.ts';
+/** Prints src/docs/settings.md from the table of settings. */
+import { SETTINGS, isLimitSetting, readable } from './settings.ts';
+import type { Setting } from './settings.ts';
 
-export const settingsDocument = (): string => `${INTRODUCTION}\n\n${table()}`;
+/** The settings that most clusters set. */
+const COMMON: ReadonlySet<string> = new Set([
+  'id',
+  'data',
+  'listen',
+  'admin',
+  'redis',
+  'bootstrap',
+  'seed',
+  'strong',
+  'cluster',
+  'tls.cert',
+  'tls.key',
+  'secretFile',
+  'tokensFile',
+]);
 
-const table = (): string => {
-  const rows = SETTINGS.map((setting) => {
-    const { name, kind, value, about, change } = setting;
-    const bounded = kind === 'count' || kind === 'ms' || kind === 'bytes';
-    const shown =
-      value === undefined ? '' : bounded ? readable(kind, value as number) : String(value);
-    const range = bounded
-      ? `${readable(kind, setting.min)} – ${readable(kind, setting.max)}`
-      : kind === 'choice'
-        ? setting.choices.join(', ')
-        : kind;
-    return `| \`${name}\` | ${shown} | ${range} | ${change === 'live' ? 'yes' : ''} | ${about} |`;
-  });
-  return [
-    '| setting | default | range | live | description |',
-    '|---|---|---|---|---|',
-    ...rows,
-    '',
-  ].join('\n');
+const rowOf = (setting: Setting): string => {
+  const { name, kind, value, about, change } = setting;
+  const bounded = kind === 'count' || kind === 'ms' || kind === 'bytes';
+  const shown =
+    value === undefined ? '' : bounded ? readable(kind, value as number) : String(value);
+  const range = bounded
+    ? `${readable(kind, setting.min)} – ${readable(kind, setting.max)}`
+    : kind === 'choice'
+      ? setting.choices.join(', ')
+      : kind;
+
+  return `| \`${name}\`${change === 'live' ? ' (live)' : ''} | ${shown} | ${range} | ${about} |`;
 };
 
-const INTRODUCTION = `# Settings
+const tableOf = (settings: readonly Setting[]): string =>
+  ['| Setting | Default | Takes | Meaning |', '|---|---|---|---|', ...settings.map(rowOf)].join(
+    '\n',
+  );
 
-A setting can come from four places. The first that sets it wins:
+export const settingsDocument = (): string => {
+  const common = SETTINGS.filter(({ name }) => COMMON.has(name));
+  const others = SETTINGS.filter(({ name }) => !COMMON.has(name));
+  return `# Settings
 
-1. a flag of \`coterie start\`: \`--replica-hints-max 5000\`
-2. the environment: \`COTERIE_REPLICA_HINTS_MAX=5000\`
-3. the JSON file of \`--config\` or \`COTERIE_CONFIG\`: \`{"replica": {"hintsMax": 5000}}\`
-4. the default below
+Set a node's settings in any of these ways. The first one wins:
+
+1. a flag of \`coterie start\`: \`--tls-cert cert.pem\`
+2. the environment: \`COTERIE_TLS_CERT=cert.pem\`
+3. the JSON file of \`--config\` or \`COTERIE_CONFIG\`: \`{"tls": {"cert": "cert.pem"}}\`
+
+\`coterie config --effective\` shows each value and where it comes from. A node refuses to start with an unknown or invalid setting. \`coterie config --markdown\` prints this page.
+
+## Common settings
+
+Most clusters need only these. [Going to production](guides/production.md#write-the-settings) has an example.
+
+${tableOf(common)}
 
 ## Values
 
-Values are written the same way everywhere, also in \`config set\`, \`startNode\` and the flags of other commands:
+Values are written the same way in settings, \`startNode\` and all commands:
 
-| kind | examples | note |
+| Kind | Examples | Note |
 |---|---|---|
 | duration | \`250ms\`, \`30m\`, \`1h 30min\`, \`2 days\` | a bare number is in the unit of the name; \`1M\` is refused as ambiguous |
 | size | \`64mb\`, \`1.5 GiB\`, \`512Mi\` | \`MB\` is 1,000,000 bytes and \`MiB\` 1,048,576; \`64M\` is refused as ambiguous |
@@ -49,25 +73,22 @@ Values are written the same way everywhere, also in \`config set\`, \`startNode\
 
 A key prefix is never a pattern: the node logs \`node.ambiguous-setting\` for a \`*\` in \`defaults\` or in a stored role.
 
-An unknown name, an invalid value or a conflict between settings ends the command with exit code 2 and names
-the setting. \`coterie config --effective\` shows each value and where it comes from; add \`--json\` for scripts.
-
 ## Changing a running node
 
-Settings marked *live* can change without a restart: \`coterie config set lingerMs 500ms --every-node\`. The change
-lasts until the process ends, and \`coterie config running\` shows it.
-
-\`coterie config set logLevel.handoff debug\` sets the log level of one actor
-(\`membership\`, \`failureDetector\`, \`writeBuffer\`, \`handoff\`, \`antiEntropy\`, \`exchange\`, \`streams\`, \`transfer\`,
-\`scrub\`, \`reap\`, \`expiry\`, \`admission\`, \`node\`) or of the events that begin with a word (\`peer\`, \`request\`, \`hint\`). The value \`inherited\` undoes that.
+Settings marked *live* can change without a restart: \`coterie config set logLevel debug --every-node\`. The change lasts until the process ends, and \`coterie config running\` shows it.
 
 ## In a program
 
-Pass the limits (the rows from \`replica.\` on) as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`.
-The rows above them are options of \`startNode\` itself, some under another name: \`dataDir\`, \`seeds\`, \`clusterName\`,
-\`faults: 'allowed'\`, \`stopping: 'hand-over'\` (\`drain\`), and in \`security\` the files \`tlsCert\`, \`tlsKey\`, \`tlsCa\`,
-\`secretFile\` and \`tokensFile\`.
+Pass limits as \`startNode({ config: { replica: { hintsMax: 5000 } } })\`. The other settings are [options of \`startNode\`](api.md) itself, some under another name.
 
-## All settings
+## Other settings
 
-This file is generated: \`coterie config --markdown > src/docs/settings.md\`.`;
+${tableOf(others.filter((setting) => !isLimitSetting(setting)))}
+
+## Limits
+
+Leave these limits and intervals alone unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms.
+
+${tableOf(others.filter(isLimitSetting))}
+`;
+};

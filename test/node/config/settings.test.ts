@@ -137,7 +137,17 @@ settings('variables that Kubernetes sets for a service called coterie are passed
   assert.doesNotThrow(() => effectiveSettings(sources({ environment })));
 });
 
-settings('CONFIGURATION.md is as `coterie config --markdown` prints it', () => {
+settings('settings.md lists each setting once: common ones first, and limits last', () => {
+  const tables = settingsDocument()
+    .split(/^## /m)
+    .map((section) => [...section.matchAll(/^\| `([\w.]+)`/gm)].map(([, name]) => name))
+    .filter((names) => names.length > 0);
+  assert.deepEqual(tables.flat().toSorted(), SETTINGS.map(({ name }) => name).toSorted());
+  const tableOf = (name) => tables.findIndex((names) => names.includes(name));
+  assert.deepEqual(['tokensFile', 'weight', 'lingerMs'].map(tableOf), [0, 1, 2]);
+});
+
+settings('settings.md is as `coterie config --markdown` prints it', () => {
   assert.equal(readFileSync(DOCUMENT, 'utf8'), settingsDocument());
 });
 
