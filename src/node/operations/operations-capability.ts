@@ -60,7 +60,7 @@ export const operating = (
       ),
       total(
         'coterie_operation_rounds_total',
-        'Rounds in which those operations shared one read and at most one write.',
+        'Rounds in which operations on a typed key shared one read and at most one write.',
         operations.counts.rounds,
       ),
     ],

@@ -147,12 +147,12 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
         ),
         total(
           'coterie_strong_rounds_failed_total',
-          'Those rounds that got no majority, or were preempted by another proposer.',
+          'Rounds of consensus that got no majority, or were preempted by another proposer.',
           failed,
         ),
         total(
           'coterie_strong_commands_total',
-          'Requests that were answered by the agreed ones among those rounds.',
+          'Requests on strong keys answered by rounds that this node proposed.',
           commands,
         ),
         one(

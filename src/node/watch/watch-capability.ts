@@ -53,7 +53,7 @@ export const watching = (dependencies: WatchesDependencies): Capability => {
         total('coterie_watch_states_total', 'States of keys and rows sent to watchers.', sent),
         counter(
           'coterie_watches_lost_total',
-          'Watches that this node ended, so that their clients had to start over: the anchor was lost, the other owners went out of reach or came back, the client was too slow, the clock was put back, or the node was stopping.',
+          'Watches that this node ended, so that their clients had to start over: the owner that it read from was lost, the other owners went out of reach or came back, the client was too slow, the clock was put back, or the node was stopping.',
           Object.entries(watches.lost).map(([cause, value]) => ({ labels: { cause }, value })),
         ),
       ];
