@@ -226,7 +226,7 @@ importing('says what is wrong with the source, without the password', async () =
   await assertFails(run(url), 3, /takes no password/);
   await assertFails(run(withLogin(redis.url, `:${PASSWORD}`)), 2, /--from: expected redis/);
   await assertFails(run(redis.url, [`--form=${url}`]), 2, /unknown option/);
-  await assertFails(run(redis.url, ['--url', url]), 2, /expected ws:/);
+  await assertFails(run(redis.url, ['--url', url]), 2, /is a Redis port/);
   using web = await listen((socket) => socket.resume().end('HTTP/1.1 400 Bad Request\r\n\r\n'));
   await assertFails(run(web.url), 3, /does not answer in the Redis protocol/);
   using silent = await listen((socket) => socket.resume());
