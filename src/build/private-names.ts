@@ -15,6 +15,6 @@ export const PRIVATE_NAMES: readonly string[] = [
   'problem openUntilMs untilMs sinceMs meanMs isUsed wasReady isIdle hasRoom mismatch',
   'knownCluster pingEveryMs admits sockets endOfTurn fraction',
   // Operations.
-  'stamps heard heed counted onClose tryOf newPut newGet notice isStale isReplaced wholeOf',
+  'stamps heard heed counted onClose tryOf newPut newGet notice isStale replacedWith wholeOf',
   'readWith isBig underWay iterate onlyIf',
 ].flatMap((names) => names.split(' '));

@@ -158,6 +158,17 @@ stories('sets of one client keep their order, even if the first has to be sent a
   }),
 );
 
+stories('a set does not count as durable by a later one that reached no disk', () =>
+  simulated(async ({ connect }) => {
+    const { client } = connect(0);
+    await connect(1, 4000).client.set('k', 'dated ahead');
+    const [durable, buffered] = [3, 0].map((dw) => client.set('k', `dw ${dw}`, { w: 3, dw }));
+    await assert.rejects(durable, { code: 'CONDITION_NOT_MET', outcome: 'refused' });
+    await buffered;
+    assert.deepEqual(await textsOf(client), ['dw 0']);
+  }),
+);
+
 stories('overlapping sets whose stamps are refused are written while more keep coming', () =>
   simulated(async ({ connect, after }) => {
     const { client, link } = connect(0);

@@ -10,8 +10,8 @@ import { checkSetOptions } from './option-checks.ts';
 import type { SetOptions } from './options.ts';
 import { isConflict } from './requests.ts';
 
-/** `isReplaced` tells whether this client's next set of the key was applied. */
-type OpenSet = { isReplaced?: Promise<boolean> };
+/** If a later set of the key by this client was applied, `replacedWith` gives the quorums of that one. */
+type OpenSet = { replacedWith?: Promise<string | undefined> };
 type Send = (kind: 'stamped' | 'write') => Promise<void>;
 type Waiting = (() => void)[];
 
@@ -31,7 +31,7 @@ export class Setter {
 
   set(key: Key, value: Uint8Array, options: SetOptions): Promise<void> {
     checkSetOptions(options);
-    const { ttlMs = Infinity } = options;
+    const { ttlMs = Infinity, w, dw, scope } = options;
     const expiry = options.ttlMs === undefined ? [] : expiring(ttlMs, true);
     const commands = checkedCommands(
       ttlMs === Infinity ? [['set', value], ...expiry] : [['set', value, 'px', ttlMs]],
@@ -45,7 +45,7 @@ export class Setter {
             void succeeded(
               (await sendCommands(this.#executor, operation, timed, kind)).results[0]!,
             );
-          const begin = (): void => resolve(this.#begin(key, send));
+          const begin = (): void => resolve(this.#begin(key, [w, dw, scope].join(), send));
           const waiting = this.#waiting.get(key);
           if (waiting) waiting.push(begin);
           else begin();
@@ -53,7 +53,7 @@ export class Setter {
     );
   }
 
-  #begin(key: Key, send: Send): Promise<void> {
+  #begin(key: Key, quorums: string, send: Send): Promise<void> {
     const open: OpenSet = {};
     const done = send('stamped').catch(async (error: unknown) => {
       if (!isConflict(error)) throw error;
@@ -61,7 +61,9 @@ export class Setter {
       if (waiting) this.#waiting.set(key, waiting);
       try {
         // The node dates this sending after all that it finds, so it would undo the next set.
-        if (!(await open.isReplaced)) await send('write');
+        const reached = await open.replacedWith;
+        if (reached === undefined) await send('write');
+        else if (reached !== quorums) throw error;
       } finally {
         if (waiting) this.#waiting.delete(key);
         waiting?.forEach((begin) => begin());
@@ -69,9 +71,9 @@ export class Setter {
     });
     const before = this.#open.get(key);
     if (before) {
-      before.isReplaced = done.then(
-        () => true,
-        () => open.isReplaced ?? false,
+      before.replacedWith = done.then(
+        () => quorums,
+        () => open.replacedWith,
       );
     }
     this.#open.set(key, open);
