@@ -54,8 +54,7 @@ const run = async (command, cwd) => {
 /** What the comments that describe an output mean. Any other comment is the output, up to a colon. */
 const DESCRIBED = {
   'applied, and on which nodes': /^applied: on n\d, n\d(, n\d)?; on disk n\d/,
-  'the value, and a context: what this reader has seen': /^(?=.*"values":\["milk"\]).*"context":"/,
-  'no context, so it overwrites nothing': /^applied/,
+  'overwrites nothing': /^applied/,
   'milk and eggs: two siblings': /^(milk\neggs|eggs\nmilk)$/,
   'nodes, health, partitions, hints':
     /^NODE .*HEALTH .*PARTITIONS .*HINTS.*(\nn\d.* healthy .*){3}/m,
