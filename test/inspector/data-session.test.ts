@@ -9,6 +9,7 @@ import { systemClock } from '../../src/adapters/system-clock.ts';
 import { addWinsMap } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { DataSession } from '../../src/inspector/data-session.ts';
+import { followKey } from '../../src/inspector/queries/open-key.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
@@ -254,5 +255,25 @@ sessions('a node without --allow-faults writes nothing, and forgets a closed pag
   socket.close();
   await watches(0);
 });
+
+sessions(
+  'a key on which TYPE and the watch disagree is read again only after a pause',
+  async () => {
+    await db.setOf('disputed').add('a');
+    const stop = new AbortController();
+    const steps = [];
+    const step = (name) => steps.push(name) === 4 && stop.abort();
+    const client = {
+      operate: (_, commands) => {
+        step('type');
+        return db.operate('undisputed', commands);
+      },
+      watch: (key) => db.watch(key),
+    };
+    const run = { client, signal: stop.signal, untilWrite: async () => step('pause') };
+    await followKey({ type: 'key', key: 'disputed' }, run, assert.fail);
+    assert.deepEqual(steps, ['type', 'pause', 'type', 'pause']);
+  },
+);
 
 sessions.run();

@@ -31,14 +31,17 @@ export const verdictOf = (status: Status, reports: readonly Gauges[]): Verdict =
       ({ from, to, behindMs }) =>
         `the site ${to} is ${ageText(behindMs)} behind ${from}: check the link between them`,
     );
-  const findings = [
-    ...new Set([...lost, ...behind, ...reports.flatMap((each) => findingsIn(each, up))]),
-  ];
+  const all = [...lost, ...behind, ...reports.flatMap((each) => findingsIn(each, up))];
+  const reaping = all.find(isAboutReaping);
+  const findings = [...new Set(all)].filter((each) => !isAboutReaping(each) || each === reaping);
   const { length } = findings;
   const advice =
     length === 0 ? 'nothing to do' : `${length} ${length === 1 ? 'thing' : 'things'} to look at`;
   return { headline: `${up.size} of ${nodes.length} up, ${advice}`, findings };
 };
+
+/** Each node words this note with its own figures. */
+const isAboutReaping = (finding: string): boolean => finding.startsWith('reaping waits');
 
 const findingsIn = (
   { status, usage, hintsByTarget }: Gauges,

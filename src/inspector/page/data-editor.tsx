@@ -74,7 +74,9 @@ export const Editor = (props: {
         chosen={format}
         choose={(to) => attempt(() => convert(to))}
       />
-      <span class="muted">Saving replaces all that was shown when you began.</span>
+      <span class="muted">
+        Saving replaces all that was shown when you began, and drops any time left.
+      </span>
     </div>
   );
 };

@@ -40,8 +40,10 @@ export const followKey = async (
       await untilWrite(POLL_MS);
       continue;
     }
+    let hasResult = false;
     for await (const seen of client.watch(key, { signal })) {
       if (seen.content !== undefined && isCollection(seen.content.type)) break;
+      hasResult = true;
       opened({ key, seen });
       changed(async () => {
         // A watch does not tell the expiry.
@@ -49,6 +51,8 @@ export const followKey = async (
         return { label, ttlMs: now?.ttlMs, ...resultOf(seen, start, values) };
       });
     }
+    // TYPE and the watch disagree, as they may while replicas differ.
+    if (!hasResult) await untilWrite(POLL_MS);
   }
 };
 

@@ -43,4 +43,9 @@ verdicts('what only other nodes know is told too, each thing once', () => {
   ]);
 });
 
+verdicts('that reaping waits is told once, though each node has its own figures', () => {
+  const reports = ['a1', 'a2'].map((id) => report(id, { notes: [`reaping waits on ${id}`] }));
+  assert.deepEqual(said(...reports).slice(1), ['reaping waits on a1']);
+});
+
 verdicts.run();
