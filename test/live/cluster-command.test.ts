@@ -1,13 +1,15 @@
 /** `coterie cluster` that cannot start, or is broken on purpose; nothing is left running. */
 import * as assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
+import { eventually } from '../eventually.ts';
+import { MAIN, launch } from '../launch.ts';
 import { suite } from '../suite.ts';
 import { cli, startCli } from './harness.ts';
 
@@ -200,6 +202,30 @@ command('a fault of a process is answered when it has happened, or refused', asy
     cluster.kill('SIGTERM');
     await gone;
     rmSync(data, { recursive: true, force: true });
+  }
+});
+
+command('installed, it suggests npx, and says how to restart a node that has exited', async () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'coterie-exited-'));
+  const main = join(cwd, 'node_modules/.bin/coterie');
+  mkdirSync(join(main, '..'), { recursive: true });
+  symlinkSync(MAIN, main);
+  const cluster = launch(['cluster', '--nodes', '2', '--port', '0'], { main, cwd, stdout: 'pipe' });
+  let restarted;
+  try {
+    const banner = await cluster.printed();
+    assert.match(banner, /npx coterie set /);
+    const [, url, pid] = /n1 +(\S+).*process (\d+)/.exec(banner);
+    process.kill(Number(pid), 'SIGKILL');
+    const advice = /n1 has exited.*\n +npx coterie (.*)\n.*inspector at (\S+)\n/;
+    await eventually('the advice', () => advice.test(cluster.log()));
+    const [, args, inspector] = advice.exec(cluster.log());
+    assert.equal((await fetch(inspector)).status, 200);
+    restarted = launch(args.split(' '), { cwd });
+    assert.equal((await restarted.listening()).url, url);
+  } finally {
+    await Promise.all([restarted?.end(), cluster.end()]);
+    rmSync(cwd, { recursive: true, force: true });
   }
 });
 

@@ -3,10 +3,11 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { failure } from '../../src/cli/data/data.ts';
 import { expire } from '../../src/cli/data/expire.ts';
 import { programFor } from '../../src/cli/program.ts';
 import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
-import { sortKey } from '../../src/client/index.ts';
+import { CoterieError, sortKey } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
@@ -16,6 +17,7 @@ import { cli } from './harness.ts';
 const commands = suite('everyday commands');
 const dataDir = mkdtempSync(join(tmpdir(), 'coterie-everyday-'));
 const options = { id: 'a', dataDir, partitions: 16, logLevel: 'silent', strong: ['lock:'] };
+const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true'];
 let node;
 let db;
 
@@ -44,6 +46,25 @@ commands('set overwrites, and get and explain tell the expiry', async () => {
   await says('explain k', 0, /expires in 10 h/);
   await says('del k', 0, /^applied/);
   await says('ttl k', 1, '-2\n', /not found/);
+});
+
+commands('a duration needs a unit, except where a release took ms', async () => {
+  for (const line of [
+    'set u v --ttl 60',
+    'list push u v --ttl 60',
+    'sorted-set add u v 1 --ttl 60',
+    'lease lock:u --wait 60 -- true',
+  ]) {
+    await says(line, 2, '', /expected a duration with a unit/);
+  }
+  await says('set add u v --ttl 60000', 0, '1 added\n');
+  await says('help set', 0, /--ttl <duration>/);
+});
+
+commands('if the default address does not answer, another is suggested', () => {
+  const error = new CoterieError('UNREACHABLE', 'no answer');
+  assert.match(failure(error, { url: '127.0.0.1:7400' }).message, /--url ws:/);
+  assert.doesNotMatch(failure(error, { url: node.url }).message, /--url/);
 });
 
 commands('subcommands win, and a near miss writes nothing', async () => {
@@ -99,7 +120,12 @@ commands('expire loses no value that is written after its read', async () => {
 commands('--parts takes and prints sort keys, and hints lead to it', async () => {
   for (const day of ['27', '28'])
     await db.put(['chat', sortKey(new Date(`2026-12-${day}`), 'al')], day);
-  await says('get chat', 1, '', /is a group: coterie range/);
+  await says('get chat', 1, '', /^coterie: chat is a group: coterie range.*\n$/);
+  await says('get chat --json', 1, /"state":"never-seen"/, /is a group/);
+  await says('del chat', 0, /^applied/, /is a group, and its rows stay/);
+  const atTerminal = launch(['range', 'chat', '--url', node.url], { execArgv: AS_TERMINAL });
+  await atTerminal.exited;
+  assert.match(atTerminal.log(), /--parts prints these sort keys/);
   await says('range chat --from 2026-12-28', 0, '', /add --parts/);
   await says('range chat --from 2026-12-28 --parts', 0, '2026-12-28T00:00:00.000Z · al\t28\n');
   await says('get chat --sort 2026-12-27,al --parts', 0, '27\n');
@@ -131,7 +157,6 @@ commands('an empty token file is pointed out', async () => {
 });
 
 commands('the shell obeys NO_COLOR', async () => {
-  const execArgv = ['--import', 'data:text/javascript,process.stdout.isTTY=true'];
   for (const [NO_COLOR, shown] of [
     ['', '\u001b[33m7\u001b[39m\n'],
     ['1', '7\n'],
@@ -139,7 +164,7 @@ commands('the shell obeys NO_COLOR', async () => {
     const shell = launch(['shell', '--url', node.url], {
       stdin: 'pipe',
       stdout: 'pipe',
-      execArgv,
+      execArgv: AS_TERMINAL,
       env: { NO_COLOR },
     });
     shell.child.stdin.end('7\n');

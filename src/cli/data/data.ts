@@ -100,7 +100,12 @@ export const addDataCommands = (program: Command): void => {
     )
     .action(async (text: string, flags: DataFlags) => {
       const key = keyOrRowFrom(text, flags);
-      await withClient(flags, (client) => write(flags, client.delete(key, putOptions(flags))));
+      await withClient(flags, async (client) => {
+        await write(flags, client.delete(key, putOptions(flags)));
+        if (await isGroup(client, text, flags)) {
+          note(`${text} is a group, and its rows stay: delete --sort deletes one`);
+        }
+      });
       if (keyPrintedAs(text, flags) !== undefined) note(takenAsTyped(text));
     });
 
@@ -145,7 +150,7 @@ export const withClient = async (
   } catch (error) {
     if (!(error instanceof CoterieError)) throw error;
     await refuseRedisPort(urlsOf(flags), error);
-    throw failure(error, flags.json === true);
+    throw failure(error, flags);
   } finally {
     await client.close('now');
   }
@@ -302,17 +307,19 @@ export const valuesAsJson = (read: Values): object => {
 const get = async (client: Client, text: string, flags: DataFlags): Promise<void> => {
   if (flags.raw === true && flags.json === true) throw usage('give --raw or --json, not both');
   const read = await readKey(client, text, flags);
-  const mayBeGroup = read.state !== 'found' && flags.sort === undefined && !flags.db;
-  if (mayBeGroup && (await hasRows(client, keyFrom(text, flags)))) {
-    note(`${text} is a group: coterie range prints its rows, and get --sort prints one`);
+  if (read.state !== 'found' && (await isGroup(client, text, flags))) {
+    if (flags.json === true) print(valuesAsJson(read));
+    const message = `${text} is a group: coterie range prints its rows, and get --sort prints one`;
+    throw new CommandFailure(message, EXIT.notFound);
   }
   printRead(text, read, flags);
 };
 
 /** The answer only decides on a hint, so a failure counts as no. */
-const hasRows = async (client: Client, group: Uint8Array): Promise<boolean> => {
+const isGroup = async (client: Client, text: string, flags: KeyFlags): Promise<boolean> => {
+  if (flags.sort !== undefined || flags.db) return false;
   try {
-    const rows = client.range(group, { limit: 1, timeoutMs: 1000 });
+    const rows = client.range(keyFrom(text, flags), { limit: 1, timeoutMs: 1000 });
     return (await rows[Symbol.asyncIterator]().next()).done !== true;
   } catch {
     return false;
@@ -401,11 +408,11 @@ const write = async (flags: DataFlags, applying: Promise<Applied>): Promise<void
     );
 };
 
-const failure = (error: CoterieError, json: boolean): CommandFailure => {
+export const failure = (error: CoterieError, flags: ConnectionFlags): CommandFailure => {
   const { code, message, outcome, retryable, details } = error;
   const list = (name: string) => (Array.isArray(details[name]) ? details[name] : []);
   const missing = list('missing');
-  if (json) {
+  if (flags.json === true) {
     const [acks, durable] = [list('acks'), list('durable')];
     print({ outcome, acks, durable, missing, context: '', code, message, retryable });
   }
@@ -414,12 +421,18 @@ const failure = (error: CoterieError, json: boolean): CommandFailure => {
     // The message about a strong key names them already.
     missing.length > 0 && details['strong'] !== true
       ? `missing: ${missing.join(', ')}`
-      : TLS_ADVICE.find(([sign]) => sign.test(message))?.[1];
+      : adviceOn(error, flags);
   return new CommandFailure(
     `${code} (${outcome}): ${message}${more === undefined ? '' : `; ${more}`}`,
     outcome === 'unknown' ? EXIT.unknown : refused,
   );
 };
+
+const adviceOn = ({ code, message }: CoterieError, flags: ConnectionFlags): string | undefined =>
+  TLS_ADVICE.find(([sign]) => sign.test(message))?.[1] ??
+  (code === 'UNREACHABLE' && urlsOf(flags).join() === DEFAULT_URL
+    ? 'if another node runs, name it, as in --url ws://127.0.0.1:7401'
+    : undefined);
 
 /** What ends a connection that one side expects to be encrypted, in the words of the system. */
 const TLS_ADVICE = [

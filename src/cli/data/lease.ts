@@ -1,9 +1,10 @@
 /** `coterie lease`: runs a program while it holds a lock. */
 import { once } from 'node:events';
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client, CoterieError, Lease } from '../../client/index.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
-import { durationIn } from '../shared/flag-values.ts';
+import { requireUnits } from '../shared/flag-values.ts';
 import { keyOrRowFrom, keyText, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { note } from '../shared/terminal.ts';
@@ -23,16 +24,15 @@ export const addLeaseCommand = (program: Command): void => {
     .description(
       'run a program under a lock on a strong key, with its token in FENCING_TOKEN; end it if the lock is lost',
     )
-    .option(
-      '--ttl <duration>',
-      'how long the lock outlasts a holder that has died: 30s, or ms',
-      durationIn('ms'),
-      15_000,
+    .addOption(
+      new Option('--ttl <duration>', 'how long the lock outlasts a holder that has died').default(
+        15_000,
+        '15s',
+      ),
     )
     .option(
       '--wait <duration>',
       'how long to wait for another holder; 0 tries once (default: --timeout, or for ever)',
-      durationIn('ms'),
     )
     .action((text: string, words: readonly string[], flags: LeaseFlags) => {
       if (process.platform === 'win32')
@@ -51,6 +51,7 @@ export const addLeaseCommand = (program: Command): void => {
         }
       });
     });
+  requireUnits(command);
 };
 
 /** The first try does not wait, so that a wrong address fails and a wait is announced. */

@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { ListHandle, SortedSetHandle } from '../../client/index.ts';
 import { floatIn, textOfFloat } from '../../core/datatypes/floats.ts';
 import { CommandFailure, EXIT, integer } from '../shared/exit.ts';
+import { requireUnits } from '../shared/flag-values.ts';
 import { keyFrom } from '../shared/key-input.ts';
 import { collectionAsJson, collectionAsLines, numberAsJson } from './content-text.ts';
 import { print } from './data.ts';
@@ -25,12 +26,13 @@ export const addOrderedKeyCommands = (program: Command): void => {
   const sorted = program.command('sorted-set').description('change and read members with scores');
   addSortedSetChanges(sorted);
   addSortedSetReads(sorted);
-  addElementCommands(
-    program
-      .command('list')
-      .description('change and read a list; scan lists the keys')
-      .addHelpText('afterAll', POPPED_TWICE),
-  );
+  requireUnits(sorted);
+  const list = program
+    .command('list')
+    .description('change and read a list; scan lists the keys')
+    .addHelpText('afterAll', POPPED_TWICE);
+  addElementCommands(list);
+  requireUnits(list);
 };
 
 const addSortedSetChanges = (sorted: Command): void => {

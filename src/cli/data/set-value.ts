@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { HandleOptions } from '../../client/index.ts';
 import { integer, usage } from '../shared/exit.ts';
-import { durationIn } from '../shared/flag-values.ts';
+import { requireUnits } from '../shared/flag-values.ts';
 import { keyOrRowFrom, withKeyOrRow } from '../shared/key-input.ts';
 import type { KeyFlags } from '../shared/key-input.ts';
 import { print, scopeOption, withClient, withConnection } from './data.ts';
@@ -19,13 +19,16 @@ const LIKE_A_SUBCOMMAND =
 export const addSetValueCommand = (set: Command): void => {
   const example = 'set session:7 alice --ttl 30m';
   set
-    .usage('<key> <value> [options] | <command>')
-    .addHelpText('after', `\nExample:\n  coterie ${example}\n`);
+    .usage('<key> <value> [--ttl <duration>] [options] | <command>')
+    .addHelpText(
+      'after',
+      `\n--ttl expires the key: 60s, 30m, 2h. For all options: coterie set string --help\n\nExample:\n  coterie ${example}\n`,
+    );
   const command = set.command('string', { isDefault: true }).argument('<key>').argument('[value]');
   withConnection(withKeyOrRow(command), example, 'set string list milk')
     .description('overwrite a key of any type; the word "string" may be left out')
     .option('--file <file>', 'take the value from this file, byte for byte; - is stdin')
-    .option('--ttl <duration>', 'expire the key after this time: 30m, 2h, or ms', durationIn('ms'))
+    .option('--ttl <duration>', 'expire the key after this time: 30m, 2h')
     .option('--w <w>', 'replicas that must acknowledge the write', integer)
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
     .addOption(scopeOption())
@@ -51,6 +54,7 @@ export const addSetValueCommand = (set: Command): void => {
         else process.stdout.write('OK\n');
       });
     });
+  requireUnits(command);
 };
 
 const refuseNearMiss = (key: string, subcommands: readonly Command[]): void => {

@@ -1,5 +1,5 @@
 /** `coterie cluster`: several nodes as child processes on this machine, with one readable log. */
-import { relative } from 'node:path';
+import { relative, sep } from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { DroppedLines, standardOutput } from '../../adapters/log-output.ts';
@@ -79,7 +79,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   const dropped = new DroppedLines((lines) =>
     log.write(`coterie: ${lines} lines of this log were dropped, since it was not read\n`),
   );
-  const cluster = await LocalCluster.start({
+  const cluster: LocalCluster = await LocalCluster.start({
     founders: flags.nodes,
     sites,
     siteDelayMs: Math.round(siteDelay),
@@ -93,6 +93,11 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     log: (id, line) => {
       if (flags.json === true && line.startsWith('{')) return;
       if (!log.write(`${printable(readable(id, line))}\n`)) dropped.add();
+    },
+    exited: (id, args) => {
+      const other = cluster.seats.find(({ state }) => state === 'running');
+      if (flags.json === true || other === undefined) return;
+      if (!log.write(printable(restartAdvice(id, args, other)))) dropped.add();
     },
   });
   const leave = (): void => cluster.leave();
@@ -173,6 +178,22 @@ const allServe = async (cluster: LocalCluster, founders: number): Promise<readon
 const serves = ({ state, health }: Status['nodes'][number]): boolean =>
   state === 'serving' && health === 'healthy';
 
+/** How the user runs this program from the present directory. */
+const programText = (): string => {
+  const path = relative(process.cwd(), process.argv[1] ?? 'coterie');
+  // Where the project has not installed it, npx would download a package of that name.
+  const isInstalled = path.split(sep).find((part) => part !== '..') === 'node_modules';
+  return isInstalled ? 'npx coterie' : `node ${shellWord(path)}`;
+};
+
+const shellWord = (word: string): string =>
+  /^[\w.,:/-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
+
+const restartAdvice = (id: string, args: readonly string[], other: Seat): string =>
+  `${id} has exited. To start it again, in another terminal:\n` +
+  `  ${programText()} ${args.map(shellWord).join(' ')}\n` +
+  `Meanwhile use --url ${other.url}, and the inspector at ${other.inspector}\n`;
+
 const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
   const nodes = seats.map(({ id, site, url, redis, inspector, process: child }) => ({
     id,
@@ -186,7 +207,7 @@ const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
     standardOutput('stdout').write(`${JSON.stringify({ ready: true, nodes })}\n`);
     return;
   }
-  const me = `node ${relative(process.cwd(), process.argv[1] ?? 'coterie')}`;
+  const me = programText();
   const url = nodes[0]!.url;
   const hasSites = nodes.some(({ site }) => site !== nodes[0]!.site);
   const placeOf = (site: string): string => (hasSites ? `site ${site}, ` : '');
@@ -200,8 +221,8 @@ const announce = (seats: readonly Member[], { json }: ClusterFlags): void => {
       ),
       `Inspector: ${nodes[0]!.inspector}`,
       'Try, in another terminal:',
-      `  ${me} put cart:alice milk --url ${url}`,
-      `  ${me} get cart:alice --url ${nodes.at(-1)!.url}`,
+      `  ${me} set greeting hello --url ${url}`,
+      `  ${me} get greeting --url ${nodes.at(-1)!.url}`,
       `  ${me} status --url ${url}`,
       `  redis-cli -u ${nodes[0]!.redis} incr visits`,
       'Ctrl-C stops it; the data stays.',

@@ -31,6 +31,8 @@ export type LocalClusterOptions = {
   readonly faults: 'allowed' | 'refused';
   readonly values: 'shown' | 'hidden';
   readonly log: (node: string, line: string) => void;
+  /** A running node has ended unasked. `args` are those with which `coterie` starts it again. */
+  readonly exited: (node: string, args: readonly string[]) => void;
 };
 
 export type Seat = {
@@ -174,8 +176,10 @@ export class LocalCluster {
       }
     });
     child.once('exit', () => {
+      const isUnasked = seat.state === 'running' && seat.next === undefined && !this.#leaving;
       seat.process = undefined;
       this.#say(seat, 'dead');
+      if (isUnasked) this.#options.exited(id, args);
       if (seat.next === 'start' && !this.#leaving) this.#spawn(seat);
       else this.#tellIfGone();
     });

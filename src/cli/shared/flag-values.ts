@@ -1,5 +1,6 @@
 /** The shared parsers as commander takes them; it adds the name of the flag to an error. */
 import { InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import { userPath } from '../../adapters/user-path.ts';
 import { ambiguityIn, parseDuration } from '../../core/input/quantities.ts';
 import { parseChoice } from '../../core/input/words.ts';
@@ -17,6 +18,28 @@ export const durationIn =
         `found ${JSON.stringify(text)}${ambiguityIn(text, 'ms')}`,
     );
   };
+
+const msWithUnit = (text: string): number => {
+  const ms = parseDuration(text);
+  // Only 0 and a duration with a unit mean the same whatever the default unit is.
+  if (ms !== undefined && ms === parseDuration(text, BARE_MS.seconds)) return ms;
+  throw new InvalidArgumentError(
+    'expected a duration with a unit, such as 500ms, 60s, 10m, 2h or 1d, ' +
+      `found ${JSON.stringify(text)}${ambiguityIn(text, 'ms')}`,
+  );
+};
+
+/**
+ * Makes the duration flags that `command` and its subcommands have by now refuse a bare number
+ * other than 0. It would mean ms, where users of Redis expect seconds.
+ */
+export const requireUnits = (command: Command): void => {
+  for (const option of command.options.filter(({ flags }) => flags.endsWith('<duration>'))) {
+    option.argParser(msWithUnit);
+    option.description = option.description.replace(', or ms', '');
+  }
+  for (const each of command.commands) requireUnits(each);
+};
 
 export const oneOf =
   <T extends string>(choices: readonly T[]) =>
