@@ -102,13 +102,16 @@ export class Holdings {
       const isEarlier = write.endedMs < (world.siteAddedMs.get(site) ?? 0);
       // A second added site may be filled from the first, which nothing obliges to be up to date.
       const isOfOnlySite = world.siteAddedMs.size === 1 && lastingSites(world).length === 1;
-      return acks.length >= w || (isEarlier && isOfOnlySite && world.sitesGivenUp.size === 0);
+      // A site that is added under the name of one that has gone is a new site.
+      return isEarlier ? isOfOnlySite && world.sitesGivenUp.size === 0 : acks.length >= w;
     };
     const strict = writes
       .filter((write) => write.strict && write.w >= w && isOwed(write))
       .filter((write) => !history.isForgiven(write) && !this.#isLeftToLeavers(write, site));
     if (strict.length === 0) return;
     const owners = rings.in(site).ownersNow(key);
+    const ownersEver = rings.in(site).ownersEver(key);
+    const ownersMost = Math.max(...ownersEver.map(({ length }) => length));
     const readable = servingHosts(world).filter(({ id, node, isRolledBack }) => {
       if (isRolledBack) return false;
       const view = node!.ringView;
@@ -124,8 +127,11 @@ export class Holdings {
       const lacking = pasts.filter(
         ({ there, past }) => !past.has(write.name) && !history.isAccountedFor(write, there),
       );
+      // C9: a copy at an owner that was dropped without a successor is not made up for. One stays (C5).
+      const dropped = write.acks.filter((node) => !owners.includes(node)).length;
+      const copies = Math.max(1, w - Math.min(dropped, ownersMost - owners.length));
       demand(
-        lacking.length < Math.max(r, owners.length - w + 1),
+        lacking.length < Math.max(r, owners.length - copies + 1),
         'quorums overlap',
         key,
         () => `${lacking.length} complete owners of ${owners.join()} lack ${write.name}`,
