@@ -4,12 +4,12 @@
  */
 export const PRIVATE_NAMES: readonly string[] = [
   // Bytes and records.
-  'byteString uint16 uint32 uint53 uint64 uint32At float64 varint skipVarint limitTo atEnd grown',
-  'depthMax itemsMax mapEntriesMax mapKeyBytesMax vectorEntriesMax headerEnd isTyped takeAll',
+  'byteString uint16 uint32 uint53 uint64 uint32At float64 skipVarint limitTo atEnd grown',
+  'depthMax itemsMax mapEntriesMax mapKeyBytesMax headerEnd isTyped takeAll',
   // The machine of a get, and its host.
   'createMachine implementations assignment actions guards delays guard guardParams contextOf',
   'steps isFinal prepare ports tally reconciled fetching isLate candidates degradable',
-  'downTo holders fastest lingerMs mayHedge checkHealth delayMs',
+  'downTo holders fastest mayHedge checkHealth delayMs',
   // Connections and retries.
   'isSent isSpeculative isUnrepeatable strongRetriesMax budget spend earn giveBack earlier asked',
   'problem openUntilMs untilMs sinceMs meanMs isUsed wasReady isIdle hasRoom mismatch',
