@@ -15,6 +15,9 @@ type Context = Record<string, unknown>;
 // Otherwise an array that may have 60 elements never has more than 10.
 fc.configureGlobal({ defaultSizeToMaxWhenMaxSpecified: true });
 
+/** Only the tests whose name contains this are run. */
+const ONLY = process.env['TEST_ONLY'] ?? '';
+
 const unfinished = new Set<string>();
 
 process.on('exit', () => {
@@ -36,6 +39,7 @@ const printable = (error: unknown): unknown => {
 export const suite = <T = Context>(name: string): Test<T> => {
   const tests = suiteOfUvu<T>(name);
   const add = (claim: string, body: Callback<T>): void => {
+    if (!claim.includes(ONLY)) return;
     const whole = `${name}: ${claim}`;
     unfinished.add(whole);
     tests(claim, async (context) => {

@@ -19,6 +19,7 @@ import type { Paths } from '../checkers/paths.ts';
 import { rowText } from '../checkers/ranges.ts';
 import { WatcherCheck } from '../checkers/watchers.ts';
 import { demand } from '../runtime/invariants.ts';
+import { randomStream } from '../runtime/random.ts';
 import { nameIn, shownIn } from '../world/history.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
@@ -87,6 +88,11 @@ const valuesOfRows = (world: World): FinalValues =>
     }),
   );
 
+export const hasWatchers = (
+  { seed, holdsFeatures }: Scenario,
+  random: Random = randomStream(seed, 'watchers'),
+): boolean => random.fraction() < 0.5 && !holdsFeatures;
+
 export class Watchers {
   readonly #world: World;
   readonly #watchers: readonly Watcher[];
@@ -94,8 +100,7 @@ export class Watchers {
   constructor(surroundings: Omit<Surroundings, 'random'>) {
     const { world, scenario } = surroundings;
     const random = world.random('watchers');
-    const isWatched = random.fraction() < 0.5 && !scenario.holdsFeatures;
-    const targets = isWatched ? targetsOf(scenario) : [];
+    const targets = hasWatchers(scenario, random) ? targetsOf(scenario) : [];
     this.#world = world;
     this.#watchers = targets.map(
       (target, index) => new Watcher({ ...surroundings, random }, `watcher ${index}`, target),

@@ -1,0 +1,43 @@
+/** What a planted bug is, and how it changes the built code. */
+import type { Invariant } from '../../src/sim/runtime/invariants.ts';
+import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
+
+/** `from` must occur exactly once in the built `file`. Any whitespace matches any other. */
+export type Change = readonly [file: string, from: string, to: string];
+
+export type SeedMutant = {
+  /** Letters refer to src/core/RULES.md. */
+  readonly name: string;
+  readonly changes: readonly Change[];
+  /** The first invariant that a run must break. */
+  readonly invariant: Invariant;
+  /** They make the bug show in few seeds. */
+  readonly options: ScenarioOptions;
+  /** Seeds for which this is false cannot show the bug, and are not run. */
+  readonly needs?: (scenario: Scenario) => boolean;
+  /** Whether the run tries the client's observed-remove set, as `simulate --merge` does. */
+  readonly triesMerger?: true;
+};
+
+export type StoryMutant = {
+  readonly name: string;
+  readonly changes: readonly Change[];
+  /** A test file, and a part of the names of its tests that must fail. */
+  readonly story: readonly [file: string, claim: string];
+};
+
+export type Mutant = SeedMutant | StoryMutant;
+
+/** `file` is a path from the root of the project, without its extension. */
+export const builtUrlOf = (file: string): string =>
+  new URL(`../../${file}.js`, import.meta.url).href;
+
+/** Throws unless the change applies. */
+export const changed = (source: string, [file, from, to]: Change): string => {
+  const pattern = from.replaceAll(/[^\w\s]/g, '\\$&').replaceAll(/\s+/g, '\\s+');
+  const parts = source.split(new RegExp(pattern));
+  if (parts.length === 2) return parts.join(to);
+  throw new Error(
+    `expected \`${from}\` once in dist/${file}.js, found it ${parts.length - 1} times`,
+  );
+};

@@ -1,0 +1,21 @@
+/**
+ * Preloaded with `--import`, this makes the changes in MUTANT_CHANGES as Node loads the files, so
+ * `dist` stays as it is. Node loads it a second time, in the thread of its loader hooks.
+ */
+import { register } from 'node:module';
+import type { LoadHook } from 'node:module';
+import { isMainThread } from 'node:worker_threads';
+import { builtUrlOf, changed } from './mutant.ts';
+import type { Change } from './mutant.ts';
+
+const changes = JSON.parse(process.env['MUTANT_CHANGES']!) as readonly Change[];
+
+if (isMainThread) register(import.meta.url);
+
+export const load: LoadHook = async (url, context, next) => {
+  const loaded = await next(url, context);
+  const own = changes.filter(([file]) => builtUrlOf(file) === url);
+  return own.length === 0
+    ? loaded
+    : { ...loaded, source: own.reduce(changed, String(loaded.source)) };
+};

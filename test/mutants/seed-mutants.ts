@@ -1,0 +1,820 @@
+/** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
+import { hasRows } from '../../src/sim/runner/row-workload.ts';
+import { hasStrongKeys } from '../../src/sim/runner/strong-workload.ts';
+import { hasTypedKeys } from '../../src/sim/runner/typed-workload.ts';
+import { hasWatchers } from '../../src/sim/runner/watchers.ts';
+import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
+import type { SeedMutant } from './mutant.ts';
+
+const CALM: ScenarioOptions = { faults: 'none' };
+const LOSSY: ScenarioOptions = { faults: ['network'] };
+const SPLITS: ScenarioOptions = { faults: ['cut', 'partition', 'network'] };
+const CRASHES: ScenarioOptions = { faults: ['kill', 'restart', 'cut', 'partition', 'network'] };
+const MOVES: ScenarioOptions = {
+  faults: ['kill', 'power-loss', 'disk-wipe', 'join', 'leave', 'set-n', 'network'],
+};
+const SITES: ScenarioOptions = { ...CALM, sites: true };
+const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
+
+/** A seed has only the first side workload that it may have. */
+const withRows = (it: Scenario): boolean => !hasStrongKeys(it) && hasRows(it);
+const withTypedKeys = (it: Scenario): boolean =>
+  !hasStrongKeys(it) && !hasRows(it) && hasTypedKeys(it);
+const withSites = ({ layout }: Scenario): boolean => layout !== undefined;
+const withReaping = ({ forgets }: Scenario): boolean => forgets;
+const withScans = ({ operations }: Scenario): boolean =>
+  operations.some(({ kind }) => kind === 'scan');
+const withConditions = ({ operations }: Scenario): boolean =>
+  operations.some(({ onlyIf }) => onlyIf !== undefined);
+const withExpiries = ({ operations }: Scenario): boolean =>
+  operations.some(({ ttlMs }) => ttlMs !== undefined);
+const withMoves = ({ strikes }: Scenario): boolean =>
+  strikes.some(({ kind }) => ['join', 'leave', 'replace', 'set-n', 'weigh'].includes(kind));
+
+const RECORD = 'src/core/record/record';
+const REPLICA = 'src/node/replica/replica';
+const STORE = 'src/node/storage/record-store';
+
+const WRITES: readonly SeedMutant[] = [
+  {
+    name: 'dots counted per node, not per actor epoch (A4)',
+    changes: [
+      [
+        REPLICA,
+        'this.#parts = parts;',
+        "this.#parts = { ...parts, start: Buffer.from(parts.self.padStart(8)).toString('hex').slice(-16) };",
+      ],
+    ],
+    invariant: 'dots are unique',
+    options: CRASHES,
+  },
+  {
+    name: 'an ack before the write is durable',
+    changes: [
+      [
+        REPLICA,
+        'if (!message.durable)',
+        "if (message.durable) reply({ type: 'written', request, durable: true }); else if (true)",
+      ],
+    ],
+    invariant: 'acks are true',
+    options: CALM,
+  },
+  {
+    name: 'a record replaced without checking its base (A1)',
+    changes: [[REPLICA, '&& over === store.hashOf(slot)', '']],
+    invariant: 'acks are true',
+    options: SPLITS,
+  },
+  {
+    name: 'a record replaced after a check against an outdated base (A1)',
+    changes: [
+      [STORE, 'isBuffered(key) {', 'onDisk(key) { return this.#onDisk(key); } isBuffered(key) {'],
+      [REPLICA, 'over === store.hashOf(slot)', 'over === store.hashOf(store.onDisk(key))'],
+    ],
+    invariant: 'acks are true',
+    options: LOSSY,
+  },
+  {
+    name: 'a put of a batch acknowledged without its dot (A16)',
+    changes: [[REPLICA, 'now = next;', 'if (context === undefined) now = next;']],
+    invariant: 'acks are true',
+    options: CALM,
+  },
+  {
+    name: 'a read that ignores the write buffer',
+    changes: [[STORE, "open(key, how = 'kept') {", 'open(key, how) { return this.#onDisk(key);']],
+    invariant: 'acks are true',
+    options: CALM,
+  },
+  {
+    name: 'an ack for a put known only from a read',
+    changes: [[REPLICA, '|| !sameRecord(now.record, held.record)', '']],
+    invariant: 'acks are true',
+    options: SPLITS,
+  },
+  {
+    name: 'a duplicate ack counted twice',
+    changes: [['src/core/quorum/quorum', 'nodes.includes(node) ? nodes :', '']],
+    invariant: 'quorums are met',
+    options: LOSSY,
+  },
+  {
+    name: 'a fallback counted in a strict put',
+    changes: [['src/core/quorum/quorum', 'tally.strict ? isOwner(tally, node) :', '']],
+    invariant: 'quorums are met',
+    options: { ...SPLITS, nodes: 5 },
+  },
+  {
+    name: 'a put without its quorum called refused',
+    changes: [['actors/put', "outcome: 'unknown'", "outcome: 'refused'"]],
+    invariant: 'refused is refused',
+    options: SPLITS,
+  },
+  {
+    name: 'a retry that gets a second dot (A2)',
+    changes: [[RECORD, 'hasSeen(record.seen, mint.putId)', 'false']],
+    invariant: 'no false sibling',
+    options: LOSSY,
+  },
+  {
+    name: 'a merge that keeps what the other side has replaced (A1)',
+    changes: [
+      [
+        RECORD,
+        'covers(record.vector, sibling.dot) || hasSeen(record.seen, sibling.putId)',
+        'false',
+      ],
+    ],
+    invariant: 'no resurrection',
+    options: { ...SPLITS, operations: 12 },
+  },
+  {
+    name: 'a vector that is never truncated (A6)',
+    changes: [[RECORD, 'truncateVector(vector, siblings, limits.vectorEntriesMax)', 'vector']],
+    invariant: 'vectors are bounded',
+    options: { ...CRASHES, limits: 'tiny' },
+    needs: ({ limits }) => limits === 'tiny',
+  },
+  {
+    name: 'a live value purged with the delete beside it (A9)',
+    changes: [['src/core/record/reap', 'siblings.every(', 'siblings.some(']],
+    invariant: 'no acknowledged write lost',
+    options: CALM,
+    needs: withReaping,
+  },
+  {
+    name: 'a purged record that stays in its Merkle tree',
+    changes: [[STORE, 'this.forest.replace(', 'if (row !== undefined) this.forest.replace(']],
+    invariant: 'trees equal a rebuild',
+    options: CALM,
+    needs: withReaping,
+  },
+  {
+    name: 'a hint dropped before delivery is confirmed',
+    changes: [
+      [
+        'src/node/handoff/handoff-service',
+        "tell({ type: 'batch.sent',",
+        "this.forgetHints({ hints }); tell({ type: 'batch.sent',",
+      ],
+    ],
+    invariant: 'convergence',
+    options: SPLITS,
+    needs: ({ hintsOnly }) => hintsOnly,
+  },
+  {
+    name: 'a delivered hint that stays on disk',
+    changes: [[STORE, "ops.push({ type: 'remove', table: 'hints', key: name });", '']],
+    invariant: 'hints drain',
+    options: SPLITS,
+  },
+  {
+    name: 'no cap on coordinators',
+    changes: [['src/node/coordinator/nursery', 'this.#alive.size >= this.#aliveMax', 'false']],
+    invariant: 'bounded',
+    options: SPLITS,
+    needs: ({ config }) => config.coordinatorsMax < 100,
+  },
+  {
+    name: 'a put that waits for ever for its last ack',
+    changes: [['actors/put', 'context.input.lingerMs', '1e9']],
+    invariant: 'the nursery empties',
+    options: LOSSY,
+  },
+  {
+    name: 'a condition never checked (A12)',
+    changes: [['src/node/replica/mint-refusals', '!isInTheWay', 'true']],
+    invariant: 'conditions hold',
+    options: CALM,
+    needs: withConditions,
+  },
+  {
+    name: 'ifAbsent refused for a tombstone (A12)',
+    changes: [
+      [
+        'src/node/replica/mint-refusals',
+        'showsValue(there, mode, clocks.nowMs(), source)',
+        'there.siblings.length > 0',
+      ],
+    ],
+    invariant: 'refusals are true',
+    options: CALM,
+    needs: withConditions,
+  },
+  {
+    name: 'a retry refused for its own put (A12)',
+    changes: [
+      [
+        REPLICA,
+        "if (result.type === 'known') return",
+        "if (result.type === 'known') return conditionRefusal(put, record, context, clocks, source) ??",
+      ],
+    ],
+    invariant: 'refusals are true',
+    options: LOSSY,
+    needs: withConditions,
+  },
+];
+
+const READS: readonly SeedMutant[] = [
+  {
+    name: 'a delete shown as an empty value',
+    changes: [
+      [
+        RECORD,
+        'of shownSiblings(record, mode)) {',
+        "of record.siblings) { if (value === 'tombstone') values.push(new Uint8Array());",
+      ],
+    ],
+    invariant: 'no invention',
+    options: CALM,
+  },
+  {
+    name: 'an answer that ignores the write buffer',
+    changes: [
+      [
+        STORE,
+        'encoded(key) { const change = this.#memtable.record(key);',
+        'encoded(key) { const change = undefined; this.#rows.clear();',
+      ],
+    ],
+    invariant: 'own writes are read',
+    options: CALM,
+  },
+  {
+    name: 'a read that ends one answer short of R',
+    changes: [
+      [
+        'src/core/quorum/read-tally',
+        'if (counted >= tally.r)',
+        'if (counted >= Math.max(1, tally.r - 1))',
+      ],
+    ],
+    invariant: 'strict reads see strict writes',
+    options: SPLITS,
+  },
+  {
+    name: 'a read that tries only two replicas',
+    changes: [
+      ['src/node/coordinator/router', 'startRead(candidates,', 'startRead(candidates.slice(0, 2),'],
+    ],
+    invariant: 'calm reads succeed',
+    options: CALM,
+  },
+  {
+    name: 'a read that expects an owner among its answers',
+    changes: [['actors/get', '?? tally.answers[0]', '']],
+    invariant: 'no crash',
+    options: { ...SPLITS, nodes: 6 },
+  },
+  {
+    name: 'a read that repairs replicas which are up to date',
+    changes: [
+      ['src/core/quorum/reconcile', '!sameRecord(answer.record, record)', 'true'],
+      ['src/node/replica/incoming-records', 'sameRecord(held, record)', 'false'],
+    ],
+    invariant: 'idle',
+    options: CALM,
+    needs: ({ forgets }) => !forgets,
+  },
+  {
+    name: 'a degraded read not marked (A13)',
+    changes: [['actors/get', 'isDegraded(tally) ?', 'false ?']],
+    invariant: 'degraded reads say so',
+    options: SPLITS,
+  },
+  {
+    name: 'a read that never degrades (A13)',
+    changes: [['src/core/quorum/read-tally', '!mayDegrade(tally)', 'true']],
+    invariant: 'merging updates can read',
+    options: SPLITS,
+  },
+  {
+    name: 'expired values shown',
+    changes: [[RECORD, '!record.siblings.some(due)', 'true']],
+    invariant: 'expired is invisible',
+    options: CRASHES,
+    needs: withExpiries,
+  },
+  {
+    name: 'values that expire four seconds early',
+    changes: [[RECORD, 'expiresAt <= nowMs', 'expiresAt <= nowMs + 4000']],
+    invariant: 'nothing is hidden',
+    options: CALM,
+    needs: withExpiries,
+  },
+  {
+    name: 'an expired value that loses its dot (A15)',
+    changes: [
+      [
+        RECORD,
+        'return { ...record, siblings };',
+        'return { ...record, siblings: record.siblings.filter((it) => !due(it)) };',
+      ],
+    ],
+    invariant: 'acks are true',
+    options: CRASHES,
+    needs: withExpiries,
+  },
+  {
+    name: 'a scan that ignores memory',
+    changes: [['src/node/storage/record-pages', ', ...cursor.buffered(upTo(bounds, last))', '']],
+    invariant: 'scans are complete',
+    options: CALM,
+    needs: withScans,
+  },
+  {
+    name: 'a scan answered from one list, not R',
+    changes: [['src/node/coordinator/scans', 'Math.min(config.defaultR, owners.length)', '1']],
+    invariant: 'scans are complete',
+    options: SPLITS,
+    needs: withScans,
+  },
+  {
+    name: 'a scan that lists expired keys',
+    changes: [
+      [
+        'src/node/coordinator/scans',
+        'showsValue(record, readingModeOf(key), nowMs, source)',
+        "record.siblings.some(({ value }) => value !== 'tombstone')",
+      ],
+    ],
+    invariant: 'scans are complete',
+    options: CALM,
+    needs: withExpiries,
+  },
+  {
+    name: "a scan that skips a page's last key",
+    changes: [
+      ['src/core/quorum/key-page', 'isBefore(next, key.ringKey)', '!isBefore(key.ringKey, next)'],
+    ],
+    invariant: 'scans are complete',
+    options: CALM,
+    needs: withScans,
+  },
+  {
+    name: 'a range that ends at a page cut short by deletes (G2)',
+    changes: [
+      [
+        'actors/range',
+        'next: last === undefined ?',
+        'next: last === undefined || !isFull(size, input) ?',
+      ],
+    ],
+    invariant: 'ranges are complete',
+    options: CALM,
+    needs: withRows,
+  },
+  {
+    name: 'a page that does not read on after deletes (G2)',
+    changes: [['actors/range', '!isFull(gathered, input)', 'false']],
+    invariant: 'pages are full',
+    options: CALM,
+    needs: withRows,
+  },
+  {
+    name: 'a range whose replicas leave out their deletes (G2)',
+    changes: [
+      [
+        'src/node/coordinator/range-answers',
+        'else rows.push(',
+        "else if (replica.read(rowKey(group, sort)).siblings.some((it) => it.value !== 'tombstone')) rows.push(",
+      ],
+    ],
+    invariant: 'ranges are complete',
+    options: SPLITS,
+    needs: withRows,
+  },
+  {
+    name: 'a range that ignores the write buffer',
+    changes: [['src/node/storage/group-rows', 'buffered.length > 0', 'false']],
+    invariant: 'ranges are complete',
+    options: CALM,
+    needs: withRows,
+  },
+  {
+    name: 'a reverse range that sorts buffered rows forwards',
+    changes: [['src/node/storage/group-rows', 'range.reverse ? (a, b) => byName(b, a) :', '']],
+    invariant: 'ranges are in order',
+    options: CALM,
+    needs: withRows,
+  },
+];
+
+const MOVES_AND_SITES: readonly SeedMutant[] = [
+  {
+    name: 'a placement that leaves one member out (B2)',
+    changes: [
+      [
+        'src/core/ring/quota',
+        'Math.min(wantedN, members.length)',
+        'Math.min(wantedN, Math.max(1, members.length - 1))',
+      ],
+    ],
+    invariant: 'ownership',
+    options: { ...CALM, nodes: 3, n: 3 },
+  },
+  {
+    name: 'a former owner that deletes after one confirmation (C6)',
+    changes: [
+      [
+        'src/node/transfer/transfer-service',
+        'version, entries, owners }',
+        'version, entries, owners: owners.slice(0, 1) }',
+      ],
+    ],
+    invariant: 'former owners hold on',
+    options: MOVES,
+    needs: withMoves,
+  },
+  {
+    name: 'a former owner that compares leaves with one owner only (C6)',
+    changes: [
+      [
+        'src/node/transfer/leaf-comparison',
+        'ownersIn(partition)',
+        'ownersIn(partition).slice(0, 1)',
+      ],
+    ],
+    invariant: 'former owners hold on',
+    options: MOVES,
+    needs: withMoves,
+  },
+  {
+    name: 'a newcomer that steps in before it is complete (C4)',
+    changes: [
+      [
+        'src/node/streaming/rebuild',
+        '#isFilled(partition) {',
+        '#isFilled(partition) { if (this.#dependencies.ring.isNext(partition)) return true;',
+      ],
+    ],
+    invariant: 'quorums overlap',
+    options: MOVES,
+    needs: withMoves,
+  },
+  {
+    name: 'a cursor committed ahead of its rows (C10)',
+    changes: [
+      [
+        'src/node/streaming/cursors',
+        'store.change(() => store.putMeta(META.cursors, row))',
+        "this.#parts.storage.commit([{ type: 'put', table: 'meta', key: META.cursors, value: row }], () => {})",
+      ],
+    ],
+    invariant: 'streams are whole',
+    options: MOVES,
+  },
+  {
+    name: 'a cursor that is one row too far (C10)',
+    changes: [
+      ['src/node/streaming/stream', 'decodePage(page)', 'decodePage(page).slice(0, next && -1)'],
+    ],
+    invariant: 'streams are whole',
+    options: MOVES,
+  },
+  {
+    name: 'a snapshot that counts before its pages are durable (C10)',
+    changes: [['src/node/streaming/snapshot', 'store.whenAllDurable(', '((task) => task())(']],
+    invariant: 'streams are whole',
+    options: MOVES,
+  },
+  {
+    name: 'a new site that serves without a snapshot of another (E5)',
+    changes: [
+      [
+        'src/node/streaming/rebuild',
+        '#needsOtherSite(partition) {',
+        '#needsOtherSite(partition) { return false;',
+      ],
+    ],
+    invariant: 'quorums overlap',
+    options: { sites: true, faults: ['site-add'] },
+    needs: withSites,
+  },
+  {
+    name: 'a put for all sites that waits for no other (E3)',
+    changes: [['src/node/sites/site-requests', "put.scope !== 'all'", 'true']],
+    invariant: 'quorums are met',
+    options: SITES,
+    needs: withSites,
+  },
+  {
+    name: 'a put for one site that waits for all (E2)',
+    changes: [['src/node/sites/site-requests', "put.scope !== 'all'", 'false']],
+    invariant: 'requests stay in their site',
+    options: SITES,
+    needs: withSites,
+  },
+  {
+    name: 'no anti-entropy between sites (E4)',
+    changes: [['src/node/sites/site-exchange', '!isResting &&', 'false &&']],
+    invariant: 'progress',
+    options: { sites: true, faults: ['site-cut'] },
+    needs: withSites,
+  },
+  {
+    name: 'reaping that asks its own site alone (E8)',
+    changes: [['src/node/reap/reap-service', '...ring.nodes()', '...ring.nodesOfSite()']],
+    invariant: 'progress',
+    options: SITES,
+    needs: (it) => withSites(it) && withReaping(it),
+  },
+];
+
+const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
+  {
+    name: 'a notification dropped at handoff (W2)',
+    changes: [
+      [
+        REPLICA,
+        'const refusal = this.#merge({ key, record }, takes);',
+        'globalThis.isHandoff = true; const refusal = this.#merge({ key, record }, takes); globalThis.isHandoff = false;',
+      ],
+      [
+        'src/node/watch/publisher',
+        'changed(key, change) {',
+        'changed(key, change) { if (globalThis.isHandoff) return;',
+      ],
+    ],
+    invariant: 'watchers catch up',
+    options: CRASHES,
+    needs: hasWatchers,
+  },
+  {
+    name: 'a watcher that stays with a former owner after a move (W3)',
+    changes: [
+      ['src/node/watch/subscriptions', 'wanted === before', 'before.length > 0'],
+      ['src/node/watch/publisher', 'this.lost(before.filter(', 'void (before.filter('],
+    ],
+    invariant: 'watchers catch up',
+    options: { faults: ['join', 'leave', 'replace', 'weigh'] },
+    needs: (it) => hasWatchers(it) && withMoves(it),
+  },
+  {
+    name: 'a lost message that does not close its session (W2)',
+    changes: [['src/node/watch/sequence', 'sequence > this.#heard + 1', 'false']],
+    invariant: 'watchers catch up',
+    options: LOSSY,
+    needs: (it) => hasWatchers(it) && it.network.loss > 0,
+  },
+  {
+    name: 'a watcher that reads at whichever owner notified it (W3)',
+    changes: [
+      [
+        'src/node/watch/subscriptions',
+        'if (listener.anchor !== owner) continue;',
+        'listener.anchor = owner;',
+      ],
+    ],
+    invariant: 'watchers never go back',
+    options: LOSSY,
+    needs: hasWatchers,
+  },
+  {
+    name: 'an expiry that is not told (W5)',
+    changes: [['src/node/watch/watcher', 'this.#expiries?.set(key, nextMs);', '']],
+    invariant: 'watchers catch up',
+    options: CALM,
+    needs: (it) => hasWatchers(it) && withExpiries(it),
+  },
+  {
+    name: 'an ended watch that keeps its subscription',
+    changes: [['src/node/watch/watcher', 'subscriptions.delete(this);', '']],
+    invariant: 'nothing is left running',
+    options: CALM,
+    needs: hasWatchers,
+  },
+  {
+    name: 'a repeated or overtaken message delivered (P3)',
+    changes: [
+      ['src/node/pubsub/message-router', 'sequence <= (this.#heard.get(start) ?? 0)', 'false'],
+    ],
+    invariant: 'messages keep their order',
+    options: LOSSY,
+  },
+  {
+    name: 'a message that is not passed on within another site (P3)',
+    changes: [['src/node/pubsub/message-router', 'of onward)', 'of [])']],
+    invariant: 'messages arrive',
+    options: SITES,
+    needs: withSites,
+  },
+];
+
+const TYPED_KEYS: readonly SeedMutant[] = [
+  {
+    name: 'a failed operation repeated at the next owner (T1)',
+    changes: [['actors/operation', '!isRefused || !PASSED_OVER.has(reply.code)', 'false']],
+    invariant: 'no change counts twice',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a duplicate of a forwarded operation applied (T1)',
+    changes: [
+      [
+        'src/node/coordinator/forwarded-requests',
+        'if (this.#taken.seen(',
+        "if (message.type !== 'operate' && this.#taken.seen(",
+      ],
+    ],
+    invariant: 'no change counts twice',
+    options: LOSSY,
+    needs: (it) => withTypedKeys(it) && it.network.duplication > 0,
+  },
+  {
+    name: 'a forwarded operation without a begin-by time (A17)',
+    changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
+    invariant: 'no write begins late',
+    options: { faults: ['pause', 'sleep'] },
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a writer that goes on without its last write (T4)',
+    changes: [['src/core/datatypes/typed-writes', 'mark === lastMark', 'true']],
+    invariant: 'typed keys keep every change',
+    options: CRASHES,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a merge that drops a member which one side lacks (T2)',
+    changes: [
+      [
+        'src/core/datatypes/state-merge',
+        'dots.length === 0 ?',
+        'dots.length * left.length * right.length === 0 ?',
+      ],
+    ],
+    invariant: 'typed keys keep every change',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a merge that keeps what one side has removed (T2)',
+    changes: [
+      ['src/core/datatypes/state-merge', '!hasSeen(b, item) || holds(right, item)', 'true'],
+    ],
+    invariant: 'removed stays removed',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'an add of a present member that gets no new dot (T2)',
+    changes: [
+      ['src/core/datatypes/draft', 'for (const member of members)', 'for (const member of added)'],
+    ],
+    invariant: 'an add beats a remove',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a merge in which the earlier string wins (T2)',
+    changes: [
+      [
+        'src/core/datatypes/state-merge',
+        'compareStamps(a.stamp, b.stamp)',
+        'compareStamps(b.stamp, a.stamp)',
+      ],
+    ],
+    invariant: 'the later string wins',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'an expired key removed without asking the other nodes (A18)',
+    changes: [['src/node/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
+    invariant: 'renewed keys stay',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a replaced segment that stays on disk (L3)',
+    changes: [
+      ['src/node/storage/segment-store', "memtable.putSegment(prefix + id, 'removed')", ''],
+    ],
+    invariant: 'segments follow their record',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a push at the head that keeps the sign of the tail (T9)',
+    changes: [
+      [
+        'src/core/datatypes/segments/merge',
+        'parts.push(b.slice(j - 1, j))',
+        'parts.unshift(b.slice(j - 1, j))',
+      ],
+    ],
+    invariant: 'a list has one order',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a missing key taken for one of another type',
+    changes: [
+      [
+        'src/core/datatypes/draft',
+        "type !== wanted && type !== 'none'",
+        'type !== wanted && this.#state.writers.size > 0',
+      ],
+    ],
+    invariant: 'one type everywhere',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+];
+
+const STRONG_KEYS: readonly SeedMutant[] = [
+  {
+    name: 'acceptors taken from the ring (S2)',
+    changes: [
+      [
+        'src/node/strong/shards',
+        'return this.#dependencies.rows.epochs.get(shard);',
+        `const { epochs, disk } = this.#dependencies.rows;
+        const acceptors = this.ownersOf(shard).map((node) => ({ node, disk }));
+        return epochs.has(shard) ? { ...epochs.get(shard), acceptors } : undefined;`,
+      ],
+      ['src/node/strong/epoch-changes', 'nextAcceptors(epoch, owners)', 'undefined'],
+    ],
+    invariant: 'strong keys are linearizable',
+    options: { strong: true, faults: ['join', 'leave', 'shifting-majority'] },
+    needs: hasStrongKeys,
+  },
+  {
+    name: 'a wiped disk that votes (S2)',
+    changes: [['src/core/strong/epochs', '&& each.disk === disk', '']],
+    invariant: 'strong keys are linearizable',
+    options: { strong: true, faults: ['shifting-majority'] },
+    needs: hasStrongKeys,
+  },
+  {
+    name: 'a read without write-back (S4)',
+    changes: [['src/core/strong/tally', 'return isAlike &&', 'return']],
+    invariant: 'strong keys are linearizable',
+    options: { strong: true, faults: ['cut', 'clog', 'kill', 'reset', 'network'] },
+    needs: hasStrongKeys,
+  },
+  {
+    name: 'reaping without a floor (S7)',
+    changes: [
+      ['src/node/strong/proposer', 'Math.max(version, strongKeys', 'Math.max(0, strongKeys'],
+    ],
+    invariant: 'strong keys are linearizable',
+    options: { ...CALM, strong: true },
+    needs: (it) => hasStrongKeys(it) && withReaping(it),
+  },
+  {
+    name: 'a proposer that never takes up a key again after a refusal (S3)',
+    changes: [
+      [
+        'src/node/strong/proposer',
+        'this.#queues.delete(',
+        'if (refusal === undefined) this.#queues.delete(',
+      ],
+    ],
+    invariant: 'strong keys return',
+    options: { ...SPLITS, strong: true },
+    needs: hasStrongKeys,
+  },
+];
+
+const MERGERS: readonly SeedMutant[] = [
+  {
+    name: "a client's set that drops what only one sibling has",
+    changes: [['src/client/datatypes/causal-types', '|| !covers(b.seen, dot)', '']],
+    invariant: 'no item lost',
+    options: MERGES,
+    triesMerger: true,
+  },
+  {
+    name: "a client's set that keeps what one sibling has removed",
+    changes: [
+      ['src/client/datatypes/causal-types', 'isIn(right, dot) || !covers(b.seen, dot)', 'true'],
+    ],
+    invariant: 'no item returns',
+    options: MERGES,
+    triesMerger: true,
+  },
+  {
+    name: "a client's set that reads the real clock",
+    changes: [
+      ['src/client/datatypes/causal-types', 'undefined ? nowMs :', 'undefined ? Date.now() :'],
+    ],
+    invariant: 'mergers answer',
+    options: MERGES,
+    triesMerger: true,
+  },
+];
+
+export const SEED_MUTANTS: readonly SeedMutant[] = [
+  WRITES,
+  READS,
+  MOVES_AND_SITES,
+  WATCHES_AND_MESSAGES,
+  TYPED_KEYS,
+  STRONG_KEYS,
+  MERGERS,
+].flat();

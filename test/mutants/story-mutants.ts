@@ -1,0 +1,169 @@
+/** The planted bugs that random seeds rarely or never catch. Each comment says why. */
+import type { StoryMutant } from './mutant.ts';
+
+export const STORY_MUTANTS: readonly StoryMutant[] = [
+  // A needless repair is harmless.
+  {
+    name: 'no second comparison in anti-entropy',
+    changes: [
+      ['src/node/anti-entropy/exchange-looks', 'rebuild.isFilling(partition) || !complete', 'true'],
+    ],
+    story: ['test/sim/repair-stories', 'writes in flight are not repaired'],
+  },
+  // Most coordinators hold the conflicting write.
+  {
+    name: 'a conditional put that does not read R first',
+    changes: [['src/node/coordinator/router', '&& onlyIf === undefined', '']],
+    story: ['test/sim/operations', 'a coordinator that has not got the value itself'],
+  },
+  // One node must lack two keys in a row.
+  {
+    name: 'a scan that continues after the farthest list',
+    changes: [['src/core/quorum/key-page', '(ends, isBefore)', '(ends, (a, b) => isBefore(b, a))']],
+    story: ['test/core/quorum/key-page', 'a page ends where the first of the lists does'],
+  },
+  // One node must lack several rows in a row.
+  {
+    name: 'a range that continues after the farthest answer',
+    changes: [
+      [
+        'src/core/quorum/row-page',
+        'endOfPages(ends, isBefore)',
+        'ends.includes(undefined) ? undefined : endOfPages(ends, (a, b) => isBefore(b, a))',
+      ],
+    ],
+    story: ['test/sim/group-stories', 'neither shorten a page nor hide rows'],
+  },
+  // It shows only after a lost disk, which the checker forgives.
+  {
+    name: 'an incomplete owner that lists keys (C7)',
+    changes: [
+      ['src/node/coordinator/scans', '!completeness.isComplete(partitionId(partition))', 'false'],
+    ],
+    story: ['test/sim/repair-stories', 'a node that is not whole is no list of a scan'],
+  },
+  // A put must begin and end during the read of a hot key.
+  {
+    name: 'a get that joins a read under way (A16)',
+    changes: [
+      [
+        'src/node/coordinator/batches',
+        'this.#shared.read(get, membersOf(group), (reply) => this.#answerAll(group, reply));',
+        `if (this.reading) return void this.reading.push(...group);
+        this.reading = group;
+        this.#shared.read(get, membersOf(group), (reply) => {
+          this.reading = undefined;
+          this.#answerAll(group, reply);
+        });`,
+      ],
+    ],
+    story: ['test/sim/batch-stories', 'never one that was sent before they arrived'],
+  },
+  // Clients take a context's word for what it covers.
+  {
+    name: 'a put that gets the context of another in its batch',
+    changes: [
+      [
+        'src/node/coordinator/batches',
+        'acks, durable, context }',
+        'acks, durable, context: written.at(-1).context }',
+      ],
+    ],
+    story: ['test/sim/batch-stories', 'a context that replaces only its own value'],
+  },
+  // The sources must differ before the cursor, and one must fail in mid-stream.
+  {
+    name: 'a cursor that survives another source (C10)',
+    changes: [
+      ['src/node/streaming/cursors', 'cursor?.source === basis.source', 'cursor !== undefined'],
+      ['src/node/streaming/cursors', 'cursor.sourceGeneration === basis.sourceGeneration &&', ''],
+    ],
+    story: ['test/sim/stream-stories', 'so does another source'],
+  },
+  // It must take a write between comparing and deleting.
+  {
+    name: 'a former owner that deletes a leaf which has changed (C6)',
+    changes: [
+      [
+        'src/node/transfer/leaf-comparison',
+        'leaves[leaf] === this.#confirmed[leaf]',
+        'this.#confirmed[leaf] !== NO_HASH',
+      ],
+    ],
+    story: ['test/sim/stream-stories', 'no row that changed after the comparison'],
+  },
+  // Peers nearly always tell the node that its disk is behind.
+  {
+    name: 'a copied directory taken for the original (C7)',
+    changes: [['src/node/replica/completeness', 'written === storage.birthmark()', 'true']],
+    story: ['test/sim/backup-stories', 'a directory that was copied knows it'],
+  },
+  // A writer must go on beside the delete.
+  {
+    name: 'a delete that forgets the runs that it saw (T3)',
+    changes: [['src/core/datatypes/counter', 'removed: longestRuns(seen)', 'removed: []']],
+    story: ['test/sim/operation-stories', 'takes only the increments that it saw'],
+  },
+  // The put must be dated between two writes of the key.
+  {
+    name: 'a last-write-wins put that drops a typed sibling (T5)',
+    changes: [['src/core/record/record', 'sibling.isTyped !== true && (isOlder(', '(isOlder(']],
+    story: ['test/sim/operation-stories', 'does not drop a typed string that is later'],
+  },
+  // A writer must miss an expiry, or a replica a purge.
+  {
+    name: 'an ended state that is merged as it is (T5)',
+    changes: [['src/core/datatypes/record-state', 'state = hasEnded ?', 'state = false ?']],
+    story: ['test/sim/operation-stories', 'an expiry does not take what is added after it'],
+  },
+  // Every node must lose its epochs at once.
+  {
+    name: 'first epochs that are agreed twice (S2)',
+    changes: [
+      ['src/node/strong/first-epochs', 'earlier === undefined && this.#isFounded(home)', 'false'],
+    ],
+    story: ['test/sim/strong-stories', 'nodes that have all lost their epochs'],
+  },
+  // It must arrive after the change, and another change must follow.
+  {
+    name: 'a successor that is applied in a later epoch (S6)',
+    changes: [['src/node/strong/proposer', '=> epoch !== known', '=> false']],
+    story: ['test/node/strong/proposer', 'refuses the successor of an earlier epoch'],
+  },
+  // The reads of its partition must never pause.
+  {
+    name: 'a disk that is asked for again at each objection (S6)',
+    changes: [
+      [
+        'src/node/strong/epoch-changes',
+        'disk !== undefined && isAmong(acceptors, { node, disk })',
+        'true',
+      ],
+    ],
+    story: ['test/sim/strong-stories', 'while it objects to a stream of reads'],
+  },
+  // The message must be lost on a link that holds, and no request may follow.
+  {
+    name: 'a new disk name that is told only once (S6)',
+    changes: [['src/node/strong/epoch-changes', "send(node, { type: 'strong.renamed' })", '']],
+    story: ['test/sim/strong-stories', 'nobody heard that it took a new disk name'],
+  },
+  // The false suspicion soon passes.
+  {
+    name: 'a pong that counts for a later ping (E7)',
+    changes: [['src/node/peers/peer-link', '|| askedAtMs < this.#pingAtMs', '']],
+    story: ['test/sim/link-stories', 'peers in a far site stay healthy'],
+  },
+  // The acceptor must restart between the two phases of a rival.
+  {
+    name: 'a promise to a peer that is not synced (S3)',
+    changes: [
+      [
+        'src/node/strong/acceptor-service',
+        'rows.whenDurable(',
+        "if (answer.type === 'strong.promised' && question.ballot.proposer !== this.#dependencies.start) reply(answer); else rows.whenDurable(",
+      ],
+    ],
+    story: ['test/sim/strong-stories', 'keeps its promise through a power loss'],
+  },
+];
