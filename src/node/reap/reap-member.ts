@@ -39,8 +39,6 @@ export class ReapMember {
   readonly #dependencies: ReapMemberDependencies;
   /** The newest confirmation given to each leader. */
   readonly #confirmations = new Map<NodeId, Confirmation>();
-  /** When this node reached each leader's round. A long round outlasts the memory of `rounds`. */
-  readonly #adopted = new Map<NodeId, { readonly round: number; readonly atMs: number }>();
   #reaped = 0;
   #pruned = 0;
 
@@ -80,12 +78,10 @@ export class ReapMember {
     this.#confirmations.delete(from);
     const partition = partitionId(message.partition);
     const { batch, round } = message;
-    const atMs = rounds.adoptedAtMs(round);
+    const sinceMs = rounds.adoptedAtMs(round);
     if (!sameBytes(message.history, map.historyDigest()))
       return none('it knows another membership');
-    if (atMs === undefined) return none('it has just started');
-    if (this.#adopted.get(from)?.round !== round) this.#adopted.set(from, { round, atMs });
-    const sinceMs = this.#adopted.get(from)!.atMs;
+    if (sinceMs === undefined) return none('it has just started, or the round is too old');
     if (ring.versionInAllSites(partition) !== message.version) return none(OBJECTIONS.owners);
     if (ring.isMovingInAnySite(partition)) return none(OBJECTIONS.moving);
     if (map.mayReturn().length > 0) return none('a removed node may still return');

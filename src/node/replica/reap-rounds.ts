@@ -33,8 +33,11 @@ export type ReapRoundsParts = {
 type Step = { readonly round: number; readonly entered: number; readonly done: () => void };
 type Mark = { readonly round: number; readonly firstRequest: number; readonly atMs: number };
 
-/** Remembered rounds; older requests count as from the one in which this life began. */
-const MARKS_MAX = 16;
+/**
+ * Remembered rounds, enough for a long round of one leader beside those of many others. Older
+ * requests count as from the round in which this life began.
+ */
+const MARKS_MAX = 1024;
 
 export class ReapRounds {
   readonly #parts: ReapRoundsParts;
@@ -44,7 +47,9 @@ export class ReapRounds {
   /** The last round that this disk was in. */
   #entered: number;
   #forgotten: number;
-  #marks: readonly Mark[] = [];
+  #marks: Mark[] = [];
+  /** The round of the last mark that was dropped. */
+  #dropped = 0;
   #floor = 0;
   #isCommitting = false;
   #waiting: Step[] = [];
@@ -142,11 +147,11 @@ export class ReapRounds {
   }
 
   /**
-   * When this node reached `round`, by its monotonic clock; undefined if it has not entered it, or
-   * if a former life may have done so.
+   * When this node reached `round`, by its monotonic clock; undefined if it has not entered it, if
+   * a former life may have done so, or if it no longer remembers the time.
    */
   adoptedAtMs(round: number): number | undefined {
-    if (round <= this.#atStart || round > this.#entered) return undefined;
+    if (round <= Math.max(this.#atStart, this.#dropped) || round > this.#entered) return undefined;
     return this.#marks.find((mark) => mark.round >= round)?.atMs;
   }
 
@@ -165,8 +170,8 @@ export class ReapRounds {
       if (result.type === 'failed') return failed(`commit failed: ${result.reason}`);
       this.#entered = reached;
       if (round > this.current) {
-        const mark = { round, firstRequest: upcomingRequest(), atMs: clock.monotonicMs() };
-        this.#marks = [...this.#marks, mark].slice(-MARKS_MAX);
+        this.#marks.push({ round, firstRequest: upcomingRequest(), atMs: clock.monotonicMs() });
+        if (this.#marks.length > MARKS_MAX) this.#dropped = this.#marks.shift()!.round;
       }
       done();
       const waiting = this.#waiting;

@@ -44,6 +44,27 @@ rounds('a life speaks for no round in which a former one may have been', () => {
   assert.ok(second.adoptedAtMs(6) !== undefined);
 });
 
+rounds('the time of a round is exact or unknown, however many rounds have followed', () => {
+  const world = new WorldClock();
+  const clock = new LifeClock(world);
+  const here = new ReapRounds({
+    storage: new SimDisk().open(clock, randomStream(1, 'disk')),
+    clock,
+    upcomingRequest: () => 1,
+    keepForgotten: () => undefined,
+    failed: assert.fail,
+  });
+  // Odd rounds are skipped, and so are reached together with the next one.
+  const reachedMs = [undefined];
+  for (let round = 2; round <= 2200; round += 2) {
+    here.enter(round, () => reachedMs.push(clock.monotonicMs(), clock.monotonicMs()));
+    world.advance(100);
+  }
+  const known = [...reachedMs.keys()].filter((round) => here.adoptedAtMs(round) !== undefined);
+  for (const round of known) assert.equal(here.adoptedAtMs(round), reachedMs[round], `${round}`);
+  assert.equal(known.length, 2 * 1024);
+});
+
 rounds('a round that was heard of before it was entered is on disk as entered, too', () => {
   const clock = new WorldClock();
   const storage = withRecord(clock);
