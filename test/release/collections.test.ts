@@ -42,6 +42,22 @@ collections('verify names the key of a missing segment', () =>
   }),
 );
 
+collections('compact drops the segments that no record names', () =>
+  inScratch(async (dataDir) => {
+    unpackInto(dataDir, 'collections');
+    const storage = openStorage(dataDir);
+    const [{ key }] = storage.range('segments', { limit: 1 });
+    const value = Buffer.from('a field of a row that has vanished');
+    // One lies beside the segments of a record, and one where there is no record.
+    const names = [Buffer.from(key).fill(7, 16), Buffer.alloc(32, 7)];
+    const ops = names.map((name) => ({ type: 'put', table: 'segments', key: name, value }));
+    await new Promise((done) => storage.commit(ops, done));
+    await new Promise((done) => storage.close(done));
+    await run('compact', dataDir);
+    assert.ok(!readFileSync(join(dataDir, 'coterie.mdb')).includes(value));
+  }),
+);
+
 collections('a backup is restored and taken again, and also fits a strong prefix', () =>
   inScratch(async (dir, start) => {
     const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: ['strong:'] });

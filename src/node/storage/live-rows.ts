@@ -3,7 +3,8 @@ import { earliestExpiryIn, encodeForm } from '../../core/record/record-bytes.ts'
 import { withoutExpired } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { STORAGE_TABLES } from '../../ports/storage.ts';
-import type { Storage, StorageEntry, StorageOp } from '../../ports/storage.ts';
+import type { Storage, StorageOp } from '../../ports/storage.ts';
+import { segmentNamesOf } from './segment-store.ts';
 import {
   decodeStored,
   eachEntry,
@@ -12,14 +13,17 @@ import {
   keyOfRecordKey,
   recordBytesIn,
 } from './stored.ts';
+import type { Row } from './stored.ts';
 
 /** A batch ends with the row that reaches this size. */
 const BATCH_BYTES = 8 * 2 ** 20;
 
+type Put = Extract<StorageOp, { type: 'put' }>;
+
 /**
- * The rows of all tables in key order, in batches for one commit each. Read through the write log,
- * they hold nothing that was deleted or overwritten. Values that expired by `passedMs` lose their
- * bytes (RULES A15). Damaged rows come as they are, so that a check of the copy finds them.
+ * The rows of all tables, in batches for one commit each. Read through the write log, they hold
+ * nothing that was deleted or overwritten. Values that expired by `passedMs` lose their bytes
+ * (RULES A15). Damaged rows come as they are, so that a check of the copy finds them.
  */
 export function* liveRows(
   storage: Storage,
@@ -28,24 +32,39 @@ export function* liveRows(
 ): Generator<readonly StorageOp[]> {
   let batch: StorageOp[] = [];
   let bytes = 0;
-  for (const table of STORAGE_TABLES) {
-    for (const entry of eachEntry(storage, table, {})) {
-      const value = table === 'records' ? sweptRow(digest, entry, passedMs) : entry.value;
-      batch.push({ type: 'put', table, key: entry.key, value });
-      bytes += entry.key.length + value.length;
-      if (bytes < BATCH_BYTES) continue;
-      yield batch;
-      batch = [];
-      bytes = 0;
-    }
+  for (const put of eachLiveRow(storage, digest, passedMs)) {
+    batch.push(put);
+    bytes += put.key.length + put.value.length;
+    if (bytes < BATCH_BYTES) continue;
+    yield batch;
+    batch = [];
+    bytes = 0;
   }
   yield batch;
 }
 
-const sweptRow = (digest: Digest, { key, value }: StorageEntry, passedMs: number): Uint8Array => {
-  const row = decodeStored(digest, value, key);
-  if (row === 'corrupt' || !isRecordKey(key)) return value;
-  if (earliestExpiryIn(recordBytesIn(value)) > passedMs) return value;
+/** Segments come with their record, which leaves out those of a row that the disk has lost. */
+function* eachLiveRow(storage: Storage, digest: Digest, passedMs: number): Generator<Put> {
+  for (const table of STORAGE_TABLES.filter((each) => each !== 'segments')) {
+    for (const { key, value } of eachEntry(storage, table, {})) {
+      const row =
+        table === 'records' && isRecordKey(key) ? decodeStored(digest, value, key) : undefined;
+      if (row === undefined || row === 'corrupt') {
+        yield { type: 'put', table, key, value };
+        continue;
+      }
+      yield { type: 'put', table, key, value: sweptRow(digest, key, row, passedMs) };
+      for (const name of segmentNamesOf(digest, key, row)) {
+        const segment = storage.get('segments', name);
+        if (segment !== undefined)
+          yield { type: 'put', table: 'segments', key: name, value: segment };
+      }
+    }
+  }
+}
+
+const sweptRow = (digest: Digest, name: Uint8Array, row: Row, passedMs: number): Uint8Array => {
+  if (earliestExpiryIn(recordBytesIn(row.bytes)) > passedMs) return row.bytes;
   const form = encodeForm(withoutExpired(row.record, passedMs), 'with-values');
-  return encodeStored(digest, keyOfRecordKey(key), { form, me: row.me, hash: row.hash }).bytes;
+  return encodeStored(digest, keyOfRecordKey(name), { form, me: row.me, hash: row.hash }).bytes;
 };

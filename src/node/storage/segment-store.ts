@@ -140,6 +140,10 @@ export class SegmentStore {
 export const hasItsSegments = (disk: Disk, recordName: Uint8Array, row: Row): boolean =>
   [...idsOf(row)].every((id) => onDisk(disk, recordName, id) !== undefined);
 
+/** The names in the table `segments` of all that a row needs. */
+export const segmentNamesOf = (digest: Digest, recordName: Uint8Array, row: Row): Uint8Array[] =>
+  [...idsOf(row)].map((id) => bytesOfString(prefixOf(digest, recordName) + id));
+
 const idsOf = (held: Slot['held']): ReadonlySet<SegmentId> =>
   typeof held !== 'string' && isSegmentedRow(held.bytes) ? segmentIdsIn(held.record) : NO_IDS;
 
