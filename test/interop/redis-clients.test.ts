@@ -260,13 +260,14 @@ const tool = async (name, args, input = undefined) => {
   return stdout;
 };
 
-clients('redis-cli, also with --pipe, --scan and --bigkeys', async () => {
+clients('redis-cli, also with --pipe, --scan, --bigkeys and --memkeys', async () => {
   assert.equal(await tool('redis-cli', '--raw', 'flushdb\nhset h a "b c"\n'), 'OK\n1\n');
   assert.equal(await tool('redis-cli', '-3 --json hgetall h'), '{"a":"b c"}\n');
   const sets = Array.from({ length: 200 }, (_, at) => encoded(`SET k${at} v`)).join('');
   assert.match(await tool('redis-cli', '--pipe', sets), /errors: 0, replies: 200/);
   assert.equal((await tool('redis-cli', '--scan --pattern k*')).trim().split('\n').length, 200);
   assert.match(await tool('redis-cli', '--bigkeys'), /200 strings with 200 bytes/);
+  assert.match(await tool('redis-cli', '--memkeys'), /200 strings with 890 bytes/);
 });
 
 clients('redis-benchmark, whose increments all count', async () => {

@@ -81,7 +81,7 @@ export const commandSource = (seed) => {
     database: () => pick(['0', '1', '15']),
     z: () => (oneIn(6) ? draws.key() : 'z'),
     list: () => (oneIn(6) ? draws.key() : 'l'),
-    // Ranges of names are defined only among equal scores.
+    // Ranges of names are defined only if the scores keep the names in order.
     equal: () => (oneIn(12) ? 'l' : 'lex'),
     index: () => (oneIn(5) ? draws.integer() : String(random.integer(8) - 3)),
     offset: () => pick(['0', '1', '5', '40', '-1', 'x']),

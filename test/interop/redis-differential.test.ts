@@ -152,6 +152,25 @@ same('for scores, floats, and picks that leave chance no choice', async () => {
   for (const protocol of [2, 3]) assertNone(await differencesIn(commands, { protocol }));
 });
 
+same('for ranges of names whose scores differ but rise with them', async () => {
+  const bounds = ['-', '+', '[a', '(a', '[b', '(c', '[cc', '[d', '(d', '[e', '[z'];
+  const ranges = bounds.flatMap((min) => bounds.map((max) => `${min} ${max}`));
+  const commands = ranges.flatMap((range) =>
+    commandsOf(`
+      ZADD z 1 a 2 b 2 c 3 d inf e | ZRANGE z ${range} BYLEX | ZREVRANGEBYLEX z ${range} LIMIT 1 2
+      ZLEXCOUNT z ${range} | ZREMRANGEBYLEX z ${range} | ZRANGE z 0 -1`),
+  );
+  assertNone(await differencesIn(commands, { depth: 64 }));
+});
+
+same('for what tools send before they measure keys', async () => {
+  const commands = commandsOf(`
+    READONLY | READONLY x | MEMORY | MEMORY USAGE | MEMORY USAGE none | memory usage none samples 0
+    MEMORY USAGE k x | MEMORY USAGE k SAMPLES | MEMORY USAGE k SAMPLES x | MEMORY USAGE k SAMPLES -1
+    MULTI | MEMORY USAGE k x | MEMORY USAGE k SAMPLES 1 SAMPLES 2 | EXEC`);
+  assertNone(await differencesIn(commands));
+});
+
 same('for scripts that convert values, use the libraries, or fail', async () => {
   const sources = linesOf(String.raw`
     return { 1, 2.9, -2.9, 'x', true, false, { {}, { ok = 'FINE' }, { err = 'BAD one' } }, nil, 3 }

@@ -59,6 +59,8 @@ export type Write = {
 
 /** About what a member or field takes in a state besides its name and value. */
 const ENTRY_BYTES = 16;
+/** About what each further run of increments adds to a field (RULES T3). */
+const RUN_BYTES = 5;
 /** Up to so many members or fields, a scan answers with one page. */
 const ONE_PAGE_MAX = 10_000;
 /** What it costs to decode an entry of a segment, and to rewrite or index a segment. */
@@ -237,6 +239,13 @@ export class Draft {
 
   count(type: CollectionType): number {
     return this.#is(type) ? this.#sizeOf(type).count : 0;
+  }
+
+  /** About how large the content is, without the metadata of merges. */
+  contentBytes(): number | undefined {
+    const { type } = this;
+    if (type === 'none') return undefined;
+    return type === 'string' ? this.string()!.length : inlineBytesOf(this.#sizeOf(type));
   }
 
   /** As byte strings, here and below. It is the same list until the key changes. */
@@ -419,10 +428,15 @@ export class Draft {
   #settled<T>(type: 'set' | 'map', kind: EntryKind<T>, entries: Collection<T>): Collection<T> {
     const bytesMax = this.#inlineBytesMax;
     if (entries instanceof SegmentedMap) {
-      const isSmall = inlineBytesOf(sizeOf(this.#state, type)) <= bytesMax / 2;
+      const size = sizeOf(this.#state, type);
+      // The directory counts no runs, but they are part of the segments' length.
+      const hasManyRuns = entries.total('counting') > 0 && entries.total('length') > bytesMax;
+      const isSmall = size.count === 0 || (inlineBytesOf(size) <= bytesMax / 2 && !hasManyRuns);
       return isSmall ? new Map(entries.entries()) : entries.sealed(this.#dot(), bytesMax);
     }
-    if (this.type !== type || inlineBytesOf(this.#sizeOf(type)) <= bytesMax) return entries;
+    if (this.type !== type) return entries;
+    const runBytes = type === 'map' ? RUN_BYTES * furtherRunsIn(this.#state.fields) : 0;
+    if (inlineBytesOf(this.#sizeOf(type)) + runBytes <= bytesMax) return entries;
     return SegmentedMap.of(kind, entries).sealed(this.#dot(), bytesMax);
   }
 
@@ -509,6 +523,15 @@ export const withoutContent = (state: State): State => {
 };
 
 const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
+
+/** The runs, removed ones included, beyond the first of each field. */
+const furtherRunsIn = (fields: Collection<Field>): number => {
+  let count = 0;
+  for (const [, { counter }] of fields.entries()) {
+    count += Math.max(0, counter.runs.length + counter.removed.length - 1);
+  }
+  return count;
+};
 
 const copyOf = <T>(entries: Collection<T>): OwnCollection<T> =>
   entries instanceof SegmentedMap ? entries.copy() : new Map(entries);

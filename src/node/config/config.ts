@@ -155,7 +155,7 @@ export const LIMITS = {
     inlineBytesMax: live.bytes(
       16 * 1024,
       [1, MiB],
-      'Size above which a collection is split into segments, so that a change rewrites only a part. Each entry counts at least 16 extra bytes. Higher values also make segments larger.',
+      'Size above which a collection is split into segments, so that a change rewrites only a part. Each entry counts at least 16 extra bytes, and a counter more for each restart. Higher values also make segments larger.',
     ),
     cacheBytes: bytes(
       64 * MiB,

@@ -12,7 +12,7 @@ import { integerIn } from '../../core/datatypes/integers.ts';
 import { CommandError, NO_INTEGER, OK } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
-import { arrayOf, local, mapOf, shown, unknownSubcommand } from './plan.ts';
+import { arrayOf, failing, local, mapOf, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 import { isOnlySubscriber } from './pubsub-commands.ts';
 
@@ -173,4 +173,10 @@ export const CONNECTION_COMMANDS: PortCommands = {
   echo: answered(1, 1, ([message]) => message!),
   select: { argsMin: 1, argsMax: 1, plan: select },
   client: { argsMin: 1, argsMax: Infinity, plan: client },
+  // valkey-cli sends it before it measures keys, and goes on only after OK or this very error.
+  readonly: {
+    argsMin: 0,
+    argsMax: 0,
+    plan: () => failing('ERR This instance has cluster support disabled'),
+  },
 };

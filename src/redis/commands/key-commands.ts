@@ -2,14 +2,15 @@
 import { KEY_BYTES_MAX, keyOfBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { DATA_COMMANDS } from '../../core/datatypes/commands/data.ts';
-import { wrongArity } from '../../core/datatypes/commands/spec.ts';
+import { SYNTAX_ERROR, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import type { CommandSpec } from '../../core/datatypes/commands/table.ts';
+import { integerIn } from '../../core/datatypes/integers.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
-import { CommandError, OK, WRONG_TYPE, isError } from '../../core/datatypes/results.ts';
+import { CommandError, NO_INTEGER, OK, WRONG_TYPE, isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { UNKNOWN, errorOf, partlyApplied } from '../requests/failures.ts';
-import { arrayOf, local } from './plan.ts';
+import { arrayOf, failing, local, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands } from './plan.ts';
 import { REPLY_SHAPES } from './reply-shapes.ts';
 
@@ -92,6 +93,23 @@ const setMany = (args: Args): Plan => {
   };
 };
 
+/** Sizes are known without sampling, so `SAMPLES` is only checked. */
+const memoryUsage = ([subcommand, key, ...options]: Args): Plan => {
+  if (optionOf(subcommand!) !== 'usage') throw unknownSubcommand('memory', subcommand!);
+  if (key === undefined) throw new CommandError(wrongArity('memory|usage'));
+  for (let at = 0; at < options.length; at += 2) {
+    const count = options[at + 1];
+    if (optionOf(options[at]!) !== 'samples' || count === undefined) return failing(SYNTAX_ERROR);
+    const samples = integerIn(count);
+    if (samples === undefined) return failing(NO_INTEGER);
+    if (samples < 0n) return failing(SYNTAX_ERROR);
+  }
+  return onOneKey(key, { name: 'memory', args: [] }, (results) => {
+    const bytes = onlyResult(results);
+    return typeof bytes === 'bigint' ? bytes + BigInt(key.length) : bytes;
+  });
+};
+
 const deleteMany = manyKeysCommand('del', (results) => writeErrorIn(results) ?? sumOf(results));
 const countMany = manyKeysCommand('exists', (results) => results.find(isError) ?? sumOf(results));
 
@@ -105,4 +123,11 @@ export const KEY_COMMANDS: PortCommands = {
   touch: countMany,
   mget: manyKeysCommand('get', valuesOf),
   mset: { argsMin: 2, argsMax: Infinity, flags: ['write'], keys: [1, -1, 2], plan: setMany },
+  memory: {
+    argsMin: 1,
+    argsMax: Infinity,
+    flags: ['readonly'],
+    keys: [2, 2, 1],
+    plan: memoryUsage,
+  },
 };

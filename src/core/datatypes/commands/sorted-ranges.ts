@@ -4,6 +4,7 @@ import type { Draft } from '../draft.ts';
 import { floatIn } from '../floats.ts';
 import { CommandError } from '../results.ts';
 import type { Result } from '../results.ts';
+import { firstIndex } from '../segments/entries.ts';
 import type { Scored, SortedSet } from '../sorted-set.ts';
 import { bytesOfScore } from './named.ts';
 import {
@@ -33,12 +34,19 @@ const scoreBound: BoundReader = (text, end) => {
     isOpen === (end === 'min') ? sorted.countUpTo(score) : sorted.countBelow(score);
 };
 
-/** As in Redis, it has a meaning only if all members have the same score. */
+/** As in Redis, it has a meaning only if the order by score is also the order by name. */
 const nameBound: BoundReader = (text, end) => {
   if (text === '-' || text === '+') return ({ size }) => (text === '-' ? 0 : size);
   if (!/^[[(]/.test(text)) throw new CommandError('ERR min or max not valid string range item');
   const name = text.slice(1) + (text.startsWith('(') === (end === 'min') ? '\0' : '');
-  return (sorted) => sorted.countBelow(sorted.slice(0, 1)[0]?.[1] ?? 0, name);
+  return (sorted) => {
+    const at = (rank: number): Scored => sorted.slice(rank, rank + 1)[0]!;
+    if (sorted.size === 0) return 0;
+    const [, score] = at(0);
+    // With one score the directory finds the name, and fewer segments are read.
+    if (score === at(sorted.size - 1)[1]) return sorted.countBelow(score, name);
+    return firstIndex(sorted.size, (rank) => at(rank)[0] >= name);
+  };
 };
 
 /** The ranks between two bounds. A bad bound is reported before a wrong type. */

@@ -41,6 +41,22 @@ commands('members and fields may be as long as a value', () => {
   assert.match(run('sadd', `${long}x`), /^-TOOLARGE .* rows of a group/);
 });
 
+commands('the size of a key is that of its content, with 16 bytes for each entry', () => {
+  for (const [line, expected] of [
+    ['get', null],
+    ['set abc', 3n],
+    ['incrby 1000', 4n],
+    ['hset a bc d e', 37n],
+    ['sadd ab', 18n],
+    ['zadd 1 ab', 18n],
+    ['rpush a bc', 35n],
+  ]) {
+    const { run } = oneKey();
+    run(...line.split(' '));
+    assert.equal(run('memory'), expected, line);
+  }
+});
+
 commands('a scan answers in one page', () => {
   const { run } = oneKey();
   run('hset', 'a1', 'x', 'b', 'y', 'a2', 'z');

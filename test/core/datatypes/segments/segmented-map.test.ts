@@ -208,6 +208,23 @@ segments('an emptied sorted set remembers little of what other writers had count
   assert.equal(sorted.scores.total('removed'), Math.floor(65_536 / 903));
 });
 
+segments('a few counters with the runs of many writers move into segments, and stay', () => {
+  const { after, read, counts } = storeOf(4096);
+  const all = namesUpTo(50);
+  const isLarge = [];
+  let state = EMPTY_STATE;
+  for (let writer = 1; writer <= 80; writer++) {
+    state = after(state, writer, ...all.map((each) => ['hincrby', each, 1]));
+    isLarge.push(state.fields.ranges !== undefined);
+  }
+  assert.ok(isLarge.indexOf(true) > 5);
+  assert.equal(isLarge.lastIndexOf(false), isLarge.indexOf(true) - 1);
+  counts.bytes = 0;
+  assert.equal(read(after(state, 80, ['hincrby', 'm1', 1]), 'hget', 'm1'), '81');
+  assert.ok(counts.bytes < 2 * 4096, `${counts.bytes}`);
+  assert.equal(after(state, 80, ['hdel', ...all]).fields.ranges, undefined);
+});
+
 segments('many pushes in one write keep their order, with or without segments', () => {
   const all = namesUpTo(300, 'x'.repeat(900));
   for (const { after, read } of [storeOf(16_384), storeOf(Infinity)]) {
