@@ -12,6 +12,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     run: () => import('./cluster/main.ts'),
   },
   peers: { measures: 'coterie beside etcd and Valkey', run: () => import('./peers/main.ts') },
+  paper: {
+    measures: 'the experiments of the Dynamo paper, beside its numbers',
+    run: () => import('./paper/main.ts'),
+  },
   tail: {
     measures: 'the slowest requests while nodes stop, freeze, join and are backed up',
     run: () => import('./tail/main.ts'),

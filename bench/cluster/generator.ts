@@ -284,7 +284,7 @@ class Run {
   readonly #fromStart = new Meter();
   readonly #startedLate = new Meter();
   readonly #byOperation = new Map<Operation, Meter>();
-  readonly #eachMs: number[] = [];
+  readonly #eachMs: Partial<Record<Operation, number[]>> = {};
   readonly #errors: Record<string, number> = {};
   readonly #seconds: { meter: Meter; operations: number; errors: number }[] = [];
   #operations = 0;
@@ -332,7 +332,7 @@ class Run {
     second.operations += 1;
     second.meter.record(endMs - intendedMs);
     this.#fromIntended.record(endMs - intendedMs);
-    if (this.#job.tellsEach === true) this.#eachMs.push(endMs - intendedMs);
+    if (this.#job.tellsEach === true) (this.#eachMs[operation] ??= []).push(endMs - intendedMs);
     this.#fromStart.record(endMs - startMs);
     const meter = this.#byOperation.get(operation) ?? new Meter();
     this.#byOperation.set(operation, meter);

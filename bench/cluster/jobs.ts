@@ -143,7 +143,7 @@ export type JobResult = {
   /** The share of the processors' time that the host of a virtual machine gave to others. */
   readonly stolenShare: number;
   /** Every latency of `fromIntended`, if the job asked for them. */
-  readonly eachMs: readonly number[];
+  readonly eachMs: Readonly<Partial<Record<Operation, readonly number[]>>>;
 };
 
 /** YCSB's core workloads (Cooper et al., 2010, table 2). The scans of E stay within a group. */

@@ -37,6 +37,8 @@ export type NodeOptions = {
   readonly keepsLogs?: boolean;
   /** The port on which each founder speaks the Redis protocol; default: none does. */
   readonly redisPorts?: readonly number[];
+  /** The port on which each founder listens, if its URL is that of a proxy. */
+  readonly listenPorts?: readonly number[];
   /** Each node is given the first so many as seeds; default: the founders. */
   readonly seeds?: number;
   /** So many nodes are starting at any time; default: all. */
@@ -73,9 +75,9 @@ export class Nodes {
     this.#urls = [...urls];
   }
 
-  /** Starts the founders on free ports, and waits until they serve. */
-  static async start(options: NodeOptions): Promise<Nodes> {
-    const nodes = new Nodes(options, await freeUrls(options.nodes));
+  /** Starts the founders at `urls` or else on free ports, and waits until they serve. */
+  static async start(options: NodeOptions, urls?: readonly string[]): Promise<Nodes> {
+    const nodes = new Nodes(options, urls ?? (await freeUrls(options.nodes)));
     try {
       const listening: Promise<void>[] = [];
       for (let i = 0; i < options.nodes; i++) {
@@ -203,7 +205,10 @@ export class Nodes {
     const words = [process.execPath, ...NODE_FLAGS];
     if (profileDir !== undefined) words.push('--cpu-prof', `--cpu-prof-dir=${profileDir}`);
     words.push(this.#options.program ?? CLI, 'start', '--id', id, '--data', join(this.#dir, id));
-    words.push('--listen', new URL(url).host, '--admin', `${HOST}:0`);
+    const port = this.#options.listenPorts?.[index];
+    if (port === undefined) words.push('--listen', new URL(url).host);
+    else words.push('--listen', `${HOST}:${port}`, '--advertise', url);
+    words.push('--admin', `${HOST}:0`);
     words.push('--log-level', keepsLogs ? 'info' : 'error');
     if (index < nodes && !this.#wiped.has(index)) {
       const entryAt = (i: number): string => (sites ? `${sites[i]}/${idAt(i)}` : idAt(i));

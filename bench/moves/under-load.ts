@@ -48,7 +48,7 @@ const jobOf = ({ keys, valueBytes }: Setup, pace: Job['pace'], seconds: number):
 
 const p99MsOf = (runs: readonly JobResult[]): number =>
   percentile(
-    runs.flatMap(({ eachMs }) => eachMs),
+    runs.flatMap(({ eachMs }) => Object.values(eachMs).flat()),
     99,
   );
 

@@ -3,6 +3,8 @@
 export type Line = {
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];
+  /** What the line is compared with, drawn dashed in the same colour. */
+  readonly reference?: Line['points'] | undefined;
 };
 
 type Band = { readonly name: string; readonly from: number; readonly to: number };
@@ -39,7 +41,7 @@ const BOTTOM = 44;
 type Axis = { readonly place: (value: number) => number; readonly ticks: readonly number[] };
 
 export const plotSvg = (plot: Plot): string => {
-  const points = plot.lines.flatMap((line) => line.points);
+  const points = plot.lines.flatMap((line) => [...line.points, ...(line.reference ?? [])]);
   const x = axisOf(
     points.map(([at]) => at),
     plot.scaleX ?? 'linear',
@@ -111,12 +113,17 @@ const axisOf = (
   return { place: (value) => from + ((value - low) / (high - low)) * (to - from), ticks };
 };
 
-const drawn = ({ points }: Line, colour: string, x: Axis, y: Axis): string[] => {
+const drawn = ({ points, reference }: Line, colour: string, x: Axis, y: Axis): string[] => {
   const placed = points.map(([at, value]) => [x.place(at), y.place(value)] as const);
-  const path = placed.map(([at, value]) => `${at.toFixed(1)},${value.toFixed(1)}`).join(' ');
-
+  const polyline = (through: Line['points'], dashes: string): string => {
+    const path = through.map(
+      ([at, value]) => `${x.place(at).toFixed(1)},${y.place(value).toFixed(1)}`,
+    );
+    return `<polyline points="${path.join(' ')}" fill="none" stroke="${colour}" stroke-width="1.8" stroke-dasharray="${dashes}"/>`;
+  };
   return [
-    `<polyline points="${path}" fill="none" stroke="${colour}" stroke-width="1.8"/>`,
+    polyline(points, 'none'),
+    ...(reference === undefined ? [] : [polyline(reference, '5 4')]),
     ...(points.length > 60
       ? []
       : placed.map(
