@@ -1,6 +1,6 @@
 /**
- * The coordinators of pub/sub (RULES P). A message waits only while the budget of a link is used
- * up. A subscription waits until the other nodes of the site know of it.
+ * The coordinators of pub/sub (RULES P). A message waits only while a link has yet to open, or its
+ * budget is used up. A subscription waits until the other nodes of the site know of it.
  *
  *   publish     routing ──the links have room: send──▶ done
  *                  └──▶ queued ──budget freed: send / timeout──▶ done
@@ -37,7 +37,7 @@ const timeout = (message: string): FailedReply => ({
   message,
   details: { outcome: 'refused' },
 });
-const NO_ROOM = timeout('another node reads messages more slowly than they are published');
+const NO_ROOM = timeout('another node is not linked yet, or reads messages too slowly');
 const NO_ACK = timeout('another node has not acknowledged the subscription');
 
 export const publishMachine = setup({

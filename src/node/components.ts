@@ -31,6 +31,7 @@ import { Deadlines } from './peers/deadlines.ts';
 import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
+import { Recipients } from './pubsub/recipients.ts';
 import { TopicTable } from './pubsub/topic-table.ts';
 import { Phases } from './ring/phases.ts';
 import { Completeness } from './replica/completeness.ts';
@@ -100,6 +101,7 @@ export type Components = NodeBasics &
     readonly router: Router;
     readonly sites: SiteRequests;
     readonly ranges: Ranges;
+    readonly recipients: Recipients;
     readonly topics: TopicTable;
     readonly start: StartId;
     readonly strongKeys: StrongKeys;
@@ -346,6 +348,7 @@ export const composeComponents = (
   const ranges = new Ranges({ ...shared, coordinators, prefixDefaults });
   let lastNumber = firstNumber(random);
   const nextNumber = (): number => ++lastNumber;
+  const recipients = new Recipients({ self, clock, config, state: hooks.state, peers, ring });
   return {
     ...hooks,
     ...shared,
@@ -373,7 +376,8 @@ export const composeComponents = (
     coordinators,
     router,
     ranges,
-    topics: new TopicTable(ring),
+    recipients,
+    topics: new TopicTable({ config, ring, recipients }),
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };

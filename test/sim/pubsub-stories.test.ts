@@ -156,6 +156,68 @@ stories('a node that has just joined sends and gets all messages', () => {
   assert.deepEqual(copies, ['n4>n2']);
 });
 
+for (const type of ['leave', 'remove']) {
+  stories(`after node ${type}, a subscriber gets every message until it is cut off`, () => {
+    const { world, publish, subscribe, pass } = setUp({ nodes: 4 });
+    const heard = subscribe(3);
+    world.hosts[0].node.changeMembership({ type, node: 'n4' });
+    let count = 0;
+    while (!heard.includes('GOING_AWAY') && count < 1000) {
+      publish(0, String(count++));
+      pass(50);
+    }
+    // The last one may have been under way.
+    assert.deepEqual(heard.slice(0, count - 1), numbers(count - 1));
+    assert.equal(heard.at(-1), 'GOING_AWAY');
+  });
+}
+
+stories('a node that has just restarted waits for its links before it sends or confirms', () => {
+  const { world, publish, subscribe, pass } = setUp();
+  const [first, second] = world.hosts;
+  const far = subscribe(0);
+  const restart = () => {
+    world.stop(second, () => undefined);
+    until(world, 'the stop', () => second.node === undefined);
+    const mend = world.cutOff([second]);
+    world.clock.schedule(mend, 300);
+    world.start(second);
+    until(world, 'the start', () => second.node.state === 'serving');
+  };
+  restart();
+  publish(1, 'from it');
+  restart();
+  subscribe(1, ['other']);
+  assert.equal(first.node.topics.countInSite('channel', 'other'), 1);
+  pass(10);
+  assert.deepEqual(far, ['from it']);
+});
+
+stories('subscriptions that came and went do not delay the news of a later one', () => {
+  const { world, open, subscribe, publish, pass } = setUp(TWO_SITES);
+  pass(3000);
+  for (let round = 0; round < 8; round++) open(0, numbers(2000)).watch.cancel();
+  const heard = subscribe(0);
+  pass(200);
+  publish(4, 'one');
+  pass(100);
+  assert.deepEqual(heard, ['one']);
+  assert.equal(world.hosts[1].node.topics.namesInSite('channel').length, 1);
+});
+
+stories('a node drops a repeated message, and forgets its number after twenty minutes', () => {
+  const { world, subscribe, pass } = setUp({ nodes: 2, config: { detectorTickMs: 60_000 } });
+  const heard = subscribe(1);
+  const message = { kind: 'channel', channel: 'c', payload: bytesOfString('x') };
+  const copy = { type: 'pubsub.message', start: 'ab'.repeat(8), sequence: 1, message, onward: [] };
+  const lengths = [11, 10, 0].map((minutes) => {
+    world.hosts[0].node.sendTo('n2', copy);
+    pass(10 + minutes * 60_000);
+    return heard.length;
+  });
+  assert.deepEqual(lengths, [1, 1, 2]);
+});
+
 stories('a burst waits for the idle link to a site, and leaves room for other messages', () => {
   const { world, sendOff, subscribe, pass } = setUp({
     nodes: 5,

@@ -4,28 +4,32 @@ import type { Topic } from '../../core/base/topics.ts';
 import type { TopicCount, TopicsAck, TopicsAnnouncement } from '../../wire/pubsub-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import type { Recipients } from './recipients.ts';
 import type { TopicTable } from './topic-table.ts';
 
-export type AnnouncerDependencies = Pick<
-  NodeBasics,
-  'self' | 'clock' | 'config' | 'send' | 'nextNumber'
-> & {
+export type AnnouncerDependencies = Pick<NodeBasics, 'clock' | 'config' | 'send' | 'nextNumber'> & {
   readonly start: StartId;
   readonly ring: RingView;
+  readonly recipients: Recipients;
   readonly topics: TopicTable;
 };
+
+/** `version` is that of the topic's first change, and `told` the count that the peer has. */
+type Change = { readonly topic: Topic; readonly version: number; readonly told: number };
 
 type Session = {
   readonly id: number;
   pages: number;
-  /** The topics that are still to be sent, each with the version of its first change; oldest first. */
-  readonly changed: Map<Topic, number>;
+  /** The topics whose counts are still to be sent, by `idOf`; oldest first. */
+  readonly changed: Map<string, Change>;
   /** `version` is that of its oldest change. */
   unacked:
     { readonly page: TopicsAnnouncement; readonly version: number; sentAtMs: number } | undefined;
 };
 
 const PAGE_TOPICS_MAX = 512;
+
+const idOf = ({ kind, name }: Topic): string => `${kind} ${name}`;
 
 export class Announcer {
   readonly #dependencies: AnnouncerDependencies;
@@ -38,10 +42,13 @@ export class Announcer {
   constructor(dependencies: AnnouncerDependencies, progressed: () => void) {
     this.#dependencies = dependencies;
     this.#progressed = progressed;
-    dependencies.topics.observe((topic) => {
-      this.#version += 1;
+    dependencies.topics.observe((topic, told) => {
+      const [id, change] = [idOf(topic), { topic, version: ++this.#version, told }];
+      const count = dependencies.topics.countHere(topic.kind, topic.name);
       for (const { changed } of this.#sessions.values()) {
-        if (!changed.has(topic)) changed.set(topic, this.#version);
+        const first = changed.get(id);
+        if (first === undefined) changed.set(id, change);
+        else if (first.told === count) changed.delete(id);
       }
       this.announceSoon();
     });
@@ -54,6 +61,9 @@ export class Announcer {
 
   /** Up to this version, all nodes of the site that are not down have acknowledged the changes. */
   get ackedVersion(): number {
+    const { recipients } = this.#dependencies;
+    if (this.#version === 0) return 0;
+    if (recipients.inSite().some((peer) => recipients.isExpected(peer))) return -1;
     let acked = this.#version;
     for (const [peer, { unacked }] of this.#sessions) {
       if (unacked === undefined || this.#dependencies.ring.otherSiteOf(peer) !== undefined)
@@ -65,9 +75,9 @@ export class Announcer {
 
   /** Sends each peer its next page, or the last one again. Silent until somebody has subscribed. */
   announce(): void {
-    const { self, ring } = this.#dependencies;
+    const { recipients } = this.#dependencies;
     if (this.#version === 0) return;
-    const peers = new Set(ring.nodes().filter((node) => node !== self && !ring.isKnownDown(node)));
+    const peers = new Set(recipients.all().filter((node) => !recipients.isDown(node)));
     for (const peer of this.#sessions.keys()) if (!peers.has(peer)) this.#sessions.delete(peer);
     for (const peer of peers) this.#sendPage(peer, this.#sessions.get(peer) ?? this.#open(peer));
   }
@@ -102,7 +112,9 @@ export class Announcer {
 
   #open(peer: NodeId): Session {
     const { topics, nextNumber } = this.#dependencies;
-    const changed = new Map(topics.own().map((topic) => [topic, 0]));
+    const changed = new Map(
+      topics.own().map((topic) => [idOf(topic), { topic, version: 0, told: 0 }]),
+    );
     const session = { id: nextNumber(), pages: 0, changed, unacked: undefined };
     this.#sessions.set(peer, session);
     return session;
@@ -120,11 +132,11 @@ export class Announcer {
     const { start, topics } = this.#dependencies;
     const { id, changed } = session;
     if (changed.size === 0 && session.pages > 0) return undefined;
-    const [version = 0] = changed.values();
+    const [oldest] = changed.values();
     const counts: TopicCount[] = [];
-    for (const topic of changed.keys()) {
+    for (const [topicId, { topic }] of changed) {
       const { kind, name } = topic;
-      changed.delete(topic);
+      changed.delete(topicId);
       if (counts.push({ kind, name, count: topics.countHere(kind, name) }) === PAGE_TOPICS_MAX)
         break;
     }
@@ -135,6 +147,6 @@ export class Announcer {
       start,
       counts,
     } as const;
-    return { page, version, sentAtMs: -Infinity };
+    return { page, version: oldest?.version ?? 0, sentAtMs: -Infinity };
   }
 }

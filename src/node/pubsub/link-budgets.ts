@@ -3,10 +3,10 @@ import type { NodeId } from '../../core/base/ids.ts';
 import { costOf } from '../../core/base/topics.ts';
 import type { Published } from '../../wire/pubsub-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import type { RingView } from '../ring/ring-view.ts';
+import type { Recipients } from './recipients.ts';
 
 export type LinkBudgetsDependencies = Pick<NodeBasics, 'config' | 'send'> & {
-  readonly ring: RingView;
+  readonly recipients: Recipients;
 };
 
 /** The cost of the messages since this node's start: all, those told to the peer, and those it has read. */
@@ -34,8 +34,8 @@ export class LinkBudgets {
 
   /** Drops `published` if the peer is down or its budget is used up. */
   send(peer: NodeId, published: Published): void {
-    const { ring, send } = this.#dependencies;
-    const isDown = ring.isKnownDown(peer);
+    const { recipients, send } = this.#dependencies;
+    const isDown = recipients.isDown(peer);
     const outcome = isDown ? 'unreachable' : this.hasRoom(peer) ? 'sent' : 'dropped';
     this.copies[outcome] += 1;
     if (outcome !== 'sent') return;
@@ -54,7 +54,7 @@ export class LinkBudgets {
   remind(): void {
     for (const [peer, budget] of this.#budgets) {
       const isDue = budget.freed < budget.told || !this.hasRoom(peer);
-      if (isDue && !this.#dependencies.ring.isKnownDown(peer)) this.#tell(peer, budget);
+      if (isDue && !this.#dependencies.recipients.isDown(peer)) this.#tell(peer, budget);
     }
   }
 

@@ -7,6 +7,7 @@ import type { Phases } from '../ring/phases.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { SiteRing } from '../ring/rings.ts';
 import type { LinkBudgets } from './link-budgets.ts';
+import type { Recipients } from './recipients.ts';
 import type { TopicEntry, TopicTable } from './topic-table.ts';
 
 export type MessageRouterDependencies = {
@@ -15,6 +16,7 @@ export type MessageRouterDependencies = {
   readonly clock: Clock;
   readonly ring: RingView;
   readonly phases: Pick<Phases, 'of'>;
+  readonly recipients: Recipients;
   readonly topics: TopicTable;
 };
 
@@ -29,13 +31,17 @@ export type Route = {
 
 /** The time in which all peers hear of a join, and announce their topics. */
 const JOIN_MS = 2000;
+/** No copy of a message is taken to be under way for so long. */
+const REMEMBER_MS = 600_000;
 
 export class MessageRouter {
   deliveries = 0;
   readonly #dependencies: MessageRouterDependencies;
   readonly #budgets: LinkBudgets;
-  /** The number of the last message from each start of another node. */
-  readonly #heard = new Map<StartId, number>();
+  /** The number of the last message from each start of another node, in this period and the last. */
+  #heard = new Map<StartId, number>();
+  #heardBefore = new Map<StartId, number>();
+  #periodBeganMs = -Infinity;
   #sequence = 0;
   #unlistedAtMs = -Infinity;
 
@@ -47,17 +53,21 @@ export class MessageRouter {
   /** Call on each tick of the failure detector. */
   review(): void {
     const { clock, ring } = this.#dependencies;
-    if (!ring.isListed()) this.#unlistedAtMs = clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
+    if (!ring.isListed()) this.#unlistedAtMs = nowMs;
+    if (nowMs - this.#periodBeganMs < REMEMBER_MS) return;
+    this.#periodBeganMs = nowMs;
+    this.#heardBefore = this.#heard;
+    this.#heard = new Map();
   }
 
   routeOf(message: Message): Route {
-    const { self, clock, ring, phases, topics } = this.#dependencies;
+    const { self, clock, recipients, phases, topics } = this.#dependencies;
     const entries = topics.matching(message);
     const knowsTopics =
       phases.of(self) === 'ready' && clock.monotonicMs() - this.#unlistedAtMs > JOIN_MS;
-    const peers = new Set(knowsTopics ? undefined : ring.nodesOfSite());
+    const peers = new Set(knowsTopics ? undefined : recipients.inSite());
     for (const entry of entries) for (const peer of entry.peers.keys()) peers.add(peer);
-    peers.delete(self);
     const subscribers = entries.reduce(
       (sum, { kind, name }) => sum + topics.countInSite(kind, name),
       0,
@@ -65,15 +75,13 @@ export class MessageRouter {
     return { message, entries, peers: [...peers], subscribers };
   }
 
-  /** Whether the links that a publisher waits for have room: those to the healthy nodes of this site. */
+  /** Whether the links that a publisher waits for are open and have room: those within this site. */
   hasRoom({ peers }: Route): boolean {
-    const { ring } = this.#dependencies;
-    return peers.every(
-      (peer) =>
-        this.#budgets.hasRoom(peer) ||
-        ring.healthOf(peer) !== 'healthy' ||
-        ring.otherSiteOf(peer) !== undefined,
-    );
+    const { ring, recipients } = this.#dependencies;
+    const isAwaited = (peer: NodeId): boolean =>
+      recipients.isExpected(peer) ||
+      (!this.#budgets.hasRoom(peer) && recipients.healthOf(peer) === 'healthy');
+    return !peers.some((peer) => isAwaited(peer) && ring.otherSiteOf(peer) === undefined);
   }
 
   send({ message, entries, peers }: Route): void {
@@ -94,7 +102,7 @@ export class MessageRouter {
 
   receive(published: Published): void {
     const { start, sequence, message, onward } = published;
-    if (sequence <= (this.#heard.get(start) ?? 0)) return;
+    if (sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)) return;
     this.#heard.set(start, sequence);
     for (const peer of onward) this.#budgets.send(peer, { ...published, onward: [] });
     this.#deliver(message, this.#dependencies.topics.matching(message));

@@ -1,4 +1,4 @@
-/** Runs the coordinators of publishes, and keeps those in order that wait for a link (RULES P4). */
+/** Runs the coordinators of publishes, and keeps those in order that wait for a link (RULES P2, P4). */
 import { publishMachine } from '../../../actors/pubsub.ts';
 import type { PublishInput } from '../../../actors/pubsub.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';

@@ -28,7 +28,7 @@ type Dependencies = SubscribeRequestsDependencies &
   Pick<NodeBasics, 'state'> & { readonly peers: Pick<Peers, 'keepOpen'> };
 
 export const pubsub = (dependencies: Dependencies): Capability => {
-  const { topics, peers, ring, state } = dependencies;
+  const { topics, peers, recipients, ring, state } = dependencies;
   const budgets = new LinkBudgets(dependencies);
   const router = new MessageRouter(dependencies, budgets);
   const publishes = new PublishRequests(dependencies, router);
@@ -48,6 +48,9 @@ export const pubsub = (dependencies: Dependencies): Capability => {
   };
   const endSubscribers = (): void => {
     for (const { subscribers } of topics.own()) for (const each of subscribers) each.end();
+  };
+  const endUnserved = (): void => {
+    if ((state() !== 'serving' && state() !== 'joining') || ring.isSiteGone) endSubscribers();
   };
 
   return {
@@ -76,15 +79,18 @@ export const pubsub = (dependencies: Dependencies): Capability => {
     on: {
       peerLost: (node) => announcer.close(node),
       healthChanged: () => {
+        recipients.review();
         router.review();
         peerTopics.review();
         announcer.review();
         budgets.remind();
         publishes.resume();
       },
+      ringChanged: endUnserved,
       housekeeping: () => {
-        if (state() !== 'serving' || ring.isSiteGone) endSubscribers();
-        if (topics.subscriptions > 0) peers.keepOpen(ring.nodesOfSite());
+        endUnserved();
+        if (topics.subscriptions > 0) peers.keepOpen(recipients.inSite());
+        if (!topics.isEmpty) recipients.probeLeavers();
       },
       stopping: endSubscribers,
     },

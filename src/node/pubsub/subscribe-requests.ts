@@ -4,19 +4,15 @@ import type { SubscribeInput } from '../../../actors/pubsub.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Subscriber } from '../../core/base/topics.ts';
 import type { FinalReply } from '../../wire/client-messages.ts';
-import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import type { RequestId } from '../../wire/peer-messages.ts';
 import type { SubscribeRequest } from '../../wire/pubsub-messages.ts';
 import type { Answer } from '../capability/client-requests.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
-import { failed } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import { Announcer } from './announcer.ts';
 import type { AnnouncerDependencies } from './announcer.ts';
 
 export type SubscribeRequestsDependencies = AnnouncerDependencies & { readonly nursery: Nursery };
-
-/** Every message is compared with every pattern. */
-const PATTERNS_MAX = 1024;
 
 export class SubscribeRequests {
   readonly announcer: Announcer;
@@ -34,33 +30,19 @@ export class SubscribeRequests {
   /** After a failure, the caller has to take `subscriber` out of the topic table. */
   start(subscribe: SubscribeRequest, subscriber: Subscriber, hear: Answer): void {
     const { kind, names, timeoutMs } = subscribe;
-    const refusal = this.#refusalOf(subscribe);
+    const refusal = this.#dependencies.topics.refusalOf(kind, names);
     if (refusal !== undefined) return hear(refusal);
     const inputOf = (request: RequestId): SubscribeInput => {
       for (const name of names) this.#dependencies.topics.add(subscriber, kind, name);
       this.#awaited.set(request, this.announcer.version);
       return {
         request,
-        key: (names[0] ?? '(no new channel)') as Key,
+        key: (names[0] ?? '(of a Redis connection)') as Key,
         timeoutMs,
         ports: this.#ports,
       };
     };
     this.#replies.start({ logic: subscribeMachine, inputOf, hear, outcome: 'refused' });
-  }
-
-  #refusalOf({ kind, names }: SubscribeRequest): FailedReply | undefined {
-    const { config, topics } = this.#dependencies;
-    const { perNodeMax } = config.watches;
-    if (topics.subscriptions + names.length > perNodeMax) {
-      return failed('TOO_MANY_WATCHES', `a node has at most ${perNodeMax} subscriptions`, {
-        perNodeMax,
-      });
-    }
-    if (kind !== 'pattern') return undefined;
-    const added = names.filter((name) => topics.countHere(kind, name) === 0);
-    if (topics.ownPatterns + added.length <= PATTERNS_MAX) return undefined;
-    return failed('TOO_MANY_WATCHES', `a node has at most ${PATTERNS_MAX} different patterns`);
   }
 
   #confirm(): void {

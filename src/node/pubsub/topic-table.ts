@@ -3,8 +3,18 @@ import type { NodeId } from '../../core/base/ids.ts';
 import { byKind } from '../../core/base/topics.ts';
 import type { Message, Subscriber, Topic, TopicKind } from '../../core/base/topics.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { TopicCount } from '../../wire/pubsub-messages.ts';
+import type { Config } from '../config/config.ts';
+import { failed } from '../coordinator/refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import type { Recipients } from './recipients.ts';
+
+export type TopicTableDependencies = {
+  readonly config: Config;
+  readonly ring: RingView;
+  readonly recipients: Recipients;
+};
 
 export type TopicEntry = Topic & {
   readonly subscribers: Set<Subscriber>;
@@ -12,16 +22,22 @@ export type TopicEntry = Topic & {
   glob?: Glob;
 };
 
+/** Hears of a topic that gains or loses a subscriber at this node, and how many it had. */
+type Observer = (topic: Topic, countBefore: number) => void;
+
+/** Every message is compared with every pattern. */
+const PATTERNS_MAX = 1024;
+
 export class TopicTable {
-  readonly #ring: RingView;
+  readonly #dependencies: TopicTableDependencies;
   readonly #entries = byKind(() => new Map<string, TopicEntry>());
   /** The entries that have subscribers at this node. */
   readonly #own = byKind(() => new Set<TopicEntry>());
   #subscriptions = 0;
-  #changed: (topic: Topic) => void = () => undefined;
+  #changed: Observer = () => undefined;
 
-  constructor(ring: RingView) {
-    this.#ring = ring;
+  constructor(dependencies: TopicTableDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /** At this node: one for each subscriber of each topic. */
@@ -29,17 +45,31 @@ export class TopicTable {
     return this.#subscriptions;
   }
 
-  get ownPatterns(): number {
-    return this.#own.pattern.size;
+  /** Whether no node is known to have a subscriber. */
+  get isEmpty(): boolean {
+    return Object.values(this.#entries).every(({ size }) => size === 0);
   }
 
   own(): readonly TopicEntry[] {
     return Object.values(this.#own).flatMap((entries) => [...entries]);
   }
 
-  /** `changed` hears of each topic that gains or loses a subscriber at this node. */
-  observe(changed: (topic: Topic) => void): void {
+  observe(changed: Observer): void {
     this.#changed = changed;
+  }
+
+  /** Why this node has no room for more subscriptions to `names`, if so. */
+  refusalOf(kind: TopicKind, names: readonly string[]): FailedReply | undefined {
+    const { perNodeMax } = this.#dependencies.config.watches;
+    if (this.#subscriptions + names.length > perNodeMax) {
+      return failed('TOO_MANY_WATCHES', `a node has at most ${perNodeMax} subscriptions`, {
+        perNodeMax,
+      });
+    }
+    if (kind !== 'pattern') return undefined;
+    const added = names.filter((name) => this.countHere(kind, name) === 0);
+    if (this.#own.pattern.size + added.length <= PATTERNS_MAX) return undefined;
+    return failed('TOO_MANY_WATCHES', `a node has at most ${PATTERNS_MAX} different patterns`);
   }
 
   add(subscriber: Subscriber, kind: TopicKind, name: string): void {
@@ -48,7 +78,7 @@ export class TopicTable {
     entry.subscribers.add(subscriber);
     this.#own[kind].add(entry);
     this.#subscriptions += 1;
-    this.#changed(entry);
+    this.#changed(entry, entry.subscribers.size - 1);
   }
 
   delete(subscriber: Subscriber, kind: TopicKind, name: string): void {
@@ -57,7 +87,7 @@ export class TopicTable {
     if (entry.subscribers.size === 0) this.#own[kind].delete(entry);
     this.#subscriptions -= 1;
     this.#dropIfUnused(entry);
-    this.#changed(entry);
+    this.#changed(entry, entry.subscribers.size + 1);
   }
 
   setCount(peer: NodeId, { kind, name, count }: TopicCount): void {
@@ -90,10 +120,10 @@ export class TopicTable {
 
   /** The subscribers at the nodes of this site that are not down. */
   countInSite(kind: TopicKind, name: string): number {
-    const ring = this.#ring;
+    const { ring, recipients } = this.#dependencies;
     let sum = this.countHere(kind, name);
     for (const [peer, count] of this.#entries[kind].get(name)?.peers ?? []) {
-      if (!ring.isKnownDown(peer) && ring.otherSiteOf(peer) === undefined) sum += count;
+      if (!recipients.isDown(peer) && ring.otherSiteOf(peer) === undefined) sum += count;
     }
     return sum;
   }

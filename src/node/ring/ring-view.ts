@@ -107,10 +107,9 @@ export class RingView {
     return this.#preferences.healthOf(node);
   }
 
-  /** Unlike `healthOf`, it does not take a new member for down before the failure detector has looked. */
-  isKnownDown(node: NodeId): boolean {
-    if (this.healthOf(node) !== 'down') return false;
-    return this.#preferences.isJudged(node) || this.isRemoved(node) || !this.nodes().includes(node);
+  /** Whether the failure detector has looked at `node`. It looks only at the nodes of the ring. */
+  isJudged(node: NodeId): boolean {
+    return this.#preferences.isJudged(node);
   }
 
   /** The health by which requests choose: a peer that is not ready counts as a suspect. */

@@ -1,0 +1,72 @@
+/**
+ * The nodes that messages and announcements go to, and their health (RULES P2). Any node that serves
+ * clients may have subscribers. So these include the leavers that own nothing any more, which the
+ * failure detector does not judge.
+ */
+import type { NodeId } from '../../core/base/ids.ts';
+import { healthOf } from '../../core/ring/suspicion.ts';
+import type { Health } from '../../core/ring/suspicion.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { Peers } from '../peers/peers.ts';
+import type { RingView } from '../ring/ring-view.ts';
+
+export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config' | 'state'> & {
+  readonly peers: Pick<Peers, 'hasMet' | 'signsOf' | 'probe'>;
+  readonly ring: RingView;
+};
+
+export class Recipients {
+  readonly #dependencies: RecipientsDependencies;
+  /** When this node was last seen not to serve yet. */
+  #joiningAtMs: number;
+
+  constructor(dependencies: RecipientsDependencies) {
+    this.#dependencies = dependencies;
+    this.#joiningAtMs = dependencies.clock.monotonicMs();
+  }
+
+  /** The other nodes in all sites, whatever their health. */
+  all(): readonly NodeId[] {
+    const { self, ring } = this.#dependencies;
+    return [...ring.nodes(), ...this.#unlistedLeavers()].filter((node) => node !== self);
+  }
+
+  inSite(): readonly NodeId[] {
+    return this.all().filter((node) => this.#dependencies.ring.otherSiteOf(node) === undefined);
+  }
+
+  /** A node that the failure detector has not judged, such as a new member, is judged by its link. */
+  healthOf(node: NodeId): Health {
+    const { config, peers, ring } = this.#dependencies;
+    if (ring.isJudged(node)) return ring.healthOf(node);
+    if (ring.isRemoved(node) || ring.isSiteGoneOf(node)) return 'down';
+    return healthOf(peers.signsOf([node])[0]!, [], config.suspicion, undefined);
+  }
+
+  isDown(node: NodeId): boolean {
+    return this.healthOf(node) === 'down';
+  }
+
+  /** Whether `node` may be down only because this node has just started or joined, and still dials it. */
+  isExpected(node: NodeId): boolean {
+    const { clock, config, peers, ring } = this.#dependencies;
+    if (peers.hasMet(node) || ring.isRemoved(node)) return false;
+    return clock.monotonicMs() - this.#joiningAtMs < config.redialMaxMs + config.detectorTickMs;
+  }
+
+  /** Call on each tick of the failure detector. */
+  review(): void {
+    const { clock, state } = this.#dependencies;
+    if (state() === 'joining') this.#joiningAtMs = clock.monotonicMs();
+  }
+
+  /** Without a question, the link to a frozen leaver would show no silence. */
+  probeLeavers(): void {
+    for (const node of this.#unlistedLeavers()) this.#dependencies.peers.probe(node);
+  }
+
+  #unlistedLeavers(): readonly NodeId[] {
+    const { ring } = this.#dependencies;
+    return ring.leavers().filter((node) => !ring.nodes().includes(node));
+  }
+}
