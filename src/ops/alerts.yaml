@@ -157,13 +157,13 @@ groups:
           summary: '{{ $labels.node }} drops lines of its log'
           description: 'The node keeps serving. Whatever reads its stderr has stopped or is too slow, or the disk of the log is full.'
       - alert: CoterieMessagesDropped
-        expr: increase(coterie_pubsub_copies_total{outcome="dropped"}[10m]) > 0
+        expr: increase(coterie_pubsub_copies_total{outcome="dropped"}[10m]) > 0 or increase(coterie_redis_messages_dropped_total[10m]) > 0
         for: 0m
         labels:
           severity: ticket
         annotations:
           summary: '{{ $labels.node }} drops published messages'
-          description: 'Another node or site takes them more slowly than they are published. Look for a slow node or link, or raise peerBufferBytesMax.'
+          description: 'Another node or site takes them more slowly than they are published. Look for a slow node or link, or raise peerBufferBytesMax. Or Redis clients publish at this node while it is overloaded or does not serve.'
       - alert: CoterieRefillStuck
         expr: coterie_partitions_incomplete > 0
         for: 1h

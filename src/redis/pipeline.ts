@@ -72,6 +72,8 @@ export class Pipeline {
   #unanswered = 0;
   #heldBytes = 0;
   #lastValueBytes = Infinity;
+  /** Whether the slots are those of `subscribing` plans, which never lie beside others. */
+  #isSubscribing = false;
 
   constructor(parts: PipelineParts, owner: PipelineOwner) {
     this.#parts = parts;
@@ -108,9 +110,16 @@ export class Pipeline {
     return this.#lastValueBytes;
   }
 
+  /** Whether `plan` need not wait until the earlier replies are written. */
+  accepts({ type }: Plan): boolean {
+    return this.#slots.size === 0 || (type === 'subscribing') === this.#isSubscribing;
+  }
+
   /** Only while it has room. Operations begin with `advance`, so that they can travel together. */
   add(name: string, plan: Plan): void {
+    this.#isSubscribing = plan.type === 'subscribing';
     if (plan.type === 'local') this.#fill(this.#newSlot(name), this.#guarded(plan.run));
+    else if (plan.type === 'subscribing') this.#run(name, plan.run);
     else if (plan.type !== 'keys') {
       this.#barrier = { name, plan, hasBegun: false };
       this.#beginBarrier();
@@ -231,12 +240,16 @@ export class Pipeline {
     if (barrier === undefined || barrier.hasBegun) return;
     if ((barrier.plan.type === 'barrier' ? this.#slots.size : this.#unanswered) > 0) return;
     barrier.hasBegun = true;
-    const slot = this.#newSlot(barrier.name);
+    this.#run(barrier.name, barrier.plan.run, () => (this.#barrier = undefined));
+  }
+
+  #run(name: string, run: Barrier['plan']['run'], ended?: () => void): void {
+    const slot = this.#newSlot(name);
     const end = (result: Result): void => {
-      this.#barrier = undefined;
+      ended?.();
       this.#fill(slot, result);
     };
-    const result = this.#guarded(barrier.plan.run);
+    const result = this.#guarded(run);
     if (result instanceof Promise) result.then(end, (error) => end(this.#resultOf(error)));
     else end(result);
   }

@@ -87,9 +87,10 @@ export class RedisPort {
         const prefix = text.split(' ', 1)[0]!;
         increment(this.#errors, this.#errors.has(prefix) ? prefix : 'other');
       },
-      cut: ({ remote }, reason) => {
+      cut: ({ remote }, reason, why) => {
         increment(this.#cuts, reason);
-        limited((unsaid) => trace.log('warn', 'redis.closed', { remote, reason, ...unsaid }));
+        const facts = { remote, reason, ...(why !== undefined && { why }) };
+        limited((unsaid) => trace.log('warn', 'redis.closed', { ...facts, ...unsaid }));
       },
       finished: (session) => {
         this.#unfinished.delete(session);
@@ -136,6 +137,11 @@ export class RedisPort {
         'Commands that the Redis port took.',
         this.#statistics.commands,
       ),
+      total(
+        'coterie_redis_messages_dropped_total',
+        'Messages of PUBLISH and SPUBLISH that were sent to nobody, because the node was overloaded or did not serve.',
+        this.#statistics.droppedMessages,
+      ),
       counter(
         'coterie_redis_errors_total',
         'Error replies of the Redis port, by prefix.',
@@ -143,7 +149,7 @@ export class RedisPort {
       ),
       counter(
         'coterie_redis_connections_closed_total',
-        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, or left their replies unread.',
+        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, or could not be served a subscription.',
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];

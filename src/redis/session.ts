@@ -3,7 +3,7 @@
  * against the token, and writes the replies of each event-loop turn together.
  *
  *   serving ──QUIT, end of input, bad input, drain──▶ finishing ──all answered──▶ ended ──▶ closed
- *      └───────────── HTTP, an invalid token, replies that nobody reads ───────────────────────▶┘
+ *      └───────────── HTTP, an invalid token, unread replies, a failed SUBSCRIBE ──────────────▶┘
  *
  * A command that was taken runs to its end, also if the connection is lost.
  */
@@ -28,7 +28,7 @@ import { RequestParser } from './resp/request-parser.ts';
 import type { Parsed, ParserLimits } from './resp/request-parser.ts';
 
 /** Why the node closes a connection. */
-export const CUT_REASONS = ['http', 'protocol', 'unauthorized', 'unread'] as const;
+export const CUT_REASONS = ['http', 'protocol', 'unauthorized', 'unread', 'unserved'] as const;
 export type CutReason = (typeof CUT_REASONS)[number];
 
 /** The port, as its sessions see it. */
@@ -37,7 +37,7 @@ export type SessionHost = PipelineParts &
     readonly budget: MemoryBudget<Session>;
     /** If absent, all clients may do everything. */
     readonly admit: Admit | undefined;
-    cut(session: Session, reason: CutReason): void;
+    cut(session: Session, reason: CutReason, why?: string): void;
     /** It has nothing more to run or to write. */
     finished(session: Session): void;
     closed(session: Session): void;
@@ -73,13 +73,15 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #commandName = '';
   /** Runs until the client has shown a token. */
   #silence: Timer | undefined;
-  /** A plan that waits for its rate, and the time until it is looked at again. */
+  /** A plan that waits for the pipeline, or for its rate until `timer` fires. */
   #slowed: { readonly plan: Plan; timer: Timer | undefined } | undefined;
   /** Runs while the session waits for the client to read. */
   #unread: Timer | undefined;
   /** Tells whether the oldest unparsed input has waited through a stall of the node (RULES A17). */
   #inputMark = 0;
-  #hasInputEnded = false;
+  /** Whether the socket may still hold input from before a stall, so that the mark stays. */
+  #isBehindStall = false;
+  #quitsAfterInput = false;
   #isReading = true;
   #isStepDue = false;
 
@@ -100,6 +102,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       protocol: () => this.protocol,
       received: () => this.#stepSoon(),
       quit: () => this.quit(),
+      unserved: (why) => this.cut('unserved', why),
     });
     this.#rate = new Rate(server.config.requestsPerSecondMax, server.clock.monotonicMs());
     this.reset();
@@ -120,7 +123,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   received(bytes: Uint8Array): void {
     if (this.#state !== 'serving') return;
     this.server.statistics.inputBytes += bytes.length;
-    if (this.#isUsedUp && this.#slowed === undefined)
+    if (this.#isUsedUp && this.#slowed === undefined && !this.#isBehindStall)
       this.#inputMark = this.server.requests.stalls?.mark() ?? 0;
     this.#input.add(bytes);
     if (this.#owesMuch) this.#renewPatience();
@@ -128,7 +131,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   ended(): void {
-    this.#hasInputEnded = true;
+    this.quitAfterInput();
+  }
+
+  quitAfterInput(): void {
+    this.#quitsAfterInput = true;
     this.#stepSoon();
   }
 
@@ -190,9 +197,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   /** Closes at once, without the replies that are due. */
-  cut(reason: CutReason): void {
+  cut(reason: CutReason, why?: string): void {
     if (this.isClosed) return;
-    this.server.cut(this, reason);
+    this.server.cut(this, reason, why);
     this.#stream.terminate();
     this.closed();
   }
@@ -247,6 +254,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   readonly #step = (): void => {
     this.#isStepDue = false;
+    if (this.subscriptions.bytes > 0) this.#checkToken();
     this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
     if (this.subscriptions.bytes > 0) this.#writeMessages();
     this.#takeCommands();
@@ -277,7 +285,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
       if (this.#slowed?.timer !== undefined) break;
       const plan = this.#slowed?.plan ?? this.#nextPlan();
       if (plan === undefined) break;
-      this.#slowed = undefined;
+      this.#slowed = this.#pipeline.accepts(plan) ? undefined : { plan, timer: undefined };
+      if (this.#slowed !== undefined) break;
       const waitMs = this.#waitMsOf(plan);
       if (waitMs === 0) this.#pipeline.add(this.#commandName, this.#unlessStalled(plan));
       else this.#slow(plan, waitMs);
@@ -291,11 +300,15 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #regulateInput(): void {
     if (this.#state !== 'serving') return;
     const isUsedUp = this.#isUsedUp;
-    if (isUsedUp && this.#hasInputEnded && this.#slowed === undefined) return this.quit();
+    if (isUsedUp && this.#quitsAfterInput && this.#slowed === undefined) return this.quit();
     const shouldRead = isUsedUp || this.#mayReadAhead;
     if (shouldRead === this.#isReading) return;
-    if (isUsedUp && this.#hasUnreadFromStall) this.quit();
-    else this.#stream.setReading((this.#isReading = shouldRead));
+    if (isUsedUp && this.#hasUnreadFromStall) {
+      // Messages may be late, so a publisher keeps its connection until it sends a write.
+      if (!this.#commandName.endsWith('publish')) return this.quit();
+      this.#isBehindStall = true;
+    }
+    this.#stream.setReading((this.#isReading = shouldRead));
   }
 
   get #isUsedUp(): boolean {
@@ -312,8 +325,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #unlessStalled(plan: Plan): Plan {
     const refusal = this.server.requests.stalls?.refusalSince(this.#inputMark);
     if (refusal === undefined || plan.type === 'local') return plan;
-    const isWrite = needsOf(plan).some((need) => need.type === 'role' && need.role !== 'read');
-    return isWrite ? rejection(failureOf(refusal, 'write').text, this) : plan;
+    const isWrite = needsOf(plan).some(
+      (need) => need.type === 'role' && need.role !== 'read' && !need.isChannel,
+    );
+    if (!isWrite) return plan;
+    if (this.#isBehindStall) this.quitAfterInput();
+    return rejection(failureOf(refusal, 'write').text, this);
   }
 
   /**

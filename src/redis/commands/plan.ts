@@ -17,6 +17,9 @@ import type { Statistics } from './statistics.ts';
 import type { Subscriptions } from './subscriptions.ts';
 import type { Transaction } from './transaction.ts';
 
+/** `isChannel`: it guards a channel, so its `write` changes no data. */
+export type PlanNeed = Need & { readonly isChannel?: true };
+
 /** Without `needs`, any client that was admitted may run it. */
 export type Plan = {
   /** Called once the token has allowed the plan, also if a transaction only queues it. */
@@ -33,7 +36,7 @@ export type Plan = {
       /** Makes the reply from the results of each part. */
       readonly reply: (results: readonly (readonly Result[])[]) => Result;
       /** What it needs besides. */
-      readonly needs?: readonly Need[];
+      readonly needs?: readonly PlanNeed[];
     }
   | {
       /** Answered by the port alone. */
@@ -47,6 +50,12 @@ export type Plan = {
        * one. A barrier also waits until those are written, and cannot be in a transaction.
        */
       readonly type: 'barrier' | 'ordered';
+      readonly run: () => Result | Promise<Result>;
+      readonly needs?: readonly PlanNeed[];
+    }
+  | {
+      /** Like a barrier, except that several in a row do not wait for each other. */
+      readonly type: 'subscribing';
       readonly run: () => Result | Promise<Result>;
       readonly needs?: readonly Need[];
     }
@@ -87,12 +96,14 @@ export type RedisConnection = {
   reset(): void;
   /** Closes it after the replies that are due. */
   quit(): void;
+  /** Closes it after the replies to all that its client has sent so far. */
+  quitAfterInput(): void;
 };
 
 /** What the port asks its node besides requests. */
 export type NodeFacts = {
   readonly id: string;
-  readonly topics: Pick<TopicTable, 'delete' | 'countInSite' | 'namesInSite'>;
+  readonly topics: Pick<TopicTable, 'refusalOf' | 'add' | 'delete' | 'countInSite' | 'namesInSite'>;
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */
   isWritable(): boolean;

@@ -7,9 +7,10 @@ import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { OperationReply } from '../../wire/operation-messages.ts';
 import { failureOf } from '../requests/failures.ts';
 import { arrayOf, failing, shown, unknownSubcommand } from './plan.ts';
-import type { Plan, PortCommand, PortCommands, RedisConnection, RedisServer } from './plan.ts';
+import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 import { LETTERS, needsOfTopics } from './subscriptions.ts';
 
 const flags = ['pubsub'];
@@ -19,19 +20,24 @@ const nameOf = (bytes: Uint8Array): string => {
   throw new CommandError(`${TOO_LARGE} a channel or a pattern has at most ${KEY_BYTES_MAX} bytes`);
 };
 
+/**
+ * Redis never fails a PUBLISH, so many programs do not catch its errors. A message may be lost
+ * anyway: if the node cannot send it, the reply says that it has reached nobody (P5).
+ */
+const receiptOf = (reply: OperationReply, connection: RedisConnection): Result => {
+  if (reply.type !== 'failed') return reply.results[0]!;
+  if (reply.code === 'VALUE_TOO_LARGE') return failureOf(reply, 'write');
+  connection.server.statistics.droppedMessages += 1;
+  // This node would drop all further messages too, so the client has to find another.
+  if (reply.code === 'GOING_AWAY') connection.quitAfterInput();
+  return 0n;
+};
+
 /** Mostly the node answers at once, and then the next command of a pipeline need not wait. */
-const published = (
-  { requests }: RedisServer,
-  message: Message,
-  mark: number | undefined,
-): Result | Promise<Result> => {
+const published = (message: Message, connection: RedisConnection): Result | Promise<Result> => {
   let result: Result | undefined;
   let settle = (early: Result): void => void (result = early);
-  requests.publish(
-    message,
-    (reply) => settle(reply.type === 'failed' ? failureOf(reply, 'write') : reply.results[0]!),
-    mark,
-  );
+  connection.server.requests.publish(message, (reply) => settle(receiptOf(reply, connection)));
   return result ?? new Promise((resolve) => (settle = resolve));
 };
 
@@ -39,13 +45,12 @@ const publish = (kind: Message['kind']): PortCommand => ({
   argsMin: 2,
   argsMax: 2,
   flags,
-  plan: ([name, payload], { server }) => {
+  plan: ([name, payload], connection) => {
     const channel = nameOf(name!);
-    const mark = server.requests.stalls?.mark();
     return {
       type: 'ordered',
-      needs: [{ type: 'role', role: 'write', key: prefixOf(kind, channel) }],
-      run: () => published(server, { kind, channel, payload: payload! }, mark),
+      needs: [{ type: 'role', role: 'write', key: prefixOf(kind, channel), isChannel: true }],
+      run: () => published({ kind, channel, payload: payload! }, connection),
     };
   },
 });
@@ -57,7 +62,7 @@ const subscribe = (kind: TopicKind): PortCommand => ({
   plan: (args, { subscriptions }) => {
     const names = args.map(nameOf);
     return {
-      type: 'barrier',
+      type: 'subscribing',
       needs: needsOfTopics(kind, names),
       run: () => subscriptions.subscribe(kind, names),
     };
@@ -69,7 +74,7 @@ const unsubscribe = (kind: TopicKind): PortCommand => ({
   argsMax: Infinity,
   flags,
   plan: (args, { subscriptions }) => ({
-    type: 'barrier',
+    type: 'subscribing',
     run: () => subscriptions.unsubscribe(kind, args.map(nameOf)),
   }),
 });

@@ -15,6 +15,7 @@ export class Statistics {
   accepted = 0;
   commands = 0;
   errors = 0;
+  droppedMessages = 0;
   hits = 0;
   misses = 0;
   inputBytes = 0;

@@ -5,6 +5,7 @@ import { TOPIC_KINDS, byKind, costOf, prefixOf } from '../../core/base/topics.ts
 import type { Delivery, Subscriber, TopicKind } from '../../core/base/topics.ts';
 import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { HandledReply } from '../../wire/client-messages.ts';
 import { errorOf, failureOf } from '../requests/failures.ts';
 import { Pushes, encodedPush } from '../resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from '../resp/reply-writer.ts';
@@ -16,6 +17,8 @@ export type SubscriptionsOwner = {
   /** Messages wait. The owner has to call `flush` once it has written the replies that are due. */
   received(): void;
   quit(): void;
+  /** Closes the connection without another reply. */
+  unserved(why: string): void;
 };
 
 /** What the names of commands and pushes begin with, as in `psubscribe` and `pmessage`. */
@@ -34,9 +37,13 @@ export class Subscriptions implements Subscriber {
   readonly #server: RedisServer;
   readonly #owner: SubscriptionsOwner;
   readonly #names = byKind(() => new Set<string>());
+  /** The messages that have come since the last command that subscribed or unsubscribed. */
   #waiting: Delivery[] = [];
-  /** No message may come before the reply that confirms its subscription. */
-  #isSubscribing = false;
+  /** Such commands without a reply. No message may come before its subscription is confirmed. */
+  #unanswered = 0;
+  /** The request that tells when the site knows of the earlier changes, and the one for later ones. */
+  #round: Promise<unknown> = Promise.resolve();
+  #nextRound: Promise<HandledReply> | undefined;
   #isClosed = false;
 
   constructor(server: RedisServer, owner: SubscriptionsOwner) {
@@ -53,41 +60,32 @@ export class Subscriptions implements Subscriber {
     return TOPIC_KINDS.flatMap((kind) => needsOfTopics(kind, [...this.#names[kind]]));
   }
 
-  async subscribe(kind: TopicKind, names: readonly string[]): Promise<Result> {
-    const { config, requests, node } = this.#server;
+  subscribe(kind: TopicKind, names: readonly string[]): Result | Promise<Result> {
+    const { config, node } = this.#server;
     const { perConnectionMax } = config.watches;
     const added = [...new Set(names)].filter((name) => !this.#names[kind].has(name));
     if (this.size + added.length > perConnectionMax) {
       return errorOf(`${TOO_LARGE} a connection has at most ${perConnectionMax} subscriptions`);
     }
-    this.#isSubscribing = true;
-    const reply = await requests.subscribe({ kind, names: added, subscriber: this });
-    this.#isSubscribing = false;
-    if (reply.type === 'failed' || this.#isClosed) {
-      for (const name of added) node.topics.delete(this, kind, name);
-      this.#waiting = this.#waiting.filter(({ topic }) => this.#names[topic.kind].has(topic.name));
-    }
-    if (reply.type === 'failed') return failureOf(reply, 'read');
-    return new Pushes(
-      names.map((name) => {
-        this.#names[kind].add(name);
-        return this.#confirmation('subscribe', kind, name);
-      }),
-    );
+    const refusal = node.topics.refusalOf(kind, added);
+    if (refusal !== undefined) return failureOf(refusal, 'read');
+    const confirmations = names.map((name) => {
+      this.#names[kind].add(name);
+      node.topics.add(this, kind, name);
+      return this.#confirmation('subscribe', kind, name);
+    });
+    return this.#confirm('subscribe', confirmations);
   }
 
   /** Without names, from all topics of the kind. */
-  async unsubscribe(kind: TopicKind, given: readonly string[]): Promise<Result> {
+  unsubscribe(kind: TopicKind, given: readonly string[]): Result | Promise<Result> {
     const names = given.length > 0 ? given : [...this.#names[kind]];
     if (names.length === 0) return new Pushes([this.#confirmation('unsubscribe', kind)]);
-    this.flush();
     const confirmations = names.map((name) => {
       this.#delete(kind, name);
       return this.#confirmation('unsubscribe', kind, name);
     });
-    // This only waits until the other nodes count right, so its failure does not matter.
-    await this.#server.requests.subscribe({ kind, names: [], subscriber: this });
-    return new Pushes(confirmations);
+    return this.#confirm('unsubscribe', confirmations);
   }
 
   /** Ends all subscriptions without a reply, and drops the messages that wait. */
@@ -114,7 +112,7 @@ export class Subscriptions implements Subscriber {
   }
 
   flush(): void {
-    if (this.bytes === 0 || this.#isSubscribing) return;
+    if (this.bytes === 0 || this.#unanswered > 0) return;
     const { writer } = this.#owner;
     const protocol = this.#owner.protocol();
     for (const delivery of this.#waiting) {
@@ -129,6 +127,29 @@ export class Subscriptions implements Subscriber {
     writer.flush();
     this.#waiting = [];
     this.bytes = 0;
+  }
+
+  /** Answers a command once the site knows of its change, behind the messages that came before it. */
+  async #confirm(
+    verb: 'subscribe' | 'unsubscribe',
+    confirmations: readonly (readonly Result[])[],
+  ): Promise<Result> {
+    const earlier = this.#waiting.splice(0);
+    this.#unanswered += 1;
+    const reply = await (this.#nextRound ??= this.#round.then(() => this.#beginRound()));
+    this.#unanswered -= 1;
+    // After an error clients forget the channel, but after a close they subscribe again.
+    // UNSUBSCRIBE only waits until the other nodes count right, so its failure does not matter.
+    if (reply.type === 'failed' && verb === 'subscribe') this.#owner.unserved(reply.message);
+    if (this.#isClosed) return new Pushes([]);
+    for (const { message } of earlier) this.bytes -= costOf(message);
+    return new Pushes([...earlier.map(pushOf), ...confirmations]);
+  }
+
+  #beginRound(): Promise<HandledReply> {
+    this.#nextRound = undefined;
+    const request = { kind: 'channel', names: [], subscriber: this } as const;
+    return (this.#round = this.#server.requests.subscribe(request));
   }
 
   #delete(kind: TopicKind, name: string): void {
@@ -152,4 +173,9 @@ const wordsOf = ({ topic: { kind, name }, message }: Delivery): readonly string[
   `${LETTERS[kind]}message`,
   ...(kind === 'pattern' ? [name] : []),
   message.channel,
+];
+
+const pushOf = (delivery: Delivery): readonly Result[] => [
+  ...wordsOf(delivery).map((word) => bytesOfString(word)),
+  delivery.message.payload,
 ];

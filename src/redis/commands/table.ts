@@ -10,7 +10,7 @@ import { CONNECTION_COMMANDS } from './connection-commands.ts';
 import { KEY_COMMANDS } from './key-commands.ts';
 import { KEYSPACE_COMMANDS } from './keyspace-commands.ts';
 import { local, shown, unsupported } from './plan.ts';
-import type { Plan, PortCommand, RedisConnection } from './plan.ts';
+import type { Plan, PlanNeed, PortCommand, RedisConnection } from './plan.ts';
 import { PUBSUB_COMMANDS, checkSubscribed } from './pubsub-commands.ts';
 import { SCRIPT_COMMANDS } from './script-commands.ts';
 import { SERVER_COMMANDS } from './server-commands.ts';
@@ -113,7 +113,7 @@ const checkDatabase = (
 };
 
 /** What a token must grant for `plan`. */
-export const needsOf = (plan: Plan): readonly Need[] => {
+export const needsOf = (plan: Plan): readonly PlanNeed[] => {
   const { needs = [] } = plan;
   if (plan.type !== 'keys') return needs;
   const ofKeys = plan.parts.map(({ key, commands }): Need => {

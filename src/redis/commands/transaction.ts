@@ -2,7 +2,6 @@
  * The commands between MULTI and EXEC. Those of one key become one operation. With several keys it
  * is only a batch of such operations: each of them may fail, and others see them one by one.
  */
-import type { Need } from '../../core/access/access.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { CommandError, OK, TOO_LARGE, resultOf } from '../../core/datatypes/results.ts';
@@ -12,7 +11,7 @@ import { errorOf } from '../requests/failures.ts';
 import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
 import { sizeOf } from '../resp/reply-writer.ts';
 import { arrayOf, local, unsupported } from './plan.ts';
-import type { Plan, PortCommands, RedisConnection } from './plan.ts';
+import type { Plan, PlanNeed, PortCommands, RedisConnection } from './plan.ts';
 
 /** The commands of one key. `index` is its place among the parts of EXEC. */
 type Part = {
@@ -36,7 +35,7 @@ export class Transaction {
   readonly #locals: { readonly run: () => Result; result: Result }[] = [];
   /** The commands that follow those of all keys, as PUBLISH does. */
   readonly #ordered: { readonly run: () => Result | Promise<Result>; result: Result }[] = [];
-  readonly #needs = new Set<Need>();
+  readonly #needs = new Set<PlanNeed>();
   #isAborted = false;
   #bytes = 0;
 
@@ -63,7 +62,7 @@ export class Transaction {
   /** `words` are those of the command that `plan` was made for. Throws CommandError. */
   add(name: string, plan: Plan, words: readonly Uint8Array[]): void {
     const { clientBufferBytesMax: bytesMax } = this.#config;
-    if (plan.type === 'barrier') {
+    if (plan.type === 'barrier' || plan.type === 'subscribing') {
       throw new CommandError(unsupported(`'${name}' is not allowed inside a transaction`));
     }
     if (this.#isAborted) return;

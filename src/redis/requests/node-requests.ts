@@ -76,18 +76,10 @@ export class NodeRequests {
     );
   }
 
-  /** `done` may be called within this call. */
-  publish(
-    { kind, channel, payload }: Message,
-    done: (reply: OperationReply) => void,
-    mark: number | undefined,
-  ): void {
+  /** `done` may be called within this call. A message that has waited through a stall is sent late. */
+  publish({ kind, channel, payload }: Message, done: (reply: OperationReply) => void): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
-    this.#send(
-      { type: 'publish', kind, channel, payload, timeoutMs },
-      done as Pending['done'],
-      mark,
-    );
+    this.#send({ type: 'publish', kind, channel, payload, timeoutMs }, done as Pending['done']);
   }
 
   subscribe(topics: Omit<SubscribeRequest, 'type' | 'timeoutMs'>): Promise<HandledReply> {
@@ -115,6 +107,7 @@ export class NodeRequests {
   /** Returns false if this node has no room for it now. */
   #attempt(pending: Pending): boolean {
     const { handler, clock, trace } = this.#parts;
+    const isPublish = pending.request.type === 'publish';
     let isWithinCall = true;
     let hasRoom = true;
     const hear = (reply: HandledReply): void => {
@@ -122,7 +115,8 @@ export class NodeRequests {
       if (reply.type !== 'failed' || !isPassing(reply)) return pending.done(reply);
       const leftMs = this.#timeLeftMs(pending);
       const { sameKey, feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
-      if (leftMs <= 0) pending.done(reply);
+      // Nobody can have subscribed before the feature, so a message need not wait for it.
+      if (leftMs <= 0 || (isPublish && feature !== undefined)) pending.done(reply);
       else if (isWithinCall && sameKey !== true && feature === undefined) hasRoom = false;
       else {
         clock.setTimeout(
@@ -135,7 +129,7 @@ export class NodeRequests {
       }
     };
     try {
-      const stalled = this.stalls?.refusalOf(pending.request, pending.mark);
+      const stalled = isPublish ? undefined : this.stalls?.refusalOf(pending.request, pending.mark);
       if (stalled === undefined) handler.handle(pending.request, hear);
       else hear(stalled);
     } catch (error) {

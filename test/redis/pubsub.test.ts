@@ -1,0 +1,221 @@
+/** Pub/sub through the Redis port of simulated nodes, while those are in trouble. */
+import * as assert from 'node:assert/strict';
+import { setImmediate as turn } from 'node:timers/promises';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { parseGrant } from '../../src/core/access/access.ts';
+import { bytesOfString } from '../../src/core/base/ids.ts';
+import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
+import { clusterOf, until } from '../sim/cluster.ts';
+import { suite } from '../suite.ts';
+import { encoded, replyParser } from './resp-client.ts';
+
+const pubsub = suite('pub/sub on the Redis port');
+
+const message = (channel, text) => ['*', '$message', `$${channel}`, `$${text}`];
+const confirmation = (verb, channel, count) => ['*', `$${verb}`, `$${channel}`, `:${count}`];
+const prefixOnly = (reply) =>
+  Array.isArray(reply) ? reply.map(prefixOnly) : reply.replace(/^(-\w+) .*/, '$1');
+
+const setUp = (options = {}) => {
+  const { world } = clusterOf({ seed: 1, nodes: 3, ...options });
+  /** The port also waits for promises, which the virtual clock does not run. */
+  const pass = async (ms, stepMs = 5) => {
+    for (let left = ms; left > 0; left -= stepMs) {
+      await turn();
+      world.clock.advance(stepMs);
+    }
+  };
+  /** Each connection has a port of its own. */
+  const connect = (at, { tokens, ...config } = {}) => {
+    const { id: self, clock, node } = world.hosts[at];
+    const logged = [];
+    const port = new RedisPort({
+      handler: node.handler,
+      node: factsOf(node, { self, clock, digest: nodeDigest }),
+      config: { ...DEFAULT_CONFIG, ...config },
+      clock,
+      trace: { log: (_, event, facts) => logged.push({ event, ...facts }) },
+      admit: tokens && accessBy(() => tokens, { clock, digest: nodeDigest }),
+    });
+    const replies = [];
+    const client = {
+      logged,
+      isOpen: true,
+      send: (...commands) =>
+        clock.setTimeout(() => events.received(bytesOfString(commands.map(encoded).join(''))), 0),
+      heard: () => replies.splice(0).map(prefixOnly),
+      dropped: () => port.metrics().find(({ name }) => name.includes('dropped')).values[0].value,
+    };
+    const close = () => (client.isOpen = false);
+    const events = port.accept({
+      remote: 'client:1',
+      write: replyParser((reply) => replies.push(reply)),
+      bufferedBytes: () => 0,
+      setReading: () => undefined,
+      end: close,
+      terminate: close,
+    });
+    return client;
+  };
+  const subscriber = async (at, channel = 'c') => {
+    const client = connect(at);
+    client.send(`SUBSCRIBE ${channel}`);
+    await pass(20);
+    assert.deepEqual(client.heard(), [confirmation('subscribe', channel, 1)]);
+    return client;
+  };
+  return { world, pass, connect, subscriber };
+};
+
+const ALL_WAYS = ['PUBLISH c 1', 'SPUBLISH c 2', 'MULTI', 'PUBLISH c 3', 'EXEC'];
+const repliesTo = (count) => [count, ':0', '+OK', '+QUEUED', ['*', count]];
+
+pubsub('messages that waited through a stall are sent late, and writes are refused', async () => {
+  const { world, pass, connect, subscriber } = setUp();
+  const [listener, client] = [await subscriber(1), connect(0)];
+  world.hosts[0].clock.pause(2500);
+  client.send(...ALL_WAYS, 'MULTI', 'SET k v', 'PUBLISH c 4', 'EXEC');
+  await pass(2700, 20);
+  assert.deepEqual(client.heard(), [...repliesTo(':1'), '+OK', '+QUEUED', '+QUEUED', '-REFUSED']);
+  assert.deepEqual(listener.heard(), [message('c', 1), message('c', 3)]);
+});
+
+pubsub('a publisher that was not read during a stall stays connected until it writes', async () => {
+  const { world, pass, connect } = setUp();
+  const client = connect(0, { requestsPerSecondMax: 10 });
+  world.hosts[0].clock.pause(2500);
+  client.send(...Array(20).fill('PUBLISH c x'));
+  await pass(4500, 20);
+  assert.deepEqual([client.heard(), client.isOpen], [Array(20).fill(':0'), true]);
+  client.send('SET k old');
+  await pass(200, 20);
+  assert.deepEqual([client.heard(), client.isOpen], [['-REFUSED'], false]);
+});
+
+const FOUR = { nodes: 4 };
+const TWO_SITES = { nodes: 4, sites: ['eu', 'eu', 'eu', 'us'], siteN: { us: 1 } };
+const change = (event) => (world) => {
+  assert.equal(world.hosts[0].node.changeMembership(event), undefined);
+  until(world, 'the change', () => !world.hosts[3].node.takesOperations);
+};
+
+/** `isGone`: the trouble does not pass. */
+const TROUBLES = [
+  { name: 'is overloaded', options: { ...FOUR, config: { coordinatorsMax: 0 } } },
+  { name: 'has not joined', options: { ...FOUR, founders: 3 } },
+  { name: 'waits for the feature', options: { ...FOUR, holdsFeatures: true } },
+  { name: 'has left', options: FOUR, cause: change({ type: 'leave', node: 'n4' }), isGone: true },
+  {
+    name: 'was removed',
+    options: FOUR,
+    cause: change({ type: 'remove', node: 'n4' }),
+    isGone: true,
+  },
+  {
+    name: 'is in a leaving site',
+    options: TWO_SITES,
+    cause: change({ type: 'leave-site', site: 'us' }),
+    isGone: true,
+  },
+  {
+    name: 'stops',
+    options: FOUR,
+    cause: (world) => {
+      world.network.clog(world.hosts[0].name, world.hosts[3].name);
+      world.stop(world.hosts[3], () => undefined);
+    },
+    isGone: true,
+  },
+];
+
+for (const { name, options, cause, isGone = false } of TROUBLES) {
+  pubsub(`a node that ${name} counts a message as dropped, and closes a subscriber`, async () => {
+    const { world, pass, connect } = setUp(options);
+    cause?.(world);
+    const [publisher, listener] = [0, 1].map(() => connect(3, { requestTimeoutMs: 50 }));
+    publisher.send(...ALL_WAYS);
+    listener.send('PING', 'SUBSCRIBE c', 'PSUBSCRIBE d', 'PING');
+    await pass(300);
+    assert.deepEqual(publisher.heard(), repliesTo(':0'));
+    assert.deepEqual([publisher.dropped(), publisher.isOpen], [3, !isGone]);
+    assert.deepEqual([listener.heard(), listener.isOpen], [['+PONG'], false]);
+    assert.equal(listener.logged[0].reason, 'unserved');
+    assert.equal(world.hosts[3].node.topics.subscriptions, 0);
+  });
+}
+
+pubsub('a timeout drops a message and closes a subscriber, but fails no UNSUBSCRIBE', async () => {
+  const { world, pass, connect, subscriber } = setUp({ config: { peerBufferBytesMax: 2 ** 20 } });
+  await subscriber(1);
+  const [publisher, listener, leaver] = [0, 1, 2].map(() => connect(0, { requestTimeoutMs: 50 }));
+  world.network.clog(world.hosts[0].name, world.hosts[1].name);
+  publisher.send(`PUBLISH c ${'x'.repeat(200_000)}`, 'PUBLISH c y');
+  listener.send('SUBSCRIBE d');
+  leaver.send('UNSUBSCRIBE d');
+  await pass(100);
+  assert.deepEqual([publisher.heard(), publisher.dropped()], [[':1', ':0'], 1]);
+  assert.deepEqual([listener.heard(), listener.isOpen], [[], false]);
+  assert.match(listener.logged[0].why, /has not acknowledged/);
+  assert.deepEqual(leaver.heard(), [confirmation('unsubscribe', 'd', 0)]);
+});
+
+pubsub('pipelined SUBSCRIBEs share rounds, and are confirmed in order', async () => {
+  const { pass, connect } = setUp();
+  const names = Array.from({ length: 2000 }, (_, at) => `c${at}`);
+  const client = connect(0);
+  client.send(...names.map((name) => `SUBSCRIBE ${name}`), 'PUNSUBSCRIBE p', 'PING');
+  await pass(50);
+  assert.deepEqual(client.heard(), [
+    ...names.map((name, at) => confirmation('subscribe', name, at + 1)),
+    confirmation('punsubscribe', 'p', 2000),
+    ['*', '$pong', '$'],
+  ]);
+});
+
+pubsub('messages and later commands keep their places among waiting confirmations', async () => {
+  const { world, pass, connect } = setUp();
+  const [client, publisher] = [connect(0), connect(0)];
+  const way = [world.hosts[0].name, world.hosts[1].name];
+  world.network.clog(...way);
+  for (const [who, ...commands] of [
+    [client, 'SUBSCRIBE c'],
+    [publisher, 'PUBLISH c 1'],
+    [client, 'SUBSCRIBE d'],
+    [publisher, 'PUBLISH d 2'],
+    [client, 'UNSUBSCRIBE c d', 'PUBLISH c 3'],
+  ]) {
+    who.send(...commands);
+    await pass(10);
+  }
+  assert.deepEqual(client.heard(), []);
+  world.network.unclog(...way);
+  await pass(50);
+  assert.deepEqual(client.heard(), [
+    confirmation('subscribe', 'c', 1),
+    message('c', 1),
+    confirmation('subscribe', 'd', 2),
+    message('d', 2),
+    confirmation('unsubscribe', 'c', 1),
+    confirmation('unsubscribe', 'd', 0),
+    ':0',
+  ]);
+});
+
+pubsub('a subscriber gets no message once its token has expired', async () => {
+  const { world, pass, connect } = setUp();
+  const expiresAtMs = world.hosts[0].clock.wallMs() + 100;
+  const hash = tokenHash(nodeDigest, 't');
+  const tokens = [{ name: 't', hash, grants: [parseGrant('read')], expiresAtMs }];
+  const [client, publisher] = [connect(0, { tokens }), connect(0)];
+  client.send('AUTH t', 'SUBSCRIBE c');
+  for (const text of ['early', 'late']) {
+    await pass(60);
+    publisher.send(`PUBLISH c ${text}`);
+  }
+  await pass(10);
+  assert.deepEqual([client.heard().slice(2), client.isOpen], [[message('c', 'early')], false]);
+});
+
+pubsub.run();
