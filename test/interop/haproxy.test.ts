@@ -1,0 +1,113 @@
+/** Runs the manual's configurations with `haproxy` from the PATH, with only addresses and paths replaced. */
+import * as assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { eventually } from '../eventually.ts';
+import { launch } from '../launch.ts';
+import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
+import { cli } from '../live/harness.ts';
+import { suite } from '../suite.ts';
+
+const haproxy = suite('behind HAProxy');
+const dir = mkdtempSync(join(tmpdir(), 'coterie-haproxy-'));
+const ends = [];
+haproxy.after.each(() => Promise.all(ends.splice(0).map((end) => end())));
+haproxy.after(() => rmSync(dir, { recursive: true, force: true }));
+
+const file = (name, text) => {
+  writeFileSync(join(dir, name), text);
+  return join(dir, name);
+};
+process.env.NODE_EXTRA_CA_CERTS = file('ca.pem', CA);
+const tlsFlags = ['--tls-cert', file('cert.pem', N1_CERT), '--tls-key', file('key.pem', N1_KEY)];
+const tokens = join(dir, 'tokens.json');
+const added = await cli(['token', 'add', '--file', tokens, '--name', 'app', '--role', 'write']);
+const token = added.stdout.trim();
+
+const manual = readFileSync(new URL('../../../src/docs/redis.md', import.meta.url), 'utf8');
+const [section] = /^## Behind a load balancer\n.*?^## /ms.exec(manual);
+const [plain, tlsLine] = [...section.matchAll(/^```text\n(.*?)^```/gms)].map(([, text]) => text);
+
+const startNode = async (name, id, flags) => {
+  const node = launch([
+    ...`start --id ${id} --listen 127.0.0.1:0 --redis 127.0.0.1:0 --admin off`.split(' '),
+    '--bootstrap',
+    'a,b',
+    '--partitions',
+    '8',
+    '--tokens-file',
+    tokens,
+    '--data',
+    join(dir, `${name}-${id}`),
+    '--default-w',
+    '1',
+    '--default-r',
+    '1',
+    ...flags,
+  ]);
+  ends.push(() => node.end('SIGKILL'));
+  return { ...node, ...(await node.listening()) };
+};
+
+const startHaproxy = (config) => {
+  const env = { ...process.env, COTERIE_TOKEN: token };
+  const child = spawn('haproxy', ['-db', '-f', file('haproxy.cfg', config)], { env });
+  const closed = once(child, 'close');
+  let log = '';
+  child.stderr.on('data', (text) => (log += text));
+  ends.push(() => child.kill('SIGKILL') && closed);
+  return (pattern) =>
+    Promise.race([
+      closed.then(() => assert.fail(log)),
+      eventually(
+        () => log,
+        () => pattern.test(log),
+      ),
+    ]);
+};
+
+for (const [name, config, flags, clientOptions] of [
+  ['plain', plain, [], {}],
+  ['TLS', plain.replace(/^(?= {2}server)/m, tlsLine), tlsFlags, { tls: { ca: CA } }],
+]) {
+  haproxy(`${name}: clients get only nodes that take writes, and outlast one`, async () => {
+    const a = await startNode(name, 'a', flags);
+    // The node c is alive, but waits to be let in.
+    const [b, c] = await Promise.all(
+      ['b', 'c'].map((id) => startNode(name, id, [...flags, '--seed', a.url])),
+    );
+    const [port] = await freePorts(1);
+    const logged = startHaproxy(
+      config
+        .replace('bind :6379', `bind 127.0.0.1:${port}`)
+        .replaceAll(/(\w)\.example:6379/g, (_, id) => new URL({ a, b, c }[id].redis).host)
+        .replace('/etc/coterie', dir),
+    );
+    const increment = async () => {
+      const options = { password: token, lazyConnect: true, retryStrategy: null, ...clientOptions };
+      const redis = new Redis(port, '127.0.0.1', options).on('error', () => undefined);
+      try {
+        await redis.connect();
+        return await redis.incr('visits');
+      } finally {
+        redis.disconnect();
+      }
+    };
+    const serves = async () => {
+      await eventually('a node is up', () => increment().catch(() => false));
+      for (let i = 0; i < 6; i++) assert.ok((await increment()) > 0);
+    };
+    await logged(/redis\/c is DOWN.*coterie_writable/);
+    await serves();
+    await a.end('SIGKILL');
+    await logged(/redis\/a is DOWN, reason: Layer4/);
+    await serves();
+  });
+}
+
+haproxy.run();
