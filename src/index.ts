@@ -135,6 +135,7 @@ export const startNode = async (
       tls,
       origins: options.origins,
       crowded: (how) => incidents.add(how),
+      refusedOrigin: (origin) => incidents.refusedOrigin(origin),
       ...hostsOf(host, options),
     });
     const { renewTls } = links;
@@ -151,6 +152,9 @@ export const startNode = async (
         why: 'creating a new cluster: the data directory is empty, and neither seed nor bootstrap is set',
       });
     }
+    const advertise = options.advertise ?? url;
+    const certificateFault = (): string | undefined =>
+      credentials.certificateFault(systemClock.wallMs(), advertise);
     const parts: NodeParts = {
       self: id,
       config,
@@ -165,7 +169,8 @@ export const startNode = async (
       logLevels: log.levels,
       incidents,
       commands: { ...faultCommands(id, faults), ...storyCommands(id, inspector?.recorder) },
-      advertise: options.advertise ?? url,
+      advertise,
+      certificateFault,
       place: { site: options.site, zone: options.zone, weight: options.weight },
       watch: inspector?.recorder,
       seeds,
@@ -202,7 +207,7 @@ export const startNode = async (
     };
     warnOf([...doubtsOfOptions(options), ...credentials.doubts()]);
     const checkCertificate = (): void => {
-      const why = credentials.certificateFault(systemClock.wallMs());
+      const why = certificateFault();
       if (why !== undefined) trace.log('warn', 'certificate.invalid', { why });
     };
     checkCertificate();

@@ -8,7 +8,7 @@ import type { TokenEntry } from '../core/access/access.ts';
 import { parseJson } from '../core/input/json.ts';
 import type { Credentials, SecurityFiles, TlsMaterial } from '../ports/credentials.ts';
 import { textOfFile } from './text-file.ts';
-import { checkTls } from './tls.ts';
+import { checkTls, whyNotCovered } from './tls.ts';
 
 const SECRET_CHARACTERS_MIN = 32;
 const SECRETS_MAX = 2;
@@ -18,13 +18,14 @@ export const openCredentials = (files: SecurityFiles): Credentials => {
   let read = readAll(files);
   return {
     tls: () => read.tls,
-    certificateEndsMs: () =>
-      read.tls === undefined ? undefined : Date.parse(new X509Certificate(read.tls.cert).validTo),
-    certificateFault: (nowMs) => {
-      if (read.tls === undefined) return undefined;
-      const { validFrom, validTo } = new X509Certificate(read.tls.cert);
+    certificateEndsMs: () => read.certificate && Date.parse(read.certificate.validTo),
+    certificateFault: (nowMs, address) => {
+      const { certificate } = read;
+      if (certificate === undefined) return undefined;
+      const { validFrom, validTo } = certificate;
       if (nowMs < Date.parse(validFrom)) return `not valid before ${validFrom}`;
-      return nowMs > Date.parse(validTo) ? `expired on ${validTo}` : undefined;
+      if (nowMs > Date.parse(validTo)) return `expired on ${validTo}`;
+      return address === undefined ? undefined : whyNotCovered(certificate, address);
     },
     secrets: () => read.secrets,
     tokens: () => read.tokens,
@@ -40,7 +41,8 @@ const readAll = (files: SecurityFiles) => {
   const secrets = files.secretFile === undefined ? [] : secretsOf(files.secretFile);
   const { tokens, doubts } =
     files.tokensFile === undefined ? { tokens: [], doubts: [] } : tokensOf(files.tokensFile);
-  return { tls, secrets, tokens, doubts: [...doubtsOfSecrets(secrets), ...doubts] };
+  const certificate = tls && new X509Certificate(tls.cert);
+  return { tls, certificate, secrets, tokens, doubts: [...doubtsOfSecrets(secrets), ...doubts] };
 };
 
 /** An odd line stays the secret that it is: other nodes may prove themselves by it. */

@@ -9,10 +9,11 @@ import type { IncomingMessage, RequestListener, Server, ServerOptions } from 'no
 import { createServer as createTlsServer } from 'node:https';
 import type { Server as TlsServer } from 'node:https';
 import type { Server as TcpServer, Socket } from 'node:net';
-import { TLSSocket, createSecureContext } from 'node:tls';
+import { TLSSocket, checkServerIdentity, createSecureContext } from 'node:tls';
 import type { SecureContextOptions } from 'node:tls';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import type { Connection } from '../ports/links.ts';
+import { isWildcard } from './strangers.ts';
 
 /**
  * Throws an error if the certificate, its key or the CA cannot be used. OpenSSL alone would accept a
@@ -50,6 +51,30 @@ export const checkTls = (tls: TlsMaterial): void => {
 
 const contentOf = (pem: string): string =>
   /-----BEGIN ([A-Z0-9 ]+)-----/.exec(pem)?.[1] ?? 'no start line (-----BEGIN)';
+
+/** Makes the check that a client of Node.js makes when it connects to the URL `address`. */
+export const whyNotCovered = (
+  certificate: X509Certificate,
+  address: string,
+): string | undefined => {
+  const { protocol, hostname } = new URL(address);
+  const host = hostname.replace(/^\[|\]$/g, '');
+  if (protocol !== 'wss:' || isWildcard(host)) return undefined;
+  if (checkServerIdentity(host, certificate.toLegacyObject()) === undefined) return undefined;
+  const names = certificate.subjectAltName ?? 'no subjectAltName';
+  return `does not cover ${host}, the advertised address (it has ${names})`;
+};
+
+/** The codes by which Node.js reports a failed handshake, or OpenSSL a certificate that it rejects. */
+const TLS_ERROR_CODE =
+  /CERT|^ERR_(TLS|SSL)_|^EPROTO$|^UNABLE_TO_|^INVALID_(CA|PURPOSE)$|^PATH_LENGTH_EXCEEDED$/;
+
+/** Why TLS refused a dial, in one line; undefined if `error` has another cause. */
+export const tlsRefusalOf = ({ code = '', message }: NodeJS.ErrnoException): string | undefined => {
+  if (!TLS_ERROR_CODE.test(code)) return undefined;
+  // OpenSSL puts its reason between an address in memory and a place in its source.
+  return /SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message.trim();
+};
 
 export const openServer = (
   tls: TlsMaterial | undefined,

@@ -3,7 +3,9 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers';
 import { WebSocket } from 'ws';
+import { TLS_REFUSED } from '../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
+import { tlsRefusalOf } from './tls.ts';
 import { framesOf } from './ws-frames.ts';
 
 /** Where frames go. */
@@ -38,6 +40,7 @@ export class WsConnection implements Connection {
   #gatheredBytes = 0;
   #isGreeted = false;
   #failure = '';
+  #tlsRefusal: string | undefined;
   #heard = true;
   /** Heartbeats without a sign of life; bytes sent; bytes known to have arrived. */
   #silentBeats = 0;
@@ -56,6 +59,7 @@ export class WsConnection implements Connection {
     // Where a name has several addresses, only the code says why none of them answered.
     ws.on('error', (error: NodeJS.ErrnoException) => {
       this.#failure = error.message || (error.code ?? '');
+      if (this.#outlet === undefined) this.#tlsRefusal = tlsRefusalOf(error);
     });
     ws.on('pong', (data) => {
       this.#heard = true;
@@ -123,7 +127,10 @@ export class WsConnection implements Connection {
       if (isBinary) events.received(data);
       else this.close(1003, 'binary frames only');
     });
-    this.#ws.on('close', (code, reason) => events.closed(code, reason.toString() || this.#failure));
+    this.#ws.on('close', (code, reason) => {
+      if (this.#tlsRefusal === undefined) events.closed(code, reason.toString() || this.#failure);
+      else events.closed(TLS_REFUSED, this.#tlsRefusal);
+    });
   }
 
   whenClosed(task: () => void): void {

@@ -52,6 +52,8 @@ export type WsLinksOptions = {
   readonly limits: WsLimits;
   /** Called when there is no room for connections, and for each one that is refused for that. */
   readonly crowded?: (how: 'descriptorsLow' | 'refusedForDescriptors' | 'refusedAtLimit') => void;
+  /** Called with the Origin header of each web page that is refused for it. */
+  readonly refusedOrigin?: (origin: string) => void;
 };
 
 export type WsLinks = Links & {
@@ -253,7 +255,7 @@ const plainServer = (limits: WsLimits, tls: TlsMaterial | undefined): Server => 
 /** The purpose of a handshake, or the status and reason of its refusal. */
 const judge = (
   request: IncomingMessage,
-  { origins = [], hosts, host }: WsLinksOptions,
+  { origins = [], hosts, host, refusedOrigin }: WsLinksOptions,
 ): LinkPurpose | readonly [number, string] => {
   const purpose = purposeOf(request);
   if (purpose === undefined) return [404, 'not found'];
@@ -270,6 +272,7 @@ const judge = (
   // Browsers send it in lower case and without a path, unlike what people copy from an address bar.
   const ours = origins.map((each) => each.toLowerCase().replace(/\/$/, ''));
   if (origin !== undefined && !ours.includes(origin)) {
+    refusedOrigin?.(origin);
     return [403, `the origin ${JSON.stringify(origin)} is not allowed`];
   }
   const offered = (request.headers['sec-websocket-protocol'] ?? '').split(',');

@@ -65,6 +65,8 @@ export type NodeParts = {
   readonly admit?: Admit | undefined;
   /** How other nodes prove that they belong to the cluster; by default they need not. */
   readonly peerTrust?: PeerTrust | undefined;
+  /** Why others would refuse this node's certificate now, if so. */
+  readonly certificateFault?: (() => string | undefined) | undefined;
   /** The node has stopped by itself: it failed for good, or its cluster does not take it back. */
   readonly failed: (reason: string, end: 'failed' | 'retired') => void;
 };

@@ -31,8 +31,8 @@ export type Credentials = {
   tls(): TlsMaterial | undefined;
   /** When the certificate expires, ms since the epoch. */
   certificateEndsMs(): number | undefined;
-  /** Why others refuse the certificate at `nowMs`, if it has expired or is not valid yet. */
-  certificateFault(nowMs: number): string | undefined;
+  /** Why others refuse the certificate, if it is not valid at `nowMs` or for the URL `address`. */
+  certificateFault(nowMs: number, address?: string): string | undefined;
   secrets(): readonly Uint8Array[];
   tokens(): readonly TokenEntry[];
   /** Reads all files again. Throws RangeError if one is invalid, and then changes nothing. */

@@ -13,6 +13,9 @@ export type Links = {
   close(done: () => void): void;
 };
 
+/** The close code of a dial that was answered, but failed in the TLS handshake (RFC 6455, 7.4.1). */
+export const TLS_REFUSED = 1015;
+
 /** `client` speaks the client protocol (subprotocol `coterie.1.cbor`), `peer` the node-to-node one. */
 export type LinkPurpose = 'client' | 'peer';
 
@@ -43,6 +46,6 @@ export type ConnectionEvents = {
   opened(): void;
   /** `frame` is valid only during the call: copy what you keep. */
   received(frame: Uint8Array): void;
-  /** Called exactly once, last; also when a dial fails (code 1006). */
+  /** Called exactly once, last; also when a dial fails (code 1006, or `TLS_REFUSED`). */
   closed(code: number, reason: string): void;
 };

@@ -98,6 +98,8 @@ export type Status = {
   readonly admission: AdmissionReport;
   /** Whether the others have refused this node since its start: its secret or certificate is wrong. */
   readonly shutOut: boolean;
+  /** The addresses at which TLS refused this node's last dial. Earlier releases do not report them. */
+  readonly tlsRefusals?: readonly TlsRefusal[];
   readonly features: FeaturesReport;
   /** Absent in the answer of an earlier release. */
   readonly strong?: readonly StrongPrefixReport[];
@@ -107,6 +109,13 @@ export type Status = {
   readonly quorums?: { readonly r: number; readonly w: number };
   /** What an operator should know, in sentences. */
   readonly notes: readonly string[];
+};
+
+export type TlsRefusal = {
+  readonly address: string;
+  /** The node that has announced the address, which may be the answering one. Absent for a seed. */
+  readonly node?: NodeId;
+  readonly reason: string;
 };
 
 export type SiteStatus = {
@@ -273,6 +282,8 @@ export type IncidentCounts = {
   readonly refusedForDescriptors: number;
   /** Connections dropped at `links.connectionsMax`. */
   readonly refusedAtLimit: number;
+  /** Web pages refused for their origin. Earlier releases do not count them. */
+  readonly refusedOrigins?: number;
   /** Reads of the data file that ended with an error. */
   readonly readsFailed: number;
 };

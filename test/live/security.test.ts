@@ -281,6 +281,25 @@ security('the command says how to reach a node with TLS', async () => {
   assert.match(distrustful.stderr, /first certificate.*\).*NODE_EXTRA_CA_CERTS/);
 });
 
+security('a refused origin is named in the status, and once in the log', async () => {
+  const lines: string[] = [];
+  const logTo = { write: (line: string) => void lines.push(line) };
+  const node = await start({ origins: ['https://shop.example'], logLevel: 'warn', logTo });
+  const refusalOf = (origin: string) =>
+    new Promise((resolve) =>
+      new WebSocket(`${node.url}/v1`, 'coterie.1.cbor', { origin }).on('error', resolve),
+    );
+  const note = () => node.status().notes.find((each) => each.includes('origin'));
+  assert.match(String(await refusalOf('https://chat.example')), /403/);
+  assert.match(note(), /^n1 .*"https:\/\/chat\.example".*--origins/);
+  await refusalOf(`https://\x9b31m\t"${'x'.repeat(4000)}`);
+  assert.match(note(), /^[ -~]{1,400}$/);
+  assert.equal(node.status().incidents.refusedOrigins, 2);
+  const logged = lines.filter((line) => line.includes('"security.origin-refused"'));
+  assert.equal(logged.length, 1);
+  assert.match(logged[0], /--origins.*"origin":"https:\/\/chat\.example"/);
+});
+
 security('a renewed certificate is shown after reload', async () => {
   const [tlsCert, tlsKey] = [file(N1_CERT), file(N1_KEY)];
   const node = await start({ security: { tlsCert, tlsKey } });

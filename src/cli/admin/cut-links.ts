@@ -21,10 +21,14 @@ const LINK_NOTES_MAX = 20;
 
 /**
  * A note for each pair of nodes that both answered, and of which one finds the other down. If it
- * finds a whole site down, the note is about the two sites.
+ * finds a whole site down, the note is about the two sites. Nodes report a refusal by TLS themselves.
  */
 export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
   const running = new Set(views.map(({ node }) => node));
+  const refuses = (from: string, to: string): boolean =>
+    views.some(
+      ({ node, tlsRefusals = [] }) => node === from && tlsRefusals.some((each) => each.node === to),
+    );
   const pairs = views.flatMap(({ node, site: own, nodes }) => {
     const reached = new Set(
       nodes.filter(({ health }) => health !== 'down').map(({ site }) => site),
@@ -33,6 +37,7 @@ export const cutLinkNotes = (views: readonly Status[]): readonly string[] => {
       .filter(
         ({ id, health, state }) => running.has(id) && health === 'down' && state !== 'removed',
       )
+      .filter(({ id }) => !refuses(node, id) && !refuses(id, node))
       .map(({ id, site }) =>
         reached.has(site)
           ? [node, id].sort().join(' and ')

@@ -45,13 +45,18 @@ export const obstaclesIn = (all: readonly OfNode<Status>[]): readonly string[] =
 };
 
 const obstaclesAt = (status: Status): readonly string[] => {
-  const { node, nodes, incomplete, transfers, votes } = status;
+  const { node, nodes, incomplete, transfers, votes, tlsRefusals = [] } = status;
   const { state = 'no member', hints = 0 } = nodes.find(({ id }) => id === node) ?? {};
   const { missing = 0, moving = 0 } = votes ?? {};
   const down = nodesIn(status).filter(({ health }) => health === 'down');
+  const refused = (id: string): string | false => {
+    const refusal = tlsRefusals.find((each) => each.node === id);
+    return refusal !== undefined && `TLS refuses connections to ${id} (${refusal.reason})`;
+  };
   return [
     state !== 'serving' && `${node} is ${state}`,
-    ...down.map(({ id }) => `${id} is down for some nodes`),
+    refused(node),
+    ...down.map(({ id }) => refused(id) || `${id} is down for some nodes`),
     incomplete > 0 && `${node} is rebuilding ${counted(incomplete, 'partition')}`,
     missing > 0 && `${node} has no vote on the strong keys of ${counted(missing, 'partition')}`,
     transfers.moving + transfers.departing + moving > 0 && 'partitions are moving',

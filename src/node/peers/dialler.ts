@@ -77,6 +77,14 @@ export class Dialler {
     if (route !== undefined && route.state !== 'dialling') this.#dial(route);
   }
 
+  /** Dials `address`, which this node advertises, now and until the connection opens. */
+  tryOwnAddress(address: string): void {
+    this.add(address, undefined);
+    const route = this.#routes.get(address)!;
+    route.isAdvertised = true;
+    if (route.state !== 'dialling') this.#dial(route);
+  }
+
   /** `connection`, which was dialled for `route`, has closed. */
   closed(route: Route, connection: Connection): void {
     // A later dial has taken its place.
@@ -111,7 +119,8 @@ export class Dialler {
     // An address that led to this node may be shared: it is needed while there is no link.
     const isOwn = route.state === 'own';
     const isNeedless = isOwn ? hasLinks() : route.node !== undefined && isInReach(route.node);
-    if (!isNeedless) return this.#dial(route);
+    // The other side may have dialled a link. Only a dial shows that a refusal by TLS has ended.
+    if (!isNeedless || route.tlsRefusal !== undefined) return this.#dial(route);
     route.isUnproved = false;
     route.attempts = isOwn ? route.attempts : 0;
     if (isOwn) this.#redial(route);

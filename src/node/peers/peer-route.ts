@@ -20,6 +20,10 @@ export type Route = {
   otherCluster: string | undefined;
   /** Whether a node answers there that does not accept our proof, or we not its. */
   isUnproved: boolean;
+  /** Whether this node advertises the address, and dials it to try the certificate there. */
+  isAdvertised?: boolean;
+  /** Why TLS refused the last dial, if it did. */
+  tlsRefusal?: string | undefined;
   /** What the node there said when it refused this one for lack of a cluster feature. */
   featureRefusal?: string | undefined;
 };
@@ -28,6 +32,12 @@ export const routeTo = (address: string, node: NodeId | undefined): Route => ({
   ...{ address, node, attempts: 0, state: 'idle', timer: undefined },
   ...{ failure: undefined, failures: 0, otherCluster: undefined, isUnproved: false },
 });
+
+/** The dial has passed the handshakes of TLS and WebSocket. */
+export const dialOpened = (route: Route): void => {
+  if (route.tlsRefusal !== undefined) route.failure = route.tlsRefusal = undefined;
+  if (route.isAdvertised === true) route.state = 'own';
+};
 
 /** The dial led to `node`, of our cluster. */
 export const dialLed = (route: Route, node: NodeId): void => {
@@ -41,16 +51,18 @@ export const dialLed = (route: Route, node: NodeId): void => {
 const FAILURES_TOLD = 8;
 
 /** Logs each lasting reason once, since a dead node is dialled for ever. */
-export const dialFailed = (route: Route, reason: string, trace: Trace): void => {
+export const dialFailed = (route: Route, reason: string, trace: Trace, by?: 'TLS'): void => {
+  route.tlsRefusal = by && reason;
   if (route.failure !== reason) {
     const found = { otherCluster: undefined, isUnproved: false };
     Object.assign(route, { failure: reason, failures: 0, ...found });
   }
-  if (++route.failures !== FAILURES_TOLD) return;
+  if (++route.failures !== (by === undefined ? FAILURES_TOLD : 1)) return;
   const { address: remote, node: peer } = route;
-  trace.log('info', 'peer.unreachable', {
+  trace.log(by === undefined ? 'info' : 'warn', 'peer.unreachable', {
     ...(peer === undefined ? {} : { peer }),
     remote,
+    ...(by === undefined ? {} : { refusedBy: by }),
     reason,
   });
 };

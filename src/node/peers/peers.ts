@@ -17,13 +17,14 @@
  */
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { PeerSigns } from '../../core/ring/suspicion.ts';
+import { TLS_REFUSED } from '../../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
 import { Dialler } from './dialler.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
 import { PeerLink, say, timed, unlinked } from './peer-link.ts';
-import { dialFailed, dialLed } from './peer-route.ts';
+import { dialFailed, dialLed, dialOpened } from './peer-route.ts';
 import type { Route } from './peer-route.ts';
 import type { PeersParts, Reply } from './peers-parts.ts';
 
@@ -116,9 +117,21 @@ export class Peers {
     return this.#met.size === 0 && this.routes.some(({ isUnproved }) => isUnproved);
   }
 
+  /** Whether something answers at the address of `node`, but the credentials of one side are refused. */
+  isRefused(node: NodeId): boolean {
+    return this.routes.some(
+      (route) => route.node === node && (route.isUnproved || route.tlsRefusal !== undefined),
+    );
+  }
+
   /** Greets whoever is at `address`, where `node` lives if that is known, and keeps it in reach. */
   keepConnected(address: string, node?: NodeId): void {
     this.#dialler.add(address, node);
+  }
+
+  /** Dials the address that this node advertises. `routes` tells what came of it. */
+  tryOwnAddress(address: string): void {
+    this.#dialler.tryOwnAddress(address);
   }
 
   /** Stops dialling `node`; an open link stays until it breaks. */
@@ -321,7 +334,10 @@ export class Peers {
       config.helloTimeoutMs,
     );
     return {
-      opened: () => say(connection, greeting.opening),
+      opened: () => {
+        if (route !== undefined) dialOpened(route);
+        say(connection, greeting.opening);
+      },
       received: (frame) => {
         if (link === undefined && frame.length > GREETING_BYTES_MAX) {
           connection.close(PEER_CLOSE.malformed, 'hello expected first');
@@ -374,6 +390,7 @@ export class Peers {
         if (route === undefined) return;
         if (code === PEER_CLOSE.unproved) route.isUnproved = true;
         if (link === undefined && code === 1006) dialFailed(route, reason, trace);
+        if (code === TLS_REFUSED) dialFailed(route, reason, trace, 'TLS');
         const idle = route.node === undefined ? undefined : this.#idle.get(route.node);
         const isInVain = link === undefined && route.connection === connection;
         this.#dialler.closed(route, connection);
@@ -427,18 +444,18 @@ export class Peers {
   ): PeerLink | undefined {
     const { self, clock, config, trace, trust } = this.#parts;
     const own = this.#parts.hello();
+    if (hello.node === self && hello.start === own.start) {
+      if (route !== undefined) route.state = 'own';
+      connection.close(PEER_CLOSE.duplicate, 'myself');
+      return undefined;
+    }
     const isAsked = trust.certificates === 'required';
     const fault = isAsked ? certificateFault(connection, hello.node) : undefined;
     if (fault !== undefined) return this.#turnAway(connection, fault);
     connection.greeted();
     if (hello.node === self) {
-      if (hello.start === own.start) {
-        if (route !== undefined) route.state = 'own';
-        connection.close(PEER_CLOSE.duplicate, 'myself');
-      } else {
-        trace.log('error', 'peer.duplicate', { remote: connection.remote });
-        connection.close(PEER_CLOSE.wrongCluster, 'duplicate node id');
-      }
+      trace.log('error', 'peer.duplicate', { remote: connection.remote });
+      connection.close(PEER_CLOSE.wrongCluster, 'duplicate node id');
       return undefined;
     }
     if (welcome !== undefined) say(connection, welcome); // So that strangers see it on both sides.

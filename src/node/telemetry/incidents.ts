@@ -3,10 +3,11 @@
  * status and the metrics from the first time on.
  */
 import { ageText } from '../../core/base/age-text.ts';
+import { bytesOfString, showBytes } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Metric } from '../../ports/metric.ts';
-import type { LogEvent, Trace, TraceFacts } from '../../ports/trace.ts';
+import type { LogEvent, LogLevel, Trace, TraceFacts } from '../../ports/trace.ts';
 import { counter, total } from './metric-kinds.ts';
 import type { IncidentCounts } from './status.ts';
 
@@ -14,12 +15,17 @@ export type Incident = keyof IncidentCounts;
 
 const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
 const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
+const MORE_ORIGINS = 'if the page is yours, restart the nodes with its origin in --origins';
+
+/** A stranger chooses the origin, so no more of it is shown. */
+const ORIGIN_BYTES_MAX = 200;
 
 /** Dropped lines are reported by the log itself, once it takes lines again. */
-const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts]>>> = {
+const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts, LogLevel?]>>> = {
   descriptorsLow: ['node.descriptors.low', { advice: MORE_DESCRIPTORS }],
   refusedForDescriptors: ['node.connection.refused', { why: 'too few file descriptors' }],
   refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
+  refusedOrigins: ['security.origin-refused', { advice: MORE_ORIGINS }, 'warn'],
   readsFailed: ['disk.unreadable', {}],
 };
 
@@ -36,8 +42,10 @@ export class Incidents {
     descriptorsLow: 0,
     refusedForDescriptors: 0,
     refusedAtLimit: 0,
+    refusedOrigins: 0,
     readsFailed: 0,
   };
+  #lastOrigin = '';
   readonly #lastAtMs = new Map<Incident, number>();
   readonly #loggedAtMs = new Map<Incident, number>();
 
@@ -58,12 +66,18 @@ export class Incidents {
     const sinceLoggedMs = nowMs - (this.#loggedAtMs.get(incident) ?? -Infinity);
     if (logged === undefined || sinceLoggedMs < LOG_AGAIN_MS) return;
     this.#loggedAtMs.set(incident, nowMs);
-    this.#trace.log('error', logged[0], { ...logged[1], ...facts, count });
+    this.#trace.log(logged[2] ?? 'error', logged[0], { ...logged[1], ...facts, count });
+  }
+
+  /** `header` has one character for each byte, as Node.js reads headers. */
+  refusedOrigin(header: string): void {
+    this.#lastOrigin = showBytes(bytesOfString(header.slice(0, ORIGIN_BYTES_MAX)));
+    this.add('refusedOrigins', { origin: this.#lastOrigin });
   }
 
   /** Sentences on recent incidents. Failed reads are noted with other damage (disk-damage.ts). */
   notes(self: NodeId): readonly string[] {
-    const { logLinesDropped, refusedForDescriptors, refusedAtLimit } = this.#counts;
+    const { logLinesDropped, refusedForDescriptors, refusedAtLimit, refusedOrigins } = this.#counts;
     const note = (incidents: readonly Incident[], what: string, advice: string): string[] => {
       const lastAtMs = Math.max(...incidents.map((each) => this.#lastAtMs.get(each) ?? -Infinity));
       const agoMs = this.#clock.monotonicMs() - lastAtMs;
@@ -84,6 +98,11 @@ export class Incidents {
         ['refusedAtLimit'],
         `reached its limit of connections (${refusedAtLimit} refused)`,
         MORE_CONNECTIONS,
+      ),
+      ...note(
+        ['refusedOrigins'],
+        `refused a web page of the origin "${this.#lastOrigin}" (${refusedOrigins} refused in all)`,
+        MORE_ORIGINS,
       ),
     ];
   }
@@ -107,6 +126,11 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
       { labels: { reason: 'descriptors' }, value: counts.refusedForDescriptors },
       { labels: { reason: 'limit' }, value: counts.refusedAtLimit },
     ],
+  ),
+  total(
+    'coterie_origins_refused_total',
+    'Connections of web pages refused because their origin is not in the setting origins.',
+    counts.refusedOrigins ?? 0,
   ),
   total(
     'coterie_storage_read_errors_total',

@@ -19,7 +19,7 @@ import type { TransferService } from './transfer-service.ts';
 type Sources = {
   readonly self: NodeId;
   readonly ring: RingView;
-  readonly peers: Pick<Peers, 'isInReach'>;
+  readonly peers: Pick<Peers, 'isInReach' | 'isRefused'>;
   readonly store: Pick<RecordStore, 'hints'>;
   readonly completeness: Pick<Completeness, 'missing' | 'refillingPeers'>;
   readonly movePause: MovePause;
@@ -133,13 +133,13 @@ export const transferMetrics = ({ ring, transfers }: Sources): readonly Metric[]
 ];
 
 export const transferNotes = (sources: Sources): readonly (string | false)[] => {
-  const { self, ring, movePause, stalledMoves } = sources;
+  const { self, ring, peers, movePause, stalledMoves } = sources;
   const moving = ring.moving().length;
   return [
     moving > 0 && `${moving} partitions are still moving`,
     movePause.isPaused && `${self} has paused its moves: go on with \`coterie transfers resume\``,
     ...leaverNotes(sources),
-    ...stalledMoves.awaited().map(waitNote),
+    ...stalledMoves.awaited().map((awaited) => waitNote(awaited, peers)),
     ring.inForce.retired.includes(self) && ownDepartureNote(sources),
   ];
 };
@@ -154,7 +154,7 @@ const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
     .map((node) => {
       const owned = ring.partitionsOf(node);
       if (!peers.isInReach(node)) {
-        return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node)}`;
+        return `${node} was leaving and cannot be reached, it may hold something: ${adviceOn(node, peers)}`;
       }
       return owned > 0
         ? `${node} is leaving: it serves on until others answer for its ${owned} partitions`
@@ -165,13 +165,16 @@ const leaverNotes = ({ self, ring, peers }: Sources): readonly string[] => {
 /** A node that only restarts is back by then, so nobody is told earlier to remove it. */
 const RESTART_MS = 10_000;
 
-const waitNote = ({ node, partitions, downForMs }: Awaited): string => {
+const waitNote = ({ node, partitions, downForMs }: Awaited, peers: Sources['peers']): string => {
   const waiting = `${partitions} partitions wait for ${node}, down for ${ageText(downForMs)}`;
-  return downForMs < RESTART_MS ? waiting : `${waiting}: ${adviceOn(node)}`;
+  const mayBeRestarting = downForMs < RESTART_MS && !peers.isRefused(node);
+  return mayBeRestarting ? waiting : `${waiting}: ${adviceOn(node, peers)}`;
 };
 
-const adviceOn = (node: NodeId): string =>
-  `start it again or, if it is dead for good, \`coterie node remove ${node}\`: what only it holds is lost then`;
+const adviceOn = (node: NodeId, peers: Sources['peers']): string =>
+  peers.isRefused(node)
+    ? 'its address answers, but the link is refused: correct the certificate or the secret'
+    : `start it again or, if it is dead for good, \`coterie node remove ${node}\`: what only it holds is lost then`;
 
 const ownDepartureNote = ({ self, ring, store, transfers }: Sources): string => {
   if (ring.hasLeft(self)) {
