@@ -410,8 +410,8 @@ export class Node {
   #retire(by: string): void {
     const { self } = this.#parts;
     this.#fail(
-      `${by} says that ${self} was removed from the cluster too long ago to come back: nothing it ` +
-        `holds is taken any more`,
+      `${by} says that ${self} was removed from the cluster with --gone, or too long ago to come ` +
+        `back: nothing it holds is taken any more`,
       'retired',
     );
   }

@@ -1,8 +1,9 @@
 /**
  * Runs the `sh` blocks of the guides for operators, with only hosts, ports and paths replaced. The
- * machines are 127.0.0.1 to 127.0.0.3, which needs Linux. A guide follows these rules:
+ * machines are 127.0.0.1 to 127.0.0.5, which needs Linux. A guide follows these rules:
  *
  * - A block with `coterie start` keeps running. Its first line may say on which machines.
+ * - A block that begins with `# Machine 3 is lost.` first kills the nodes of that machine.
  * - An `export` line also holds for the later blocks that start no node.
  * - A comment at the end of a command is a line of the block's output.
  * - Steps that change the system, such as installing a service, are `console` blocks and do not run.
@@ -24,10 +25,24 @@ const PORT = /\b(?:6379|7[456]0\d)\b/g;
 const DEADLINE_MS = 180_000;
 
 /** The folder that the guide makes for a machine stands in for that machine's disk. */
-const FOLDERS = { '# On each machine:': ['m1', 'm2', 'm3'], '# On the first machine:': ['m1'] };
+const FOLDERS = {
+  '# On each machine:': ['m1', 'm2', 'm3'],
+  '# On the first machine:': ['m1'],
+  '# On machine 4:': ['m4'],
+  '# On machine 5:': ['m5'],
+};
+
+/** Follows that section twice: two new machines must also accept each other's certificates. */
+const withSecondReplacement = (text: string): string =>
+  text.replace(
+    /^## Replace a machine\n.*?(?=^## )/ms,
+    (section) =>
+      section + section.replaceAll(/(?<=\bn|achine |\.sh )[34]\b/g, (i) => (i === '3' ? '2' : '5')),
+  );
 
 const blocksOf = async (guide: string, givenPorts: Record<string, string>): Promise<string[]> => {
-  const text = readFileSync(new URL(`../../../src/docs/guides/${guide}`, import.meta.url), 'utf8');
+  const page = new URL(`../../../src/docs/guides/${guide}`, import.meta.url);
+  const text = withSecondReplacement(readFileSync(page, 'utf8'));
   const ports = { ...givenPorts };
   for (const port of text.match(PORT)) ports[port] ??= String((await freePorts(1))[0]);
   return [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) =>
@@ -44,10 +59,10 @@ const startShell = (script: string, cwd: string, bin: string) => {
   const child = spawn('sh', ['-ec', script], { cwd, env, detached: true });
   const closed = once(child, 'close');
   const end = () => {
-    if (child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
+    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, 'SIGKILL');
     return closed;
   };
-  const shell = { output: '', exit: undefined, end };
+  const shell = { output: '', exit: undefined, cwd, end };
   void closed.then(([code, signal]) => (shell.exit = code ?? signal));
   child.stdout.on('data', (text) => (shell.output += text));
   child.stderr.on('data', (text) => (shell.output += text));
@@ -71,6 +86,8 @@ const follow = async (guide: string, givenPorts = {}): Promise<string> => {
   const exported = [];
   try {
     for (const block of await blocksOf(guide, givenPorts)) {
+      const [, lost] = /^# Machine (\d) is lost/.exec(block) ?? [];
+      for (const { cwd, end } of shells) if (cwd === join(dir, `m${lost}`)) await end();
       if (block.includes('coterie start')) {
         const folders = FOLDERS[block.split('\n')[0]] ?? ['.'];
         const ready = block.includes('--config') ? /peer\.linked/ : /redis\.listening/;
@@ -90,8 +107,11 @@ const follow = async (guide: string, givenPorts = {}): Promise<string> => {
   }
 };
 
-guides('production.md leads to a cluster with metrics, a backup and a fourth node', async () => {
-  assert.match(await follow('production.md'), /^# TYPE coterie_/m);
+guides('production.md leads to a cluster with metrics, a backup and new nodes', async () => {
+  const output = await follow('production.md');
+  assert.match(output, /^# TYPE coterie_/m);
+  assert.match(output, /^n2 is gone/m);
+  assert.doesNotMatch(output, /certificate\.invalid|"refusedBy"/);
 });
 
 guides('from-redis.md copies the keys of a real Redis', async () => {

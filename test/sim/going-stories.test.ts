@@ -181,7 +181,8 @@ going('status lists who is no member while it owns partitions, and counts those 
   assert.deepEqual(down, [{ labels: { peer: dead.id }, value: 0 }], 'an alert goes by it');
   tellAll('transfers.resume');
   until(c.world, 'both own nothing', () => status().nodes.length === 3, 300_000);
-  until(c.world, 'the leaver has left', () => status().notes.length === 0);
+  until(c.world, 'the leaver has left', () => status().notes.length === 1);
+  assert.match(status().notes[0], new RegExp(`node remove ${dead.id} --gone`));
 });
 
 going('status names who is down and holds a change up, for as many partitions as wait', () => {

@@ -8,6 +8,7 @@ import type { MembershipPlan } from '../../node/membership/membership-plan.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
 import { CommandFailure, EXIT, integer } from '../shared/exit.ts';
+import { declareGone, goneText, removalOf, whatIsGivenUp } from './gone.ts';
 import { ask, statusOf } from './operator.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { byName, tableText } from '../shared/table.ts';
@@ -19,6 +20,7 @@ type ChangeFlags = ConnectionFlags & {
   readonly weight?: number;
   readonly plan?: string;
   readonly yes?: boolean;
+  readonly gone?: boolean;
 };
 
 type Change = Readonly<Record<string, string | number>>;
@@ -170,9 +172,16 @@ const addChange = (
   };
   const plan = planning.name() === 'plan' ? 'plan' : `plan ${planning.name()}`;
   add(planning, `${plan} ${example}`, showPlan);
-  add(changing, `${changing.name()} ${example} --yes`, change)
+  const command = add(changing, `${changing.name()} ${example} --yes`, (client, wish, flags) =>
+    (flags.gone === true ? removeForGood : change)(client, wish, flags),
+  )
     .option('--plan <digest>', 'apply the plan with this digest, the last line of coterie plan')
     .option('--yes', 'apply the change without reviewing a plan');
+  if (type !== 'remove') return;
+  command.option(
+    '--gone',
+    'also give up its data for good, so that deleted keys are purged again; waits until its partitions are refilled, and also takes a node that was removed or replaced before',
+  );
 };
 
 /** A node of an earlier release would ignore the site, and make another change than was meant. */
@@ -202,18 +211,64 @@ const change = async (client: Client, wish: Change, flags: ChangeFlags): Promise
       EXIT.refused,
     );
   }
-  const result = await ask<ChangeResult>(client, 'membership.change', {
-    ...wish,
-    ...(digest === undefined ? {} : { digest }),
-    ...(yes === undefined ? {} : { yes }),
-  });
+  const result = await issue(client, wish, flags);
   if (json === true) print({ issued: !result.already, ...result });
   else if (result.already) process.stdout.write('nothing to change\n');
   else {
     const plan = result.plan!;
-    const said = [sentenceOf(plan), ...warningsOf(plan), ...whatToFollow(plan)];
+    const said = [
+      sentenceOf(plan),
+      ...warningsOf(plan),
+      ...whatToFollow(plan),
+      ...whatPurgingAwaits(plan),
+    ];
     process.stdout.write(`${said.join('\n')}\n`);
   }
+};
+
+const issue = (
+  client: Client,
+  wish: Change,
+  { plan: digest, yes }: ChangeFlags,
+): Promise<ChangeResult> =>
+  ask(client, 'membership.change', {
+    ...wish,
+    ...(digest === undefined ? {} : { digest }),
+    ...(yes === undefined ? {} : { yes }),
+  });
+
+/** `node remove --gone`. Each step may have been made before, so the command can be repeated. */
+const removeForGood = async (client: Client, wish: Change, flags: ChangeFlags): Promise<void> => {
+  const node = String(wish['node']);
+  const say = (...lines: readonly string[]): void => {
+    if (flags.json !== true) process.stdout.write(`${lines.join('\n')}\n`);
+  };
+  const before = await removalOf(client, node);
+  const already = before === 'gone' || before === 'left';
+  const plan = before === 'not-removed' ? await planOf(client, wish) : undefined;
+  const givenUp = whatIsGivenUp(node);
+  if (!already && flags.plan === undefined && flags.yes !== true) {
+    if (flags.json === true) print({ issued: false, plan, givenUp });
+    say(plan === undefined ? givenUp : textOf(plan) + givenUp);
+    const consent = plan === undefined ? '--yes' : `--plan ${plan.digest}`;
+    throw new CommandFailure(`nothing was changed: to go ahead, add ${consent}`, EXIT.refused);
+  }
+  if (plan !== undefined) {
+    await issue(client, wish, flags);
+    say(sentenceOf(plan), ...warningsOf(plan));
+  }
+  if (!already) say(givenUp);
+  const state = already ? before : await declareGone(client, node);
+  if (flags.json === true) print({ issued: !already, already, plan, state });
+  say(goneText(node, state));
+};
+
+const whatPurgingAwaits = ({ change: made }: MembershipPlan): readonly string[] => {
+  if (made.type !== 'remove' && made.type !== 'replace' && made.type !== 'remove-site') return [];
+  const [who, node] = 'node' in made ? [made.node, made.node] : ['its nodes', 'NODE'];
+  return [
+    `no deleted key is purged while ${who} may return: to end that, run coterie node remove ${node} --gone`,
+  ];
 };
 
 /** A leaver hands over what it holds even if no partition gets another owner. */

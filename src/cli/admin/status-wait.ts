@@ -31,6 +31,9 @@ const PASSING: ReadonlySet<string> = new Set([
   'OVERLOADED',
 ]);
 
+export const isPassing = (error: unknown): error is CoterieError =>
+  error instanceof CoterieError && PASSING.has(error.code);
+
 /** Throws CommandFailure after `limitMs`, and at once if no node can ever be spared. */
 export const waitUntilSafe = (flags: OperatorFlags, limitMs: number): Promise<void> =>
   withClient(flags, async (client) => {
@@ -59,7 +62,7 @@ const judge = async (client: Client, flags: OperatorFlags): Promise<Verdict> => 
     const votesUnknown = withUnknownVotes(answered(all));
     return { verdict: reasons.length === 0 ? 'safe' : 'not yet', ...site, reasons, votesUnknown };
   } catch (error) {
-    if (!(error instanceof CoterieError) || !PASSING.has(error.code)) throw error;
+    if (!isPassing(error)) throw error;
     return { verdict: 'not yet', reasons: [error.message] };
   }
 };

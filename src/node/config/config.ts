@@ -332,7 +332,7 @@ export const LIMITS = {
   removedReturnMs: ms(
     7 * 24 * HOUR_MS,
     [1000, 365 * 24 * HOUR_MS],
-    'How long a removed node may still come back and hand over its data. Only time in which the members run counts. No tombstones are purged meanwhile.',
+    'How long a removed node may still come back and hand over its data. Only time in which the members run counts. No tombstones are purged meanwhile; `coterie node remove --gone` ends the wait.',
   ),
   repairPaceMs: live.ms(
     0,

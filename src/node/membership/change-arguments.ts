@@ -49,7 +49,7 @@ export const changeOf = (args: AdminArguments, defaults: ChangeDefaults): Member
   }
 };
 
-const nodeIn = (args: AdminArguments, name: string): NodeId => {
+export const nodeIn = (args: AdminArguments, name: string): NodeId => {
   const id = args[name];
   if (isNodeId(id)) return nodeId(id);
   throw badArgument(`the argument ${name}`, 'a node id', id);

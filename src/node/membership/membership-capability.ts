@@ -9,6 +9,7 @@ import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { issueFarewell } from './farewell.ts';
 import { featureCommands } from './feature-commands.ts';
+import { GoneCommand } from './gone-command.ts';
 import type { Place } from './join-command.ts';
 import { membershipCommands } from './membership-commands.ts';
 import type { MembershipParts } from './membership-commands.ts';
@@ -16,7 +17,7 @@ import { membershipMetrics, membershipNotes, membershipStatus } from './membersh
 import { ReturnWindows } from './return-windows.ts';
 
 type Dependencies = Omit<MembershipParts, 'issue'> &
-  Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'meters' | 'tell' | 'state'> & {
+  Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'meters' | 'tell' | 'state' | 'status'> & {
     readonly clocks: PeerClocks;
     readonly storage: Storage;
     readonly place?: Place | undefined;
@@ -28,6 +29,11 @@ type Dependencies = Omit<MembershipParts, 'issue'> &
 export const membership = (dependencies: Dependencies): Capability => {
   const { self, meters, tell, state, features } = dependencies;
   const returnWindows = new ReturnWindows(dependencies);
+  const gone = new GoneCommand(dependencies);
+  const update = (): void => {
+    features.update();
+    gone.update();
+  };
   return {
     actors: { membership: actorInputOf(dependencies) },
     messages: {
@@ -41,8 +47,8 @@ export const membership = (dependencies: Dependencies): Capability => {
       }),
     },
     on: {
-      ringChanged: () => features.update(),
-      linksChanged: () => features.update(),
+      ringChanged: update,
+      linksChanged: update,
       stopping: () => features.close(),
       housekeeping: () => {
         if (state() === 'draining' || state() === 'stopped') return;
@@ -51,7 +57,11 @@ export const membership = (dependencies: Dependencies): Capability => {
           issueFarewell(dependencies, { type: 'gone', node });
       },
     },
-    commands: { ...membershipCommands(dependencies), ...featureCommands(self, features) },
+    commands: {
+      ...membershipCommands(dependencies),
+      ...featureCommands(self, features),
+      'membership.gone': gone.run,
+    },
     status: () => membershipStatus(dependencies),
     notes: () => membershipNotes(dependencies),
     metrics: () => membershipMetrics(dependencies),

@@ -1,5 +1,6 @@
 /** What operators are told of the members of the cluster, and of its features. */
 import { partitionId } from '../../core/base/ids.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import { pendingText } from '../../core/ring/features.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -84,10 +85,15 @@ export const membershipNotes = (sources: Sources): readonly (string | false)[] =
       `the site ${ring.inForce.site.name} refuses clients until it has a copy of every partition: \`coterie transfers\` tells how far it is`,
     members.length < n &&
       `replicas of each key: ${members.length} of ${n}; nodes: ${members.length}`,
+    ...map.mayReturn().map((node) => node !== self && returnNote(node)),
     isWaiting &&
       `${self} is no member yet: let it in with \`${joinCommand(self, place)}\` or \`node replace\``,
   ];
 };
+
+const returnNote = (node: NodeId): string =>
+  `no deleted key is purged while the removed node ${node} may still return: if its data is lost ` +
+  `for good, run \`coterie node remove ${node} --gone\``;
 
 export const membershipMetrics = ({ self, state, ring, features }: Sources): readonly Metric[] => {
   const { enabled, pending } = features.report();

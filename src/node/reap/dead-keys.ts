@@ -61,13 +61,14 @@ export class DeadKeys {
     const { self, config, map } = this.#dependencies;
     const report = this.report();
     if (report === undefined || report.perHour <= 0) return false;
+    const [returning] = map.mayReturn();
     const remedy =
-      map.mayReturn().length > 0
-        ? 'keep room on the disks until that node counts as gone'
-        : 'bring every node back, or remove one that is lost for good';
+      returning === undefined
+        ? 'bring every node back, or remove one that is lost for good with --gone'
+        : `keep room on the disks, or run \`coterie node remove ${returning} --gone\``;
     return (
       `reaping waits (${this.#reason}), and the ${report.count} deleted or expired keys on ${self} ` +
-      `grow by ${report.perHour} an hour: ${remedy}; a removal blocks reaping for ` +
+      `grow by ${report.perHour} an hour: ${remedy}; without --gone, a removal blocks reaping for ` +
       `${ageText(config.removedReturnMs)} (removedReturnMs)`
     );
   }

@@ -69,7 +69,8 @@ export class Calls {
     const { self, map } = this.#dependencies;
     const [returning] = map.mayReturn();
     if (returning !== undefined) {
-      return done({ reason: `${returning} was removed and may still return`, isPassing: false });
+      const reason = `${returning} was removed and may still return (see \`coterie node remove --gone\`)`;
+      return done({ reason, isPassing: false });
     }
     const history = map.historyDigest();
     const nodes = [self, ...map.ring.members().map(({ id }) => id), ...map.ring.leavers()];

@@ -1,0 +1,54 @@
+/** The part of `coterie node remove --gone` that follows the removal (RULES C8). */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { GoneResult } from '../../node/membership/gone-command.ts';
+import { CommandFailure, EXIT } from '../shared/exit.ts';
+import { printable } from '../shared/terminal.ts';
+import { ask } from './operator.ts';
+import { isPassing } from './status-wait.ts';
+
+const POLL_MS = 500;
+
+export const whatIsGivenUp = (node: string): string =>
+  `--gone gives up for good the writes that only ${node} holds, such as those it took while it ` +
+  'was cut off or with w = 1. If it starts again, the others refuse it and all its data.';
+
+export const goneText = (node: string, state: GoneResult['state']): string =>
+  state === 'left'
+    ? `${node} has handed over its data and left: nothing was given up`
+    : `${node} is gone: the purging of deleted keys no longer waits for it`;
+
+/** Changes nothing. Throws if the asked node could not declare `node` gone. */
+export const removalOf = async (client: Client, node: string): Promise<GoneResult['state']> => {
+  try {
+    return (await ask<GoneResult>(client, 'membership.gone', { node })).state;
+  } catch (error) {
+    if (!(error instanceof CoterieError) || !('commands' in error.details)) throw error;
+    throw new CommandFailure(
+      'nothing was changed: the release of this node lacks --gone; ask an upgraded one with --url',
+      EXIT.refused,
+    );
+  }
+};
+
+/** Asks until the removed `node` is gone or has left, and tells on stderr what that waits for. */
+export const declareGone = async (client: Client, node: string): Promise<GoneResult['state']> => {
+  let told = '';
+  for (;;) {
+    const { state, waitsFor } = await ask<GoneResult>(client, 'membership.gone', {
+      node,
+      confirmed: true,
+    }).catch((error: unknown): GoneResult => {
+      if (!isPassing(error)) throw error;
+      return { state: 'may-return', waitsFor: [error.message] };
+    });
+    if (state === 'gone' || state === 'left') return state;
+    // Another node of --url may not have heard of the removal yet.
+    const reasons = state === 'not-removed' ? `${node} is not removed here` : waitsFor.join('; ');
+    if (reasons !== told && reasons !== '')
+      process.stderr.write(printable(`waiting: ${reasons}\n`));
+    told = reasons;
+    await sleep(POLL_MS);
+  }
+};
