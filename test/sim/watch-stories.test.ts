@@ -289,6 +289,23 @@ stories('ends rather than show an expired value again when the clock is put back
   assert.deepEqual(watcher.seen, ['WATCH_LOST']);
 });
 
+stories('and when a value that fast clocks have dropped gets its bytes back', () => {
+  const { world, write, watch, pass } = setUp({ config: REAPING });
+  const [, , away] = world.hosts;
+  write(0, 'k', 'here', { expiresAt: away.clock.wallMs() + 200_000, dw: 3, w: 3 });
+  world.crash(away);
+  for (const skewMs of [300_000, 0]) {
+    for (const host of world.hosts.slice(0, 2)) host.clock.skewMs = skewMs;
+    pass(8000);
+  }
+  const watcher = watch(0, 'k');
+  world.start(away);
+  pass(3000);
+  write(2, 'k', 'beside', { contexts: [] });
+  pass(1000);
+  assert.deepEqual(watcher.seen, ['-', 'WATCH_LOST']);
+});
+
 stories('a group: the rows within the bounds, a mark, then changes and deletes', () => {
   const { write, watchRoom, strangerTo } = setUp({ nodes: 4 });
   for (const sort of ['a', 'd', 'b', 'c', 'z']) write(0, [sort], sort);

@@ -49,6 +49,8 @@ export class Watcher implements Listener, WatcherPorts {
   #expiries: Expiries | undefined;
   /** The latest expiry by which a value was left out. */
   #expiredUpToMs = -Infinity;
+  /** The latest expiry of a value that came without its bytes, by the time of another node (A15). */
+  #droppedUpToMs = -Infinity;
   /** Set while the client waits for a batch. */
   #hear: Hear | undefined;
   #holdBack: HoldBack | undefined;
@@ -173,7 +175,7 @@ export class Watcher implements Listener, WatcherPorts {
     if (result.type === 'failed') return this.#send({ type: 'anchor.failed', failure: result });
     if (this.#isHeldBack()) return;
     const nowMs = this.#dependencies.clocks.nowMs();
-    if (nowMs < this.#expiredUpToMs) return this.#stopForClock();
+    if (this.#mayShowExpired(result, nowMs)) return this.#stopForClock();
     const isListing = read.type !== 'held';
     const rows = orMissing(() =>
       result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []),
@@ -228,6 +230,7 @@ export class Watcher implements Listener, WatcherPorts {
     for (const { value, expiresAt = Infinity } of siblings) {
       if (expiresAt <= nowMs) this.#expiredUpToMs = Math.max(this.#expiredUpToMs, expiresAt);
       else if (value instanceof Uint8Array) nextMs = Math.min(nextMs, expiresAt);
+      else if (value === 'expired') this.#droppedUpToMs = Math.max(this.#droppedUpToMs, expiresAt);
     }
     if (nextMs < Infinity) this.#expiries ??= this.#newExpiries();
     this.#expiries?.set(key, nextMs);
@@ -244,6 +247,16 @@ export class Watcher implements Listener, WatcherPorts {
         this.wake();
       },
     });
+  }
+
+  /** Whether this node's time, or that by which bytes were dropped, has gone back (W5). */
+  #mayShowExpired({ rows }: ReadRows, nowMs: number): boolean {
+    const isBack = ({ value, isTyped, expiresAt = Infinity }: Sibling): boolean =>
+      value instanceof Uint8Array &&
+      !isTyped &&
+      nowMs < expiresAt &&
+      expiresAt <= this.#droppedUpToMs;
+    return nowMs < this.#expiredUpToMs || rows.some(({ record }) => record.siblings.some(isBack));
   }
 
   /** A value that was shown as expired would come back. */
