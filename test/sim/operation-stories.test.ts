@@ -106,6 +106,19 @@ stories('an expiry does not take what is added after it by a node that missed it
   assert.deepEqual([made.run(2, 'get'), made.run(2, 'ttl')], ['7', -1]);
 });
 
+for (const before of ['incr; expire 100', 'set 1 ex 100']) {
+  for (const elsewhere of ['expire 2', 'del', 'del; incr; expire 2']) {
+    stories(`an increment keeps the expiry of "${before}" beside "${elsewhere}"`, () => {
+      const made = typed();
+      made.run(0, before);
+      duringCut(made, () => [made.run(1, elsewhere, {}, 4000), made.run(0, 'incr', ALONE)]);
+      assert.equal(made.run(2, 'incr'), 2);
+      const ttl = made.run(1, 'ttl');
+      assert.ok(ttl > 50 && ttl < 100, `${ttl} s`);
+    });
+  }
+}
+
 stories('a last-write-wins put does not drop a typed string that is later', () => {
   const { world, run, put } = typed();
   run(0, 'set first');

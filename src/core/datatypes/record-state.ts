@@ -74,10 +74,26 @@ const mergeSiblings = (
       (expiryOf(state) <= begunMs ||
         (datatypeOf(state) === 'none' && changedMs <= begunMs) ||
         (expiryOf(merged) <= writtenMs && writtenMs < expiryOf(next)));
-    state = hasEnded ? mergeStates({ ...withoutContent(state), expiries: [] }, next) : merged;
+    const earlier = hasEnded ? { ...withoutContent(state), expiries: [] } : state;
+    state = withExpiryOf([earlier, next], hasEnded ? mergeStates(earlier, next) : merged);
     changedMs = dot.time;
   }
   return state;
+};
+
+/**
+ * A side may have replaced or deleted the expiry that the other side's content still relies on. If
+ * all sides with content expire and their merge would not, it gets the latest of their expiries.
+ */
+const withExpiryOf = (sides: readonly State[], merged: State): State => {
+  const [writer] = merged.writers.keys();
+  if (writer === undefined || expiryOf(merged) !== Infinity) return merged;
+  if (sides.every((side) => expiryOf(side) === Infinity)) return merged;
+  const at = Math.max(...sides.filter((side) => datatypeOf(side) !== 'none').map(expiryOf));
+  if (!Number.isFinite(at)) return merged;
+  // No write has the number 0, so every state has seen it: a later change replaces this expiry.
+  const over = merged.strings.at(-1)?.stamp ?? merged.floor;
+  return { ...merged, expiries: [{ writer, seq: 0, at, over }] };
 };
 
 /** A plain value is a string. A plain delete, or a value that has expired, hides those before it. */
