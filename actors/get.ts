@@ -21,6 +21,7 @@ import {
   askNext,
   countedAnswers,
   isDegraded,
+  lacksOwners,
   readAwaited,
   readMissing,
   readVerdict,
@@ -54,13 +55,15 @@ export type GetReply =
       readonly record: RecordOfKey;
       readonly fastest: NodeId;
       readonly degraded?: true;
+      /** The nodes that answered, if fewer than R of them are owners. */
+      readonly answered?: readonly NodeId[];
     }
   | FailedReply;
 
 export type GetPorts = {
   /** Answers with `replica.answered` or `replica.refused`, or not at all. */
   read(request: RequestId, key: Key, from: NodeId, want: 'with-values' | 'header'): void;
-  /** Answers with `replica.lost` if `node` is known to be down. Only reads that may degrade ask. */
+  /** Answers with `replica.lost` if `node` is known to be down. Only reads that can do without it ask. */
   checkHealth?(request: RequestId, node: NodeId): void;
   repair(key: Key, record: RecordOfKey, to: NodeId, request: RequestId): void;
   reply(request: RequestId, reply: GetReply): void;
@@ -123,7 +126,7 @@ export const getMachine = setup({
     }),
     askOneMore: ({ context }) => ask(context, 1),
     checkSilent: ({ context: { tally, input } }) => {
-      if (tally.degradable === undefined) return;
+      if (tally.degradable === undefined && tally.awaitedOwners.length === 0) return;
       for (const node of readAwaited(tally)) input.ports.checkHealth?.(input.request, node);
     },
     recordOneMore: assign(({ context }) => {
@@ -154,7 +157,9 @@ export const getMachine = setup({
       const { input, reconciled, tally } = context;
       const fastest = tally.answers.find((answer) => answer.role === 'owner') ?? tally.answers[0];
       const reply = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
-      input.ports.reply(input.request, isDegraded(tally) ? { ...reply, degraded: true } : reply);
+      if (!lacksOwners(tally)) return input.ports.reply(input.request, reply);
+      const short = { ...reply, answered: tally.answers.map(({ node }) => node) };
+      input.ports.reply(input.request, isDegraded(tally) ? { ...short, degraded: true } : short);
     },
     replyFailed: ({ context }) => {
       const { ports, request } = context.input;

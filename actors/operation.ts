@@ -53,6 +53,8 @@ export type OperationPorts = {
    * begins the operation within `windowMs` and before the timeout, or never.
    */
   submit(input: OperationInput, to: NodeId, windowMs: number, stamp: Stamp | undefined): void;
+  /** Whether it was submitted to this node, and its round has not read yet. */
+  isQueued(input: OperationInput): boolean;
   reply(request: RequestId, reply: OperationReply): void;
 };
 
@@ -94,6 +96,13 @@ const HELD_TOO_LONG: FailedReply = {
   type: 'failed',
   code: 'TIMEOUT',
   message: 'the operation was not sent, since the owner of its key did not answer in time',
+  details: { outcome: 'refused' },
+};
+
+const QUEUED_TOO_LONG: FailedReply = {
+  type: 'failed',
+  code: 'TIMEOUT',
+  message: 'the operation was not applied, since the owners of its key could not be read in time',
   details: { outcome: 'refused' },
 };
 
@@ -168,8 +177,11 @@ export const operationMachine = setup({
     passOn: ({ context, event }) => {
       if ('reply' in event) answer(context, event.reply);
     },
-    giveUp: ({ context }, code: ErrorCode) =>
-      answer(context, context.route === undefined ? HELD_TOO_LONG : unknown(code, context.route)),
+    giveUp: ({ context }, code: ErrorCode) => {
+      const { input, route } = context;
+      if (route === undefined) answer(context, HELD_TOO_LONG);
+      else answer(context, input.ports.isQueued(input) ? QUEUED_TOO_LONG : unknown(code, route));
+    },
   },
 }).createMachine({
   id: 'operation',

@@ -97,6 +97,8 @@ export type ReplicaRequest = Caused &
         readonly request: RequestId;
         readonly key: Key;
         readonly want: 'with-values' | 'header';
+        /** An owner that is being rebuilt is to answer as a fallback does, and not refuse (T1). */
+        readonly evenIfIncomplete?: boolean;
       }
   );
 

@@ -78,6 +78,7 @@ export const read: Form<Message<'read'>> = {
     key.write(writer, message.key);
     want.write(writer, message.want);
     maybe(writer, text, message.cause);
+    if (message.evenIfIncomplete !== undefined) maybe(writer, flag, message.evenIfIncomplete);
   },
   read: (reader) => {
     const message: Draft<'read'> = {
@@ -87,6 +88,7 @@ export const read: Form<Message<'read'>> = {
       want: want.read(reader),
     };
     if (isThere(reader)) message.cause = text.read(reader);
+    if (isThere(reader)) message.evenIfIncomplete = flag.read(reader);
     return message;
   },
 };

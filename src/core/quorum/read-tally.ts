@@ -20,6 +20,8 @@ export type ReadTally = {
   readonly strict: boolean;
   /** Undefined if the read must have R answers that count. */
   readonly degradable: Degradable | undefined;
+  /** Until R owners have answered, no fallback's answer ends the wait for these (T1). */
+  readonly awaitedOwners: readonly NodeId[];
 };
 
 /** The fewest owners that a degraded read may rest on (A13). */
@@ -41,6 +43,7 @@ export const startRead = (
   candidates: readonly NodeId[],
   { r, strict }: Pick<ReadTally, 'r' | 'strict'>,
   degradable?: Degradable,
+  awaitedOwners = NOBODY,
 ): ReadTally => ({
   candidates,
   asked: NOBODY,
@@ -49,6 +52,7 @@ export const startRead = (
   r,
   strict,
   degradable,
+  awaitedOwners,
 });
 
 /** Moves the next `count` candidates to the end of `asked`. */
@@ -62,6 +66,7 @@ export const askNext = (tally: ReadTally, count: number): ReadTally => {
     r: tally.r,
     strict: tally.strict,
     degradable: tally.degradable,
+    awaitedOwners: tally.awaitedOwners,
   };
 };
 
@@ -85,6 +90,7 @@ export const recordAnswer = (
     r: tally.r,
     strict: tally.strict,
     degradable: tally.degradable,
+    awaitedOwners: tally.awaitedOwners,
   };
 };
 
@@ -117,10 +123,13 @@ export const countedAnswers = ({ answers }: ReadTally): number => {
 };
 
 /** How many more nodes to ask to get R answers. */
-export const answersLacking = (tally: ReadTally): number =>
-  Math.max(0, tally.r - countedAnswers(tally) - outstanding(tally));
+export const answersLacking = (tally: ReadTally): number => {
+  const counted = awaitsOwner(tally) ? ownerAnswers(tally) : countedAnswers(tally);
+  return Math.max(0, tally.r - counted - outstanding(tally));
+};
 
 export const readVerdict = (tally: ReadTally): Verdict => {
+  if (awaitsOwner(tally)) return 'pending';
   const counted = countedAnswers(tally);
   if (counted >= tally.r) return 'won';
   const toCome = outstanding(tally) + tally.candidates.length;
@@ -133,7 +142,10 @@ export const readVerdict = (tally: ReadTally): Verdict => {
 
 /** Whether a read that was won must be marked as degraded (A13). */
 export const isDegraded = (tally: ReadTally): boolean =>
-  tally.degradable !== undefined && ownerAnswers(tally) < tally.r;
+  tally.degradable !== undefined && lacksOwners(tally);
+
+/** Whether fewer than R owners have answered. */
+export const lacksOwners = (tally: ReadTally): boolean => ownerAnswers(tally) < tally.r;
 
 /** Who was asked and may still answer. */
 export const readAwaited = (tally: ReadTally): readonly NodeId[] =>
@@ -165,6 +177,9 @@ const mayDegrade = (tally: ReadTally): boolean => {
   if (silent.some((node) => refused.includes(node))) return false;
   return ownerAnswers(tally) + silent.length > 0;
 };
+
+const awaitsOwner = (tally: ReadTally): boolean =>
+  lacksOwners(tally) && tally.awaitedOwners.some((node) => isAwaited(tally, node));
 
 const ownerAnswers = ({ answers }: ReadTally): number => {
   let owners = 0;

@@ -24,7 +24,9 @@ import type { Nursery } from './nursery.ts';
 import type { ResolvedPut } from './prefix-defaults.ts';
 import { crashed, failed, overloaded } from './refusals.ts';
 
-export type GetCommand = Omit<GetRequest, 'type'> & Pick<GetInput, 'isPartial'>;
+/** A read that `isForRound` hears R owners, or else all that are in reach (RULES T1). */
+export type GetCommand = Omit<GetRequest, 'type'> &
+  Pick<GetInput, 'isPartial'> & { readonly isForRound?: boolean };
 
 /** The requests that a shared coordinator works for. */
 export type Members = readonly RequestId[];

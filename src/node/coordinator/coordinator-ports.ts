@@ -42,6 +42,7 @@ export type CoordinatorPortsParts = {
 
 type Decoded = ReturnType<typeof decodeForm>;
 type WriteRequest = Extract<ReplicaRequest, { type: 'write' }>;
+type ReadRequest = Extract<ReplicaRequest, { type: 'read' }>;
 type Urgency = Parameters<PutPorts['mint']>[2];
 type Draft<T> = { -readonly [Name in keyof T]: T[Name] };
 
@@ -127,14 +128,20 @@ export class CoordinatorPorts {
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 
+  #read(to: NodeId, message: ReadRequest): void {
+    const { self, replica, nursery, send } = this.#parts;
+    if (to !== self) return send(to, message);
+    const { request, key, want, evenIfIncomplete } = message;
+    const answer = replica.answerOf(key, want, evenIfIncomplete);
+    if (answer === 'not-ready') nursery.deliver(request, { type: 'replica.refused', node: self });
+    else this.#answered(self, request, answer);
+  }
+
+  readonly readForRound: GetPorts['read'] = (request, key, from, want) =>
+    this.#read(from, { type: 'read', request, key, want, evenIfIncomplete: true });
+
   readonly get: GetPorts = {
-    read: (request, key, from, want) => {
-      const { self, replica, nursery, send } = this.#parts;
-      if (from !== self) return send(from, { type: 'read', request, key, want });
-      const answer = replica.answerOf(key, want);
-      if (answer === 'not-ready') nursery.deliver(request, { type: 'replica.refused', node: self });
-      else this.#answered(self, request, answer);
-    },
+    read: (request, key, from, want) => this.#read(from, { type: 'read', request, key, want }),
     // Nobody waits for a repair, so it goes out under a number that no request has.
     repair: (key, record, to, request) => {
       if (!this.#parts.readRepairs.take()) return;

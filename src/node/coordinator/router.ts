@@ -103,6 +103,7 @@ export class Router {
   readonly #parts: RouterParts;
   readonly #throttle: Throttle;
   readonly #getPorts: GetPorts;
+  readonly #roundPorts: GetPorts;
   /** Starts the coordinators of requests that are checked and counted already. */
   readonly shared: SharedCoordinators;
   readonly #batches: Batches;
@@ -124,6 +125,7 @@ export class Router {
         nursery.deliver(request, { type: 'replica.lost', node });
       },
     };
+    this.#roundPorts = { ...this.#getPorts, read: parts.ports.readForRound };
     this.shared = {
       read: (get, members, reply) => this.#read(get, reply, members),
       readAhead: (put, members, then) => {
@@ -458,15 +460,20 @@ export class Router {
       tooFew === undefined
         ? sites.afterGet(get, reply)
         : (result: GetReply) => reply(explained(result, tooFew));
+    const awaitedOwners = get.isForRound ? ring.readersIn(partition, 'owners') : undefined;
+    // A silent owner must not cost a write, however short its timeout is.
+    const patienceMs = get.isForRound
+      ? Math.min(config.patienceMs, Math.ceil(get.timeoutMs / 2))
+      : config.patienceMs;
     const inputOf = (request: RequestId): GetInput => ({
       request,
       key: get.key,
       isPartial: get.isPartial,
-      tally: startRead(candidates, { r, strict: get.strict }, degradable),
-      ports: this.#getPorts,
+      tally: startRead(candidates, { r, strict: get.strict }, degradable, awaitedOwners),
+      ports: get.isForRound ? this.#roundPorts : this.#getPorts,
       limits: config.replica.record,
       timeoutMs: get.timeoutMs,
-      patienceMs: config.patienceMs,
+      patienceMs,
       lingerMs: config.lingerMs,
     });
     ports.getReplies.start({

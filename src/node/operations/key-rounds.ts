@@ -29,7 +29,7 @@ import type { Replica } from '../replica/replica.ts';
 import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
-import { quorumsOf } from './operation-terms.ts';
+import { quorumsOf, writeRefusal } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
 
 export type KeyRoundsDependencies = TermsDependencies & {
@@ -39,7 +39,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
-  readonly segmentFetches: Pick<SegmentFetches, 'isReceiving'>;
+  readonly segmentFetches: Pick<SegmentFetches, 'isFetching'>;
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
@@ -54,15 +54,15 @@ export type RoundCounts = { readonly rounds: number; readonly operations: number
 /** At least one operation, all with the same key and quorums. */
 type Round = readonly Waiting[];
 
-/** How long a round waits for its read before it goes on with what this node holds, ms. */
-const READ_MS_MAX = 1000;
+/** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
+const FIRST_READ_MS_MAX = 1000;
 /** One key may take this share of the node's coordinators. */
 const QUEUE_SHARE = 0.5;
 
 export class KeyRounds {
   readonly #dependencies: KeyRoundsDependencies;
   readonly #isAwaited: (request: RequestId) => boolean;
-  /** The keys whose round is reading, each with the operations that came since. */
+  /** The keys whose round is reading, each with that round's operations, then those that came since. */
   readonly #queues = new Map<Key, Waiting[]>();
   readonly #counts = { rounds: 0, operations: 0 };
 
@@ -96,7 +96,13 @@ export class KeyRounds {
     this.#attempt(round, () => this.#apply(round, undefined));
   }
 
-  #next(key: Key): void {
+  /** Whether the operation still waits for a read, and so has not been applied. */
+  isQueued({ request, operation }: Waiting): boolean {
+    return this.#queues.get(operation.key)?.some((each) => each.request === request) === true;
+  }
+
+  /** Reads for the first operations of the queue. `lastReadMs` is the timeout of a read in vain. */
+  #next(key: Key, lastReadMs?: number): void {
     const { nursery, router } = this.#dependencies;
     const queue = this.#queues.get(key)!.filter(({ request }) => this.#isAwaited(request));
     if (queue.length === 0 || nursery.isStopped || nursery.isFull) {
@@ -106,15 +112,35 @@ export class KeyRounds {
     }
     const { operation } = queue[0]!;
     const other = queue.findIndex((each) => !haveSameTerms(each.operation, operation));
-    const round = queue.splice(0, other < 0 ? queue.length : other);
+    const round = queue.slice(0, other < 0 ? queue.length : other);
     this.#queues.set(key, queue);
     const { r, scope } = operation;
-    const timeoutMs = Math.min(Math.ceil(this.#leftMs(round) / 2), READ_MS_MAX);
-    const get = { key, r, scope, strict: false, degraded: 'no-owner', timeoutMs } as const;
+    const leftMs = this.#leftMs(round);
+    const timeoutMs =
+      lastReadMs === undefined
+        ? Math.min(Math.ceil(leftMs / 2), FIRST_READ_MS_MAX)
+        : Math.min(leftMs, 2 * lastReadMs);
+    const degraded = 'no-owner';
+    const get = { key, r, scope, strict: false, degraded, timeoutMs, isForRound: true } as const;
     router.shared.read(get, membersOf(round), (read) => {
-      this.#attempt(round, () => this.#apply(round, read));
+      const isBehind = read.type === 'failed' && this.#dependencies.segmentFetches.isFetching(key);
+      const lacksOwner = this.#lacksOwnerInReach(key, read);
+      if (lacksOwner && !isBehind && timeoutMs < leftMs) return this.#next(key, timeoutMs);
+      queue.splice(0, round.length);
+      if (isBehind) this.#failAll(round, STILL_FETCHING);
+      else if (lacksOwner) this.#failAll(round, read.type === 'failed' ? refused(read) : UNREAD);
+      else this.#attempt(round, () => this.#apply(round, read));
       this.#next(key);
     });
+  }
+
+  /** Whether `read` has brought neither R owners' records nor that of every other owner in reach. */
+  #lacksOwnerInReach(key: Key, read: GetReply): boolean {
+    const answered = read.type === 'failed' ? [] : read.answered;
+    if (answered === undefined) return false;
+    const { self, ring } = this.#dependencies;
+    const inReach = ring.readersIn(ring.placeOf(key).partition, 'owners');
+    return inReach.some((owner) => owner !== self && !answered.includes(owner));
   }
 
   #apply(all: Round, read: GetReply | undefined): void {
@@ -126,10 +152,10 @@ export class KeyRounds {
     const defaults = defaultsOf(prefixDefaults, key);
     const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
     if (read?.type === 'failed' && mustRead) return this.#failAll(awaited, refused(read));
-    // L4: the other replicas are in reach, and hold a state that this one lacks.
-    if (read?.type === 'failed' && this.#dependencies.segmentFetches.isReceiving(key)) {
-      return this.#failAll(awaited, STILL_FETCHING);
-    }
+    const degraded = read?.type === 'failed' || read?.degraded === true;
+    // The owners that the read went without may also have left too few nodes for the write.
+    const tooFew = degraded ? writeRefusal(awaited[0]!.operation, this.#dependencies) : undefined;
+    if (tooFew !== undefined) return this.#failAll(awaited, tooFew);
     if (nursery.isFull) return this.#failAll(awaited, overloaded(nursery.alive));
 
     const putId = hexOf(random.bytes(8)) as PutId;
@@ -154,7 +180,6 @@ export class KeyRounds {
     const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
-    const degraded = read?.type === 'failed' || read?.degraded === true;
     const answer = (): void =>
       round.forEach((waiting, at) => {
         const results = outcome.results[at]!;
@@ -224,6 +249,10 @@ export class KeyRounds {
 }
 
 const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
+  outcome: 'refused',
+});
+
+const UNREAD = failed('QUORUM_NOT_MET', 'another owner of the key is in reach, but was not read', {
   outcome: 'refused',
 });
 

@@ -48,6 +48,9 @@ export type OperationsDependencies = KeyRoundsDependencies &
 
 type Hear = (reply: OperationReply) => void;
 
+/** The rest of the time is for the answer: a refusal that came too late would count as unknown. */
+const FORWARDED_SHARE = 0.9;
+
 const RETURNING = failed('NOT_READY', 'this node is still catching up', { outcome: 'refused' });
 
 export class Operations {
@@ -161,8 +164,8 @@ export class Operations {
         const stamped = stamp && { ...input, operation: { ...operation, stamp } };
         return this.#applyHere(stamped ?? input, 'needed');
       }
-      // Clocks differ, so the other node is told how much of the client's time is left.
-      const timeoutMs = Math.ceil(input.beginByMs - deadlines.nowMs());
+      // Clocks differ, so the other node is told how much of the client's time it has.
+      const timeoutMs = Math.ceil((input.beginByMs - deadlines.nowMs()) * FORWARDED_SHARE);
       if (timeoutMs <= 0) return;
       const withinMs = Math.min(windowMs, timeoutMs);
       const beginByMs = deadlines.onClockOf(to, withinMs);
@@ -186,6 +189,7 @@ export class Operations {
         stamp: stamp ?? operation.stamp,
       });
     },
+    isQueued: (input) => this.#rounds.isQueued(input),
     reply: (request, reply) => this.#replies.answer(request, reply),
   };
 

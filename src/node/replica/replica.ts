@@ -320,7 +320,7 @@ export class Replica {
         return;
       }
       case 'read': {
-        const answer = this.answerOf(key, message.want);
+        const answer = this.answerOf(key, message.want, message.evenIfIncomplete);
         if (answer === 'not-ready') return reply({ type: 'refused', request, code: 'NOT_READY' });
         const { role, record } = answer;
         if (record === undefined) return reply({ type: 'answer', request, role, round });
@@ -329,7 +329,11 @@ export class Replica {
     }
   }
 
-  answerOf(key: Key, want: 'with-values' | 'header'): ReadAnswer | 'not-ready' {
+  answerOf(
+    key: Key,
+    want: 'with-values' | 'header',
+    evenIfIncomplete = false,
+  ): ReadAnswer | 'not-ready' {
     const { completeness, ring, clocks, store } = this.#parts;
     const { partition, bytes } = store.encoded(key);
     // `#open` gives a damaged row up, to be refilled.
@@ -340,7 +344,8 @@ export class Replica {
     const role = ring.isOwner(partition) ? 'owner' : 'fallback';
     // C7: an owner that may lack what it once acknowledged never says "not found".
     const mayLack = role === 'owner' && !completeness.isComplete(partition);
-    return mayLack ? 'not-ready' : { role, record };
+    if (!mayLack) return { role, record };
+    return evenIfIncomplete ? { role: 'fallback', record } : 'not-ready';
   }
 
   /**

@@ -66,9 +66,9 @@ export class SegmentFetches {
     return false;
   }
 
-  /** Whether a fetch has got some segments of `key`, and waits for more. */
-  isReceiving(key: Key): boolean {
-    return [...this.#fetches].some(({ received }) => received.some(([each]) => each === key));
+  /** Whether a message waits for segments of `key`. */
+  isFetching(key: Key): boolean {
+    return [...this.#fetches].some(({ needs }) => needs.some((need) => need.key === key));
   }
 
   /** Segments that come late are kept too, so that the next try gets further on a slow link. */

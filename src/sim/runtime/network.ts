@@ -39,6 +39,9 @@ type End = {
   underWay: number;
 };
 
+/** The slow way into one host, which all its senders share. */
+export type Bottleneck = { readonly bytesPerMs: number; readonly delayMs: number };
+
 /** What kernels buffer without the sender noticing. */
 const KERNEL_BYTES = 256 * 1024;
 /** The adapter's heartbeat notices after two rounds that the other end is gone. */
@@ -64,6 +67,8 @@ export class SimNetwork {
   readonly #cuts = new Set<string>();
   /** By clogged direction, the arrivals held back, in order. */
   readonly #clogs = new Map<string, (() => void)[]>();
+  /** By host, each with the time at which all that has entered it has passed. */
+  readonly #bottlenecks = new Map<string, Bottleneck & { freeAtMs: number }>();
 
   constructor(clock: WorldClock, random: Random) {
     this.#clock = clock;
@@ -107,9 +112,19 @@ export class SimNetwork {
     for (const arrive of held) this.#clock.schedule(arrive, 0);
   }
 
-  /** Ends all cuts and clogs. */
+  /** Frames to `host` queue in `bottleneck` until `widen` or `heal`. */
+  narrow(host: string, bottleneck: Bottleneck): void {
+    this.#bottlenecks.set(host, { ...bottleneck, freeAtMs: 0 });
+  }
+
+  widen(host: string): void {
+    this.#bottlenecks.delete(host);
+  }
+
+  /** Ends all cuts, clogs and bottlenecks. */
   heal(): void {
     this.#cuts.clear();
+    this.#bottlenecks.clear();
     for (const way of [...this.#clogs.keys()]) {
       const [from, to] = way.split(' ');
       this.unclog(from!, to!);
@@ -195,6 +210,12 @@ export class SimNetwork {
     const frame = new Uint8Array(sent);
     end.sentByMs = Math.max(end.sentByMs, this.#clock.nowMs) + frame.length / this.bytesPerMs;
     let due = end.sentByMs + this.#delay(end.host, peer.host);
+    const bottleneck = this.#bottlenecks.get(peer.host);
+    if (bottleneck !== undefined) {
+      const { bytesPerMs, delayMs, freeAtMs } = bottleneck;
+      bottleneck.freeAtMs = Math.max(freeAtMs, due) + frame.length / bytesPerMs;
+      due = bottleneck.freeAtMs + delayMs;
+    }
     if (this.#random.fraction() >= this.faults.reordering) {
       due = Math.max(due, end.arrivesAfter);
       end.arrivesAfter = due;
