@@ -6,7 +6,7 @@ import type { ScenarioOptions } from '../world/scenario.ts';
 const STORY_LINES_MAX = 80;
 /** Lines about nodes, the network between them, and operators. */
 const WORLD_LINE =
-  /^\d+\.\d+ (?:n\d+(?:'s| starts| dies| pauses| is | fails)|the site |cut |clog |partition |congestion|operator |phase: )/;
+  /^\d+\.\d+ (?:n\d+(?:'s| starts| dies| pauses| is | fails)|the site |cut |clog |partition |congestion|the link |operator |phase: )/;
 
 /** Several lines, all ended; `options` are those of the run, `more` further flags to replay it. */
 export const reportOf = (result: RunResult, options: RunOptions, more = ''): string => {

@@ -13,10 +13,12 @@ import { marksOf } from '../../core/base/errors.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import type { Config } from '../../node/config/config.ts';
+import { isRecordKey, keyOfRecordKey } from '../../node/storage/stored.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';
-import { checkRemoval, isSwept } from '../checkers/expired-keys.ts';
+import { checkMergedExpiry, checkRemoval, isSwept } from '../checkers/expired-keys.ts';
+import { degradedCheckOf } from '../checkers/round-reads.ts';
 import { checkSegments } from '../checkers/segments.ts';
 import { checkFinalView, checkView } from '../checkers/typed-keys.ts';
 import type { Change, TypedKey, View } from '../checkers/typed-keys.ts';
@@ -89,6 +91,11 @@ export class TypedWorkload implements SideWorkload {
     world.observe((event) => {
       if (event.type !== 'committed' || event.result.type !== 'durable') return;
       judge.check(() => checkSegments(event.host, event.ops, digest, count));
+      for (const { table, key: row } of event.ops) {
+        const stored = table === 'records' && isRecordKey(row) ? keyOfRecordKey(row) : undefined;
+        const key = stored && this.#keys.find(({ name }) => keyOfLabel(name) === stored);
+        if (key) judge.check(() => checkMergedExpiry(event.host, key));
+      }
     });
     this.#keepReading(world.random('typed reads'));
     world.observe((event) => {
@@ -241,6 +248,7 @@ export class TypedWorkload implements SideWorkload {
       ended();
     };
     const silence = world.clock.schedule(() => end('unknown', 'no answer'), TRY_TIMEOUT_MS + 200);
+    const checkDegraded = degradedCheckOf(world, key.name, scenario.config.defaultR);
     const hear = (reply: HandledReply): void => {
       if (!change.isPlain) change.beginByMs = Math.min(change.beginByMs, world.clock.nowMs);
       if (reply.type === 'failed') {
@@ -252,7 +260,10 @@ export class TypedWorkload implements SideWorkload {
         // The reply does not name the disks. Only their number and their site matter.
         change.durable = Array.from({ length: dw }, () => reply.node);
         if (!isBlind) judge.check(() => (change.saw = viewOf(key, ...reply.results)));
-        if (reply.degraded) count('operation on a degraded read');
+        if (reply.degraded) {
+          count('operation on a degraded read');
+          judge.check(() => checkDegraded(reply.node));
+        }
         end('applied', `${reply.node} saw ${shown(change.saw)}`);
       }
     };

@@ -37,6 +37,10 @@ export const INVARIANTS = {
   'pages are full': 'a few deleted rows never make a page shorter than its limit',
   'typed keys keep every change':
     'an acknowledged increment, member or field stays until a SET, a delete or an expiry takes it',
+  'rounds read the owners in reach':
+    'an operation is applied on a degraded read only if fewer than R complete owners were in reach',
+  'expiries survive a merge':
+    'undeleted siblings that all have an expiry merge into a state that has one',
   'renewed keys stay': 'no sweep deletes a key whose renewal is on W disks',
   'no change counts twice': 'a counter holds each increment at most once',
   'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',

@@ -25,6 +25,7 @@ export type FaultName =
   | 'partition'
   | 'reset'
   | 'congestion'
+  | 'narrow-link'
   | 'flap'
   | 'move-address'
   | 'clock-jump'

@@ -105,6 +105,20 @@ export const FAULTS = {
       world.during(500 + size * 3000, () => (faults.delayMs = usual));
     },
   },
+  /** All that is sent to one node passes a link that is narrow or long, so its reads are slow. */
+  'narrow-link': {
+    perSecondMax: 0.4,
+    strike: (world, { where, other, size, chance }) => {
+      const { id, name } = hostAt(world, where);
+      const bottleneck =
+        chance < 0.5
+          ? { bytesPerMs: 5 + other * other * 100, delayMs: 0 }
+          : { bytesPerMs: Infinity, delayMs: other * 1400 };
+      world.say(`the link to ${id} is narrow`);
+      world.network.narrow(name, bottleneck);
+      world.during(1000 + size * 7000, () => world.network.widen(name));
+    },
+  },
   /** The process stands still, as after SIGSTOP or in a long garbage collection. */
   pause: {
     perSecondMax: 1,

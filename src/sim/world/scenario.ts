@@ -371,7 +371,7 @@ const linksOf = (seed: number, calm: boolean): Partial<Config> => {
 
 /** Faults after which hints alone still bring every write to every owner. */
 const LOSES_NOTHING: readonly FaultName[] = [
-  ...(['cut', 'clog', 'partition', 'reset', 'congestion', 'pause'] as const),
+  ...(['cut', 'clog', 'partition', 'reset', 'congestion', 'narrow-link', 'pause'] as const),
   ...(['clock-jump', 'clock-drift', 'slow-disk'] as const),
   ...(['sleep', 'restart', 'flap'] as const),
 ];

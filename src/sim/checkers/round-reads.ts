@@ -1,0 +1,47 @@
+/** Judges the reads of operations by the owners that were in reach all the while (RULES T1). */
+import type { Key, NodeId } from '../../core/base/ids.ts';
+import { demand } from '../runtime/invariants.ts';
+import { keyOfLabel } from '../world/key-labels.ts';
+import type { Host, World } from '../world/world.ts';
+
+/** Call with the node that has applied an operation on a degraded read. Throws InvariantBroken. */
+export type DegradedCheck = (applier: NodeId) => void;
+
+/** Call when an operation for the key `name` is sent. */
+export const degradedCheckOf = (world: World, name: string, defaultR: number): DegradedCheck => {
+  const key = keyOfLabel(name);
+  const before = new Map(world.hosts.map((host) => [host.id, readableBy(world, host, key)]));
+  const firstLine = world.transcript.length;
+  return (applier) => {
+    const host = world.hostOf(applier);
+    const downs = world.transcript.slice(firstLine).filter((line) => line.includes(' peer.down '));
+    const readable = [...readableBy(world, host, key)]
+      .filter(([owner, state]) => before.get(applier)!.get(owner) === state)
+      .map(([owner]) => owner)
+      .filter((owner) => !downs.some((line) => line.endsWith(downLine(applier, owner))));
+    const r = Math.min(defaultR, host.node?.ringView.ownersOf(key).length ?? defaultR);
+    demand(
+      readable.length < Math.max(1, r),
+      'rounds read the owners in reach',
+      name,
+      () => `${applier} went on with fewer than ${r} of the complete owners [${readable.join()}]`,
+    );
+  };
+};
+
+const downLine = (node: NodeId, peer: NodeId): string =>
+  ` ${node} warn peer.down ${JSON.stringify({ peer })}`;
+
+/** The complete owners that `host` has in reach, each with a text that a restart or a move changes. */
+const readableBy = (world: World, { node, lives }: Host, key: Key): Map<NodeId, string> => {
+  const readable = new Map<NodeId, string>();
+  if (node?.state !== 'serving') return readable;
+  const { partition } = node.ringView.placeOf(key);
+  for (const id of node.ringView.readersIn(partition, 'owners')) {
+    const { node: owner, lives: ownerLives } = world.hostOf(id);
+    if (!owner?.ringView.isOwner(partition) || owner.incomplete().includes(partition)) continue;
+    const versions = [node, owner].map(({ ringView }) => ringView.versionOf(partition));
+    readable.set(id, [lives, ownerLives, ...versions].join());
+  }
+  return readable;
+};
