@@ -1,4 +1,5 @@
 /** Dispatches peer messages to their handlers, and drops those that this node must not act on. */
+import { carriedBy } from '../wire/message-records.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { MessageHandler } from './capability/capability.ts';
@@ -51,8 +52,11 @@ export const dispatcher = (
     // Records of such a sender may have been deleted and purged since (RULES A9, C8).
     const isOutdated = map.isTooLate(from) || rounds.isImage(from);
     if (isOutdated && !ALWAYS_ACCEPTED.has(message.type)) return;
+    const carried = carriedBy(message);
     // These records were read before a fence (A9), so the sender is told of the round it missed.
-    if (carriesRecords(message) && message.round < rounds.floor) return reply(rounds.firstWord);
+    if (carried !== undefined && 'round' in carried && carried.round < rounds.floor) {
+      return reply(rounds.firstWord);
+    }
     // The records of large collections wait for their segments, and are then checked again (L4).
     const fetch = hasSegments ? undefined : fetchAwaitedBy(dependencies, from, message);
     if (fetch !== undefined) {
@@ -83,15 +87,3 @@ export const dispatcher = (
     for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
   };
 };
-
-type RecordCarrier = 'write' | 'relay' | 'site.write' | 'deliver' | 'surrender' | 'page';
-
-const carriesRecords = (
-  message: PeerMessage,
-): message is Extract<PeerMessage, { type: RecordCarrier }> =>
-  message.type === 'write' ||
-  message.type === 'relay' ||
-  message.type === 'site.write' ||
-  message.type === 'deliver' ||
-  message.type === 'surrender' ||
-  message.type === 'page';

@@ -209,7 +209,7 @@ export const object = <T extends object>(shape: Shape<T>): Form<T> => {
 
 type Typed = { readonly type: string };
 /** The member of a union whose `type` is `T`, or has `T` among several. */
-type Variant<Union extends Typed, T> = Union extends Typed
+export type Variant<Union extends Typed, T> = Union extends Typed
   ? T extends Union['type']
     ? Union
     : never

@@ -12,6 +12,7 @@ import {
 } from '../../core/ring/features.ts';
 import { recordOfState } from '../../core/strong/register.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
+import { carriedBy } from '../../wire/message-records.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
 import { stateIn } from '../../wire/strong-forms.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
@@ -47,20 +48,23 @@ const isOfCollections = (message: PeerMessage): boolean => {
   if (message.type === 'strong.request') {
     return message.command.type === 'operate' && needsCollections(message.command);
   }
-  if (message.type !== 'strong.accept') return carries(message, isSegmentedForm);
-  if (message.key === SUCCESSOR) return false;
-  return recordOfState(stateIn(message.value)).siblings.some(hasSegments);
+  if (message.type === 'strong.accept') return holdsCollection(message.key, message.value);
+  if (message.type === 'strong.called' && message.answer.type === 'page') {
+    return message.answer.rows.some(({ key, row }) => holdsCollection(key, row.value));
+  }
+  return carries(message, isSegmentedForm);
 };
+
+const holdsCollection = (key: Key, strongValue: Uint8Array): boolean =>
+  key !== SUCCESSOR && recordOfState(stateIn(strongValue)).siblings.some(hasSegments);
 
 const needsDatatypes = (message: PeerMessage): boolean =>
   message.type === 'operate' || carries(message, isTypedForm);
 
 const carries = (message: PeerMessage, isOfKind: (record: Uint8Array) => boolean): boolean => {
-  const hasRecord = (holder: object): boolean =>
-    'record' in holder && holder.record instanceof Uint8Array && isOfKind(holder.record);
-  if (message.type === 'rows') return message.rows.some(hasRecord);
-  if (message.type === 'site.answer') return hasRecord(message.quorum ?? {});
-  return 'entries' in message ? message.entries.some(hasRecord) : hasRecord(message);
+  const carried = carriedBy(message);
+  if (carried === undefined || carried.type === 'page') return false;
+  return carried.records.some(({ record }) => isOfKind(record));
 };
 
 type Keyed = { readonly key: Key };

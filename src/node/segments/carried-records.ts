@@ -4,6 +4,8 @@ import { rowKey } from '../../core/base/row-keys.ts';
 import { decodeRecord, isSegmentedForm } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, UNLIMITED, merge } from '../../core/record/record.ts';
 import { segmentIdsIn } from '../../core/record/segment-list.ts';
+import { carriedBy } from '../../wire/message-records.ts';
+import type { Carried } from '../../wire/message-records.ts';
 import type { KeyedRecord, PeerMessage, RequestId } from '../../wire/peer-messages.ts';
 import type { Segments } from '../../wire/segment-messages.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
@@ -27,10 +29,9 @@ const NONE: readonly never[] = [];
 
 /** The segments to send ahead of `message`, if it is a write that has just made some. */
 export const segmentsAhead = (store: RecordStore, message: PeerMessage): Segments | undefined => {
-  const { type } = message;
-  if (type !== 'write' && type !== 'relay' && type !== 'site.write') return undefined;
-  if (!isSegmentedForm(message.record)) return undefined;
-  const { key } = message;
+  const carried = carriedBy(message);
+  const key = carried?.type === 'write' ? carried.records.find(isLarge)?.key : undefined;
+  if (key === undefined) return undefined;
   const segments = store.segments.read(key, store.segments.lastAddedTo(key), AHEAD_BYTES_MAX);
   return segments.length === 0 ? undefined : { type: 'segments', request: 0, key, segments };
 };
@@ -41,9 +42,10 @@ export const fetchAwaitedBy = (
   from: NodeId,
   message: PeerMessage,
 ): Omit<Fetch, 'ended'> | undefined => {
+  const carried = carriedBy(message);
   let needs: readonly Need[] = NONE;
   try {
-    needs = needsOf(dependencies, message);
+    if (carried !== undefined) needs = needsOf(dependencies, carried);
   } catch (error) {
     // The handler of the message refuses a malformed record.
     if (!(error instanceof RangeError)) throw error;
@@ -58,37 +60,24 @@ export const fetchAwaitedBy = (
 const lacksAny = ({ store }: CarriedDependencies, needs: readonly Need[]): boolean =>
   needs.some(({ key, ids }) => store.segments.lacking(key, ids).length > 0);
 
-const needsOf = (dependencies: CarriedDependencies, message: PeerMessage): readonly Need[] => {
-  switch (message.type) {
+const needsOf = (dependencies: CarriedDependencies, carried: Carried): readonly Need[] => {
+  if (carried.type === 'page') return toStore(dependencies, largeRowsIn(carried.rows));
+  if (!carried.records.some(isLarge)) return NONE;
+  switch (carried.type) {
     case 'write':
-    case 'relay':
-    case 'site.write':
-      return isLarge(message) ? toStore(dependencies, [message]) : NONE;
-    case 'deliver':
-    case 'surrender':
-    case 'fetched':
-      return toStore(dependencies, message.entries.filter(isLarge));
-    case 'page':
-      return toStore(dependencies, largeRowsIn(message.rows));
-    case 'answer':
-    case 'site.answer': {
-      const record = message.type === 'answer' ? message.record : message.quorum?.record;
-      if (record === undefined || !isSegmentedForm(record)) return NONE;
-      const key = keyReadBy(dependencies, message.request);
-      return key === undefined ? NONE : [toRead({ key, record })];
+    case 'copies':
+      return toStore(dependencies, carried.records.filter(isLarge));
+    case 'watched':
+      return carried.records.filter(isLarge).map(toRead);
+    case 'answer': {
+      const key = keyReadBy(dependencies, carried.request);
+      if (key === undefined) return NONE;
+      return carried.records
+        .filter(isLarge)
+        .map(({ sort, record }) =>
+          toRead({ key: sort === undefined ? key : rowKey(key, sort), record }),
+        );
     }
-    case 'rows': {
-      const group = keyReadBy(dependencies, message.request);
-      if (group === undefined) return NONE;
-      const large = message.rows.filter(isLarge);
-      return large.map(({ sort, record }) => toRead({ key: rowKey(group, sort), record }));
-    }
-    case 'watch.tell': {
-      const answer = message.tell.type === 'answer' ? message.tell.answer : undefined;
-      return answer?.type === 'records' ? answer.entries.filter(isLarge).map(toRead) : NONE;
-    }
-    default:
-      return NONE;
   }
 };
 
