@@ -64,32 +64,61 @@ tidy('actors neither await nor wrap promises, and nobody casts to any', () => {
   );
 });
 
-tidy('documents lead to places that are there', () => {
-  const documents = ['.', 'actors', 'bench', 'src', 'test'].flatMap((folder) =>
+const filesEndingIn = (ending: RegExp): string[] =>
+  ['.', 'actors', 'bench', 'src', 'test'].flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: folder !== '.', encoding: 'utf8' })
-      .filter((path) => path.endsWith('.md'))
+      .filter((path) => ending.test(path) && !path.includes('node_modules'))
       .map((path) => join(folder, path)),
   );
+
+const documents = filesEndingIn(/\.md$/);
+
+/** A page that has moved leaves a heading and one line, which only old links should reach. */
+const pointers = documents.filter((path) => read(path).trim().split('\n').length <= 3);
+
+/** As hosts of repositories name a heading. */
+const anchorsOf = (text: string): string[] =>
+  [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
+    heading!
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  );
+
+const isThere = (target: string, anchor: string | undefined): boolean =>
+  existsSync(join(ROOT, target)) &&
+  !pointers.includes(target) &&
+  (anchor === undefined || anchorsOf(read(target)).includes(anchor));
+
+tidy('documents lead to places that are there', () => {
   assert.ok(documents.length > 8);
-  /** As hosts of repositories name a heading. */
-  const anchorsOf = (text: string): string[] =>
-    [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
-      heading!
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    );
   const broken = documents.flatMap((document) =>
     [...read(document).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)].flatMap((link) => {
       const [, path = '', anchor] = link;
       const target = path === '' ? document : join(dirname(document), path);
-      const isThere =
-        existsSync(join(ROOT, target)) &&
-        (anchor === undefined || anchorsOf(read(target)).includes(anchor));
-      return isThere ? [] : [`${document}: ${link[0]}`];
+      return isThere(target, anchor) ? [] : [`${document}: ${link[0]}`];
     }),
   );
   assert.deepEqual(broken, []);
+});
+
+tidy('source files cite pages that are there, by their path or the end of it', () => {
+  // The test of the manual names the pointers on purpose.
+  const sources = filesEndingIn(/\.(?:tsx?|py|cddl|css|ya?ml)$/).filter(
+    (file) => file !== 'test/manual.test.ts',
+  );
+  const citations = sources.flatMap((file) =>
+    [...read(file).matchAll(/(\w[\w/-]*\.md)\b(?:#([\w-]+))?/g)].map((found) => ({ file, found })),
+  );
+  assert.ok(citations.length > 20);
+  const broken = citations.filter(
+    ({ found: [, path, anchor] }) =>
+      !documents.some((page) => `/${page}`.endsWith(`/${path}`) && isThere(page, anchor)),
+  );
+  assert.deepEqual(
+    broken.map(({ file, found }) => `${file}: ${found[0]}`),
+    [],
+  );
 });
 
 tidy('no test file forgets to run its suite, or takes one that can pass without a word', () => {

@@ -1,6 +1,6 @@
 /**
  * The links port on WebSockets: one listening address, with `/v1` for clients and `/peer` for
- * nodes. Refusals say what was expected (PROTOCOL.md). A stranger costs bounded time and memory,
+ * nodes. Refusals say what was expected (protocol.md). A stranger costs bounded time and memory,
  * and no input of his ends the process.
  */
 import type { IncomingMessage, Server } from 'node:http';

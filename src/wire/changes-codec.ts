@@ -1,4 +1,4 @@
-/** CHANGES, the batches of a watch (PROTOCOL.md). */
+/** CHANGES, the batches of a watch (protocol.md). */
 import { byteString } from '../core/base/ids.ts';
 import type { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';

@@ -1,5 +1,5 @@
 /**
- * The client protocol, version 1, as types: what a client asks and what a node answers. PROTOCOL.md
+ * The client protocol, version 1, as types: what a client asks and what a node answers. protocol.md
  * explains it, protocol.cddl is normative, request-encoder.ts, request-decoder.ts and
  * reply-codec.ts implement it, and a test checks that they agree.
  *

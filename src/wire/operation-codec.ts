@@ -1,4 +1,4 @@
-/** The commands of OPERATE, the results of OPERATED, and the content of typed keys (PROTOCOL.md). */
+/** The commands of OPERATE, the results of OPERATED, and the content of typed keys (protocol.md). */
 import { CoterieError } from '../core/base/errors.ts';
 import { byteString } from '../core/base/ids.ts';
 import { entriesIn } from '../core/datatypes/collections.ts';

@@ -1,4 +1,4 @@
-/** The bounds of a RANGE request, and the ROWS that answer it (PROTOCOL.md). */
+/** The bounds of a RANGE request, and the ROWS that answer it (protocol.md). */
 import { CoterieError } from '../core/base/errors.ts';
 import { KEY_BYTES_MAX, byteString, isNodeId } from '../core/base/ids.ts';
 import { withPrefix } from '../core/base/sort-range.ts';

@@ -1,6 +1,6 @@
 /**
  * Decodes client requests, one CBOR array per binary message, and checks all that the message alone
- * can tell (PROTOCOL.md). Byte strings in decoded messages are copies.
+ * can tell (protocol.md). Byte strings in decoded messages are copies.
  */
 import { kept, textIn } from '../core/base/bytes.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';

@@ -1,4 +1,4 @@
-/** Encodes client requests, one CBOR array per binary message (PROTOCOL.md). */
+/** Encodes client requests, one CBOR array per binary message (protocol.md). */
 import { unreachable } from '../core/base/errors.ts';
 import { bytesOfHex, bytesOfKey, bytesOfString } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';

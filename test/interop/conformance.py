@@ -699,7 +699,7 @@ async def the_ring_tells_where_a_key_lies_and_its_owners_hold_it():
 
 
 def record_values(record):
-    """The values of a record, as PROTOCOL.md lays it out."""
+    """The values of a record, as protocol.md lays it out."""
     at = 0
 
     def varint():

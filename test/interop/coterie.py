@@ -1,4 +1,4 @@
-"""A coterie client in Python, written from PROTOCOL.md and protocol.cddl alone."""
+"""A coterie client in Python, written from protocol.md and protocol.cddl alone."""
 
 import asyncio
 import os

@@ -1,5 +1,5 @@
 /**
- * Another language: a client in Python, written from PROTOCOL.md and protocol.cddl alone, runs the
+ * Another language: a client in Python, written from protocol.md and protocol.cddl alone, runs the
  * conformance list against three live nodes. Every frame it sent or got is held against the CDDL.
  *
  * Needs Debian's python3-websockets and python3-cbor2; run by .ci/run, not by npm test.

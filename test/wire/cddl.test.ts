@@ -22,7 +22,7 @@ const bytes = (length: number): Uint8Array => new Uint8Array(length).fill(7);
 const obeys = (rule: string, frame: Uint8Array): void =>
   assert.equal(RULES.mismatch(rule, decodeCbor(frame)), undefined);
 
-cddl('is obeyed by every worked example of PROTOCOL.md', () => {
+cddl('is obeyed by every worked example of protocol.md', () => {
   const examples = [...wire('../docs/protocol.md').matchAll(/```hex (\S+)\n([^`]*)```/g)];
   assert.ok(examples.length >= Object.keys(OPS).length, `${examples.length} examples`);
   for (const [, name, block] of examples) {

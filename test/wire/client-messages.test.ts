@@ -1,4 +1,4 @@
-/** The client protocol: worked examples of PROTOCOL.md, round trips, and every refusal. */
+/** The client protocol: worked examples of protocol.md, round trips, and every refusal. */
 import * as assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
@@ -298,7 +298,7 @@ const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
 
 const CDDL = readFileSync('src/wire/protocol.cddl', 'utf8');
 
-messages('are worked out in PROTOCOL.md, each once and byte for byte', () => {
+messages('are worked out in protocol.md, each once and byte for byte', () => {
   const requests = REQUESTS.map(
     ([name, id, request]) => [name, hexOf(encodeClientRequest(id, request))] as const,
   );
@@ -308,7 +308,7 @@ messages('are worked out in PROTOCOL.md, each once and byte for byte', () => {
   assert.deepEqual(examples, [...requests, ...replies]);
 });
 
-messages('have their numbers and names in PROTOCOL.md and in protocol.cddl', () => {
+messages('have their numbers and names in protocol.md and in protocol.cddl', () => {
   for (const [name, op] of Object.entries(OPS)) {
     assert.match(CDDL, new RegExp(`^${name} = \\[op: ${op}, id: `, 'm'));
     const title = name.toUpperCase().replace('-', '_');
@@ -316,7 +316,7 @@ messages('have their numbers and names in PROTOCOL.md and in protocol.cddl', () 
   }
 });
 
-messages('fail with codes that PROTOCOL.md lists with their marks, all of them', () => {
+messages('fail with codes that protocol.md lists with their marks, all of them', () => {
   const rows = [...PROTOCOL.matchAll(/^\| `([A-Z_]+)` \| (yes|no) \| (\w+) \|/gm)];
   const listed = rows.map(([, code, retryable, outcome]) => [code, retryable, outcome]);
   const kinds = Object.entries(ERROR_KINDS).map(([code, { retryable, outcome }]) => [

@@ -1,4 +1,4 @@
-/** The worked messages of PROTOCOL.md: what a client in another language is written from. */
+/** The worked messages of protocol.md: what a client in another language is written from. */
 import { readFileSync } from 'node:fs';
 
 // From the root of the repository, where the tests run.

@@ -4,7 +4,7 @@
  * node is reached by the first of these routes on which it answers:
  *
  *   1. its advertised address;
- *   2. through the node that the command is connected to, which relays (PROTOCOL.md, `relay`);
+ *   2. through the node that the command is connected to, which relays (protocol.md, `relay`);
  *   3. the addresses that the command was given, for older nodes, which cannot relay.
  */
 import { setMaxListeners } from 'node:events';

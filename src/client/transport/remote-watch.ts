@@ -1,4 +1,4 @@
-/** A watch that is open on a connection: it asks for each batch, and hears it (PROTOCOL.md). */
+/** A watch that is open on a connection: it asks for each batch, and hears it (protocol.md). */
 import type { ChangesReply, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 

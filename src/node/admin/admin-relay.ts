@@ -1,5 +1,5 @@
 /**
- * Runs an operator's command on another node, over the link between the two (PROTOCOL.md, `relay`).
+ * Runs an operator's command on another node, over the link between the two (protocol.md, `relay`).
  * An operator who reaches one node only, through a forwarded port, can thus ask them all.
  *
  *   operator ── relay {node: n2, command} ──▶ n1 ── admin.ask ──▶ n2

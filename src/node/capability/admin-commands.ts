@@ -1,5 +1,5 @@
 /**
- * What an operator may ask of this node over the client protocol (PROTOCOL.md, ADMIN): a table of
+ * What an operator may ask of this node over the client protocol (protocol.md, ADMIN): a table of
  * commands, each a name, arguments checked by the command, and a map as the answer.
  */
 import { CoterieError } from '../../core/base/errors.ts';

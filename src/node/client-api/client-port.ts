@@ -1,5 +1,5 @@
 /**
- * Runs a session for each client connection (PROTOCOL.md): HELLO first, then requests by id. It
+ * Runs a session for each client connection (protocol.md): HELLO first, then requests by id. It
  * limits their number, and the answers that wait for a slow reader; the handler does the rest.
  *
  *   accepted ──HELLO in time──▶ serving ──closed──▶ gone (nobody hears what is in flight)

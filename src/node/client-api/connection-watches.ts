@@ -1,5 +1,5 @@
 /**
- * The open watches of one client connection, by request id (PROTOCOL.md). Each gets one batch for
+ * The open watches of one client connection, by request id (protocol.md). Each gets one batch for
  * every MORE, and none while the client is behind with reading its connection.
  */
 import { CoterieError } from '../../core/base/errors.ts';

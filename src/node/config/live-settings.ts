@@ -1,5 +1,5 @@
 /**
- * Settings that may change while the node runs (`live` in CONFIGURATION.md): rates, limits, and how
+ * Settings that may change while the node runs (`live` in settings.md): rates, limits, and how
  * much is logged. Whoever uses a live limit reads it from the config each time; what is set here
  * holds until the process ends.
  */
