@@ -1,4 +1,4 @@
-/** Collections that were stored once open whole, from a data directory and from a backup. */
+/** The collections and databases of a release open whole, from a data directory and a backup. */
 import * as assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,38 +7,42 @@ import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
 import { keptOf } from './build.ts';
-import { SAMPLES } from './sample-collections.ts';
+import { STRONG, checkCollections } from './sample-collections.ts';
 import { inScratch, run } from './scratch.ts';
 
 const collections = suite('stored collections');
 
-const unpackInto = (dataDir, folder) =>
+const kept = keptOf('4064d1e8');
+const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'));
+
+const unpackInto = (dataDir) =>
   writeFileSync(
     join(dataDir, 'coterie.mdb'),
-    gunzipSync(readFileSync(join(keptOf(folder), 'stopped.mdb.gz'))),
+    gunzipSync(readFileSync(join(kept, 'collections.mdb.gz'))),
   );
 
-const checkCollections = (db) => Promise.all(Object.values(SAMPLES).map(({ check }) => check(db)));
-
-for (const [folder, { check }] of Object.entries(SAMPLES)) {
-  collections(`the data directory of ${folder} is compacted and opens whole`, () =>
-    inScratch(async (dataDir, start) => {
-      unpackInto(dataDir, folder);
-      await run('compact', dataDir);
-      await check((await start({ dataDir, recoverStrong: true })).client());
-    }),
-  );
-}
+collections('a data directory is verified, compacted, and opens whole', () =>
+  inScratch(async (dataDir, start) => {
+    unpackInto(dataDir);
+    const { findings, records } = await verifyDataDirectory(dataDir);
+    const { found } = readJson(kept, 'facts.json').collections;
+    assert.deepEqual([findings, records], [[], found.records]);
+    await run('compact', dataDir);
+    const db = (await start({ dataDir, recoverStrong: true })).client();
+    await checkCollections(db);
+    assert.ok((await db.get({ database: 15, name: `${STRONG}a` })).version > 0);
+  }),
+);
 
 collections('verify names the key of a missing segment', () =>
   inScratch(async (dataDir) => {
-    unpackInto(dataDir, 'collections');
+    unpackInto(dataDir);
     const storage = openStorage(dataDir);
     const [{ key }] = storage.range('segments', { limit: 1 });
     await new Promise((done) => storage.commit([{ type: 'remove', table: 'segments', key }], done));
     await new Promise((done) => storage.close(done));
     const { findings } = await verifyDataDirectory(dataDir);
-    assert.match(findings.join(), /large:.*a segment of it is missing/);
+    assert.match(findings.join(), /large.*a segment of it is missing/);
   }),
 );
 
@@ -60,10 +64,8 @@ collections('compact drops the segments that no record names', () =>
 
 collections('a backup is restored and taken again, and also fits a strong prefix', () =>
   inScratch(async (dir, start) => {
-    const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: ['strong:'] });
-    for (const folder of Object.keys(SAMPLES)) {
-      await run('restore', join(keptOf(folder), 'backup'), '--url', node.url);
-    }
+    const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: [STRONG] });
+    await run('restore', join(kept, 'collections-backup'), '--url', node.url);
     await checkCollections(node.client());
     // This one takes several pieces in each direction.
     const value = new Uint8Array(700_000).fill(7);
@@ -71,14 +73,17 @@ collections('a backup is restored and taken again, and also fits a strong prefix
     const backup = join(dir, 'backup');
     await run('backup', backup, '--url', node.url);
     await run('verify', backup);
-    const { features } = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8'));
-    assert.deepEqual(features, ['collections', 'datatypes', 'groups', 'strong']);
+    for (const folder of [backup, join(kept, 'collections-backup')]) {
+      const { format, features } = readJson(folder, 'manifest.json');
+      assert.equal(format, 2);
+      assert.deepEqual(features, ['collections', 'databases', 'datatypes', 'groups', 'strong']);
+    }
 
     await node.stop();
     const other = await start({
       dataDir: join(dir, 'other'),
       partitions: 1,
-      strong: ['large:', 'small:', 'strong:'],
+      strong: ['large:', 'small:', STRONG],
     });
     await run('restore', backup, '--url', other.url);
     await checkCollections(other.client());

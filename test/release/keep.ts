@@ -15,6 +15,7 @@ import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { buildAt, isSettled, keptOf } from './build.ts';
+import { STRONG, writeCollections } from './sample-collections.ts';
 import { textsIn, writeRows } from './sample-rows.ts';
 import { PREFIXES, nextToken, writeKeys } from './sample-strong.ts';
 import { writeSample } from './sample.ts';
@@ -59,6 +60,20 @@ const keepStopped = async () => {
   return { ...(await keepDirectory(dir, 'stopped')), context };
 };
 
+/** A stopped node with collections and databases, and its backup. */
+const keepCollections = async () => {
+  const dir = join(scratch, 'collections');
+  const flags = `--id n1 --listen 127.0.0.1:0 --partitions 1 --strong ${STRONG}`.split(' ');
+  const node = await build.start([...flags, '--data', dir]);
+  const db = library.connect(node.url, { timeoutMs: 60_000 });
+  await featuresAreEnabled(db);
+  await writeCollections(db);
+  await db.close();
+  await run('backup', join(kept, 'collections-backup'), '--url', node.url);
+  await node.end();
+  return keepDirectory(dir, 'collections');
+};
+
 /** One of three nodes, killed while it keeps hints for another. */
 const keepCrashed = async () => {
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
@@ -80,7 +95,9 @@ const keepCrashed = async () => {
     await eventually('the founders meet', async () => isSettled(await each.status()));
   }
   await other.close();
+  await featuresAreEnabled(db);
   await nodes[2].end('SIGKILL');
+  await writeCollections(db);
   await writeSample(db, library);
   await db.put('last', 'all before it is on this disk', { w: 2, dw: 2 });
   await eventually('hints are on disk', async () => {
@@ -196,6 +213,7 @@ if (!isDataOnly) {
   writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
   facts.crashed = await keepCrashed();
   facts.sites = await keepSites();
+  facts.collections = await keepCollections();
   facts.tokens = await keepTokens();
 }
 writeFileSync(join(kept, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);

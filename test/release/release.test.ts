@@ -15,6 +15,7 @@ import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 import { FORMAT_COMMITS, RELEASES, ROOT, buildAt, isSettled, keptOf } from './build.ts';
+import { checkCollections } from './sample-collections.ts';
 import { checkRows, textsIn } from './sample-rows.ts';
 import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
 import { checkSample } from './sample.ts';
@@ -146,6 +147,7 @@ for (const release of RELEASES) {
         () => [first, second, last].every(isRefilled) && hints() === 0,
       );
       await checkSample(last.client(), library, { r: 3 });
+      if (facts.collections) await checkCollections(last.client({ timeoutMs: 60_000 }));
     }),
   );
 

@@ -1,4 +1,7 @@
-/** Collections whose stored forms are kept, so do not change them. The large ones lie in segments. */
+/**
+ * Collections, strings of `set` and keys of databases. Their stored forms are kept, so do not change
+ * them. The large collections lie in segments.
+ */
 import * as assert from 'node:assert/strict';
 
 const NAMES = Array.from({ length: 1000 }, (_, at) => `name ${at}`);
@@ -54,8 +57,39 @@ const checkOrdered = async (db) => {
   }
 };
 
-/** By their folders in test/release. */
-export const SAMPLES = {
-  collections: { write: writeUnordered, check: checkUnordered },
-  'collections/ordered': { write: writeOrdered, check: checkOrdered, strong: ['strong:'] },
+const DATABASES = [0, 1, 15];
+/** Enough for segments. */
+const MEMBERS = Array.from({ length: 10 }, (_, at) => String(at).repeat(2000));
+const LARGE = { database: 1, name: 'large' };
+const CENTURY_MS = 100 * 365 * 86_400_000;
+
+const writeDatabases = async (db) => {
+  for (const database of DATABASES) {
+    await db.put({ database, name: 'strong:a' }, `held in ${database}`);
+    await db.put({ database, name: 'k' }, `in ${database}`);
+    await db.set({ database, name: 'string' }, `set in ${database}`, { ttlMs: CENTURY_MS });
+  }
+  await db.operate(LARGE, [['sadd', ...MEMBERS]]);
+};
+
+const checkDatabases = async (db) => {
+  for (const database of DATABASES) {
+    assert.equal((await db.get({ database, name: 'strong:a' })).text(), `held in ${database}`);
+    assert.equal((await db.get({ database, name: 'k' })).text(), `in ${database}`);
+    const string = await db.get({ database, name: 'string' });
+    assert.deepEqual([string.text(), string.expiresAtMs > 0], [`set in ${database}`, true]);
+  }
+  const { results } = await db.operate(LARGE, [['smembers']]);
+  assert.deepEqual(results[0].items.map((it) => String(Buffer.from(it))).toSorted(), MEMBERS);
+};
+
+/** Some keys of the sample have this prefix, which a cluster may make strong. */
+export const STRONG = 'strong:';
+
+export const writeCollections = async (db) => {
+  for (const write of [writeUnordered, writeOrdered, writeDatabases]) await write(db);
+};
+
+export const checkCollections = async (db) => {
+  for (const check of [checkUnordered, checkOrdered, checkDatabases]) await check(db);
 };

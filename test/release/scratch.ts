@@ -1,13 +1,12 @@
 /** What the tests of stored files share. */
 import * as assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { startNode } from '../../src/index.ts';
 import { carryMarks } from '../../src/node/replica/completeness.ts';
 import { openStorage } from '../../src/server/storage.ts';
-import { ROOT, buildAt, keptOf } from './build.ts';
+import { ROOT, buildAt } from './build.ts';
 
 export const run = async (...args) => {
   const { code, stdout, stderr } = await buildAt(ROOT).cli(args);
@@ -35,16 +34,3 @@ export const inScratch = async (body) => {
     rmSync(dir, { recursive: true, force: true });
   }
 };
-
-/** Keeps a backup and the data file of a node to whose client `write` has written. */
-export const keepSample = (name, write, options = {}) =>
-  inScratch(async (dataDir, start) => {
-    const kept = keptOf(name);
-    mkdirSync(kept);
-    const node = await start({ dataDir, id: 'n1', partitions: 1, ...options });
-    await write(node.client());
-    await run('backup', join(kept, 'backup'), '--url', node.url);
-    await node.stop();
-    const file = readFileSync(join(dataDir, 'coterie.mdb'));
-    writeFileSync(join(kept, 'stopped.mdb.gz'), gzipSync(file));
-  });

@@ -66,7 +66,7 @@ const settingsOf = async (build) => {
 const ROUTES = ['/livez', '/startupz', '/readyz', '/metrics', '/inspector'];
 
 /** Members of the handles of typed keys that their types hide from programs. */
-const PROTECTED = ['ask', 'change', 'codec', 'count', 'isBig', 'readWith', 'wholeOf'];
+const PROTECTED = 'ask change codec count decoded encoded isBig readWith wholeOf'.split(' ');
 
 /** What only a running node shows. */
 const runningOf = async (build) => {
@@ -101,6 +101,8 @@ const runningOf = async (build) => {
       Counter: db.counterOf('c'),
       Set: db.setOf('s'),
       Map: db.mapOf('m'),
+      SortedSet: db.sortedSetOf('z'),
+      List: db.listOf('l'),
     };
     return [
       ...ROUTES.filter((_, at) => answers[at].ok).map((route) => `route ${route}`),
@@ -114,7 +116,7 @@ const runningOf = async (build) => {
       ...pathsOf(await db.status(), 'status '),
       ...Object.entries(objects).flatMap(([type, object]) =>
         membersOf(object)
-          .filter((name) => !PROTECTED.includes(name))
+          .filter((name) => !('clear' in object && PROTECTED.includes(name)))
           .map((name) => `member ${type}.${name}`),
       ),
     ];

@@ -2,11 +2,13 @@
 import * as assert from 'node:assert/strict';
 import { eventually } from '../eventually.ts';
 import { RELEASES } from '../release/build.ts';
+import { checkCollections, writeCollections } from '../release/sample-collections.ts';
 import { checkRows, writeRows } from '../release/sample-rows.ts';
 import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
 import { buildRelease, today, withCluster } from './clusters.ts';
+import { clientMessages, keyWorkloads, redisMessages } from './later-workloads.ts';
 import { STRONG, clientWorkloads, redisWorkloads, startLoad } from './workloads.ts';
 
 const upgrade = suite('an upgrade with every feature in use');
@@ -35,14 +37,24 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
   await writeKeys(oldClient);
 
   let restarting;
+  const redisUrlOf = (count) =>
+    running.get([0, 1, 2, 3].filter((at) => at !== restarting)[count % 3]).redis;
+  const clients = Object.entries({ oldClient, newClient, farClient });
   const workloads = [
-    ...Object.entries({ oldClient, newClient, farClient }).flatMap(([name, db]) =>
-      clientWorkloads(db, name),
-    ),
-    ...redisWorkloads(
-      (count) => running.get([0, 1, 2, 3].filter((at) => at !== restarting)[count % 3]).redis,
-    ),
+    ...clients.flatMap(([name, db]) => clientWorkloads(db, name)),
+    ...redisWorkloads(redisUrlOf),
   ];
+  const hasCollections = (await oldClient.status()).features.enabled.includes('collections');
+  if (hasCollections) {
+    await writeCollections(oldClient);
+    workloads.push(
+      ...clients.flatMap(([name, db]) => keyWorkloads(db, name)),
+      await clientMessages(oldClient, newClient, 'to-new'),
+      await clientMessages(newClient, oldClient, 'to-old'),
+      await clientMessages(newClient, farClient, 'to-far'),
+      redisMessages(redisUrlOf, 'to-redis'),
+    );
+  }
   const load = startLoad(workloads);
   const restart = async (at, build) => {
     restarting = at;
@@ -68,6 +80,7 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
   await checkSample(farClient, old);
   await checkRows(farClient, old);
   await checkKeys(oldClient);
+  if (hasCollections) await checkCollections(oldClient);
   const run = (...args) => release.cli([...args, '--url', urls[0]]);
   assert.equal((await run('get', 'founded:value')).stdout, 'text\n');
   assert.equal((await run('status', '--every-node')).code, 0);
