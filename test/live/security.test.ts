@@ -276,9 +276,9 @@ security('a node with another secret is not ready, and the others are', async ()
 security('the command says how to reach a node with TLS', async () => {
   const { url } = await start({ security: { tlsCert: file(N1_CERT), tlsKey: file(N1_KEY) } });
   const plain = await cli(['status'], url.replace('wss:', 'ws:'));
-  assert.match(plain.stderr, /socket hang up\).*wss:/);
+  assert.match(plain.stderr, /socket hang up.*say wss:/);
   const distrustful = await cli(['status'], url);
-  assert.match(distrustful.stderr, /first certificate.*\).*NODE_EXTRA_CA_CERTS/);
+  assert.match(distrustful.stderr, /first certificate.*NODE_EXTRA_CA_CERTS/);
 });
 
 security('a refused origin is named in the status, and once in the log', async () => {
@@ -299,6 +299,31 @@ security('a refused origin is named in the status, and once in the log', async (
   assert.equal(logged.length, 1);
   assert.match(logged[0], /--origins.*"origin":"https:\/\/chat\.example"/);
 });
+
+security(
+  'the client names the next step for an untrusted certificate, and for a token',
+  async () => {
+    for (const chain of [N1_CERT, N1_CERT + CA]) {
+      const { url } = await start({ security: { tlsCert: file(chain), tlsKey: file(N1_KEY) } });
+      await using db = connect(url, { timeoutMs: 60_000 });
+      const reading = db.get('k').catch(() => undefined);
+      const { reason } = await new Promise((resolve) => db.on(resolve));
+      assert.match(reason, /certificate.*NODE_EXTRA_CA_CERTS/);
+      await Promise.all([db.close('now'), reading]);
+    }
+    const tokens = [{ name: 'ops', hash: tokenHash(nodeDigest, 'right'), roles: ['admin'] }];
+    const { url } = await start({ security: { tokensFile: file(JSON.stringify({ tokens })) } });
+    const noneGiven = /none was given: .*option token.*--token-file.*COTERIE_TOKEN/;
+    for (const [token, message] of [
+      [undefined, noneGiven],
+      ['', noneGiven],
+      ['wrong', /no node accepts this token: .*coterie token list/],
+    ]) {
+      await using db = connect(url, { token });
+      await assert.rejects(db.get('k'), { code: 'FORBIDDEN', message });
+    }
+  },
+);
 
 security('a renewed certificate is shown after reload', async () => {
   const [tlsCert, tlsKey] = [file(N1_CERT), file(N1_KEY)];

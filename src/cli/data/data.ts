@@ -428,18 +428,10 @@ export const failure = (error: CoterieError, flags: ConnectionFlags): CommandFai
   );
 };
 
-const adviceOn = ({ code, message }: CoterieError, flags: ConnectionFlags): string | undefined =>
-  TLS_ADVICE.find(([sign]) => sign.test(message))?.[1] ??
-  (code === 'UNREACHABLE' && urlsOf(flags).join() === DEFAULT_URL
+const adviceOn = ({ code }: CoterieError, flags: ConnectionFlags): string | undefined =>
+  code === 'UNREACHABLE' && urlsOf(flags).join() === DEFAULT_URL
     ? 'if another node runs, name it, as in --url ws://127.0.0.1:7401'
-    : undefined);
-
-/** What ends a connection that one side expects to be encrypted, in the words of the system. */
-const TLS_ADVICE = [
-  [/ws:\S+ socket hang up/, 'if the node serves with TLS, say wss: instead of ws:'],
-  [/wrong version number/, 'the node serves without TLS: say ws: instead of wss:'],
-  [/verify the first certificate/, 'name the file with its CA in NODE_EXTRA_CA_CERTS'],
-] as const;
+    : undefined;
 
 /** Mistakes in the command itself. */
 const usageCodes = new Set<string>([

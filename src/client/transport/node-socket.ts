@@ -24,6 +24,21 @@ const LARGE_BYTES = 64 * 1024;
 /** An unanswered closing handshake keeps the process alive no longer than this. */
 const GOODBYE_MS = 500;
 
+/** What a failed TLS handshake says in the words of the system, and what to do about it. */
+const TLS_ADVICE: readonly (readonly [RegExp, string])[] = [
+  [/^ws:.* socket hang up/, 'if the node serves with TLS, say wss: instead of ws:'],
+  [/wrong version number/, 'the node serves without TLS: say ws: instead of wss:'],
+  [
+    /self.signed certificate|unable to (verify the first|get (local )?issuer) certificate/,
+    'to trust it, name the file with its CA, or with the certificate itself, in NODE_EXTRA_CA_CERTS',
+  ],
+];
+
+const failureOf = (address: string, { message }: Error): string => {
+  const advice = TLS_ADVICE.find(([sign]) => sign.test(`${address} ${message}`))?.[1];
+  return advice === undefined ? message : `${message.trim()}; ${advice}`;
+};
+
 export const nodeSockets: Sockets = {
   dial: (address, events) => {
     const ws = new WebSocket(`${address}/v1`, SUBPROTOCOL, {
@@ -72,7 +87,7 @@ export const nodeSockets: Sockets = {
       events.received(data);
     });
     // Without a listener one malformed frame would end the process. `close` follows.
-    ws.on('error', (error) => (failure = error.message));
+    ws.on('error', (error) => (failure = failureOf(address, error)));
     ws.on('close', (code, reason) => {
       clearInterval(heartbeat);
       events.closed(code, failure === '' ? reason.toString() : failure);

@@ -48,6 +48,12 @@ const DEGRADED_MOVE_EVERY_MS = 2000;
 const SEARCH_AFTER_DIALS = 3;
 /** Close code of a node that refuses our token, or wants one. */
 const UNAUTHORIZED = 4401;
+/** An empty token counts as none, since it comes from a variable or a file that was not filled. */
+const NO_TOKEN =
+  'the nodes require a token, and none was given: connect takes it as the option token, ' +
+  'and the command from --token-file or COTERIE_TOKEN';
+const WRONG_TOKEN =
+  'no node accepts this token: check that it is complete, and that coterie token list shows it unexpired';
 
 type Waiting = {
   readonly build: () => HandledRequest;
@@ -348,11 +354,7 @@ export class SocketTransport implements Transport {
         this.#problem = `${address}: ${reason}`;
         if (code === UNAUTHORIZED && this.#tried.add(address).size >= this.#addresses.length) {
           // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
-          const hasToken = this.#options.token !== undefined;
-          this.#giveUp(
-            'FORBIDDEN',
-            hasToken ? 'no node accepts this token' : 'the nodes require a token',
-          );
+          this.#giveUp('FORBIDDEN', this.#options.token ? WRONG_TOKEN : NO_TOKEN);
         }
         const found = connection.mismatch?.found;
         // A node without a cluster may yet join ours; any other keeps the right one from its address.
