@@ -8,6 +8,7 @@ export type {
   ClientOptions,
   ContextInput,
   DeleteRangeOptions,
+  ExpireOptions,
   GetOptions,
   HandleOptions,
   KeyInput,

@@ -17,6 +17,7 @@ import { followKey } from './queries/open-key.ts';
 import type { Opened } from './queries/open-key.ts';
 import { TIMEOUT_MS, keyNamed } from './queries/query.ts';
 import type { QueryRun } from './queries/query.ts';
+import { replaceValue } from './queries/replace-value.ts';
 
 export type DataSessionParts = {
   /** Unique to this page, also across restarts of the node. */
@@ -142,14 +143,21 @@ export class DataSession {
 
   async #write(write: DataWrite): Promise<unknown> {
     const { client } = this.#parts;
-    const seeing = (context: Uint8Array) => ({ context, timeoutMs: TIMEOUT_MS });
     switch (write?.type) {
       case 'put': {
         const value = decoded(write.value, 'the value');
-        return client.put(keyNamed(write), value, seeing(decoded(write.context, 'the context')));
+        const context = decoded(write.context, 'the context');
+        return replaceValue(client, keyNamed(write), {
+          value,
+          context,
+          hadExpiry: write.hadExpiry,
+        });
       }
       case 'delete':
-        return client.delete(keyNamed(write), seeing(decoded(write.context, 'the context')));
+        return client.delete(keyNamed(write), {
+          context: decoded(write.context, 'the context'),
+          timeoutMs: TIMEOUT_MS,
+        });
       case 'clear':
         return command(client, keyNamed(write), ['del']);
       case 'entry':
@@ -162,7 +170,7 @@ export class DataSession {
         }
         const value = opened.seen.values.find((_, index) => index === write.index);
         if (value === undefined) throw badArgument('the index', 'that of a sibling', write.index);
-        return client.put(opened.key, value, seeing(opened.seen.context));
+        return replaceValue(client, opened.key, { value, context: opened.seen.context });
       }
       default:
         throw badArgument(

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { failure } from '../../src/cli/data/data.ts';
-import { expire } from '../../src/cli/data/expire.ts';
 import { programFor } from '../../src/cli/program.ts';
 import { siteOfEachNode } from '../../src/cli/run/site-sizes.ts';
 import { CoterieError, sortKey } from '../../src/client/index.ts';
@@ -80,41 +79,16 @@ commands('subcommands win, and a near miss writes nothing', async () => {
   assert.equal((await db.get('list')).text(), 'milk');
 });
 
-commands('expire takes seconds, and keys of every type', async () => {
+commands('expire takes seconds, and keys of every type, but no siblings', async () => {
   await db.put('plain', 'v');
+  await db.setOf('all').add('a');
   await says('ttl plain', 0, '-1\n');
-  await says('expire plain 3599', 0, 'OK\n');
-  await says('ttl plain', 0, /^35\d\d\n$/);
-  await Promise.all([
-    db.set('text', 'v'),
-    db.set('lock:e', 'v'),
-    db.increment('n'),
-    db.setOf('all').add('a'),
-  ]);
-  for (const key of ['text', 'lock:e', 'n', 'all']) {
-    const before = await db.get(key, { typed: true });
-    assert.equal(await expire(db, key, 3_599_000), true);
-    const { values, content, expiresAtMs } = await db.get(key, { typed: true });
-    assert.deepEqual(
-      [values, content, expiresAtMs > Date.now()],
-      [before.values, before.content, true],
-    );
+  for (const key of ['plain', 'all']) {
+    await says(`expire ${key} 3599`, 0, 'OK\n');
+    await says(`ttl ${key}`, 0, /^35\d\d\n$/);
   }
-  await says('ttl all', 0, /^35\d\d\n$/);
-  assert.equal(await expire(db, 'absent', 1000), false);
-});
-
-commands('expire loses no value that is written after its read', async () => {
-  for (const [write, kept] of Object.entries({ put: ['a', 'b'], set: ['b'] })) {
-    await db[write](write, 'a');
-    const overtaken = {
-      get: (...args) => db.get(...args),
-      put: (...args) => db[write](write, 'b').then(() => db.put(...args)),
-    };
-    await assert.rejects(expire(overtaken, write, 1), { code: 'CONDITION_NOT_MET' });
-    assert.deepEqual((await db.get(write)).texts().toSorted(), kept);
-  }
-  await says('expire put 1', 3, '', /has 2 values/);
+  await db.put('plain', 'w');
+  await says('expire plain 1', 3, '', /has 2 values/);
 });
 
 commands('--parts takes and prints sort keys, and hints lead to it', async () => {

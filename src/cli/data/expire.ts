@@ -1,6 +1,7 @@
 /** `coterie ttl` and `expire`. As in Redis, both count in seconds. */
 import type { Command } from 'commander';
-import type { Client, CoterieError, KeyInput, Values } from '../../client/index.ts';
+import { plainValuesOf } from '../../client/api/expiry.ts';
+import type { Client, KeyInput } from '../../client/index.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
 import { keyOrRowFrom, keyText, withKeyOrRow } from '../shared/key-input.ts';
@@ -30,7 +31,7 @@ export const addExpiryCommands = (program: Command): void => {
       withClient(flags, async (client) => {
         const ttlMs = Math.round(seconds * 1000);
         if (ttlMs < 1) throw usage('expire needs at least 1ms; delete removes a key now');
-        const found = await expire(client, keyOrRowFrom(text, flags), ttlMs);
+        const found = await client.expire(keyOrRowFrom(text, flags), ttlMs);
         if (flags.json === true) print({ outcome: found ? 'applied' : 'refused', found });
         else if (found) process.stdout.write('OK\n');
         if (!found) throw notFound(text, flags);
@@ -41,42 +42,10 @@ export const addExpiryCommands = (program: Command): void => {
 const notFound = (text: string, flags: KeyFlags): CommandFailure =>
   new CommandFailure(`${keyText(text, flags)}: not found`, EXIT.notFound);
 
-/** Undefined for a counter or a collection. The expiry methods of any handle serve all of those. */
-const plainValuesOf = async (client: Client, key: KeyInput): Promise<Values | undefined> => {
-  try {
-    // An untyped get refuses a collection without fetching it, but shows a counter as text.
-    await client.get(key);
-    const read = await client.get(key, { typed: true });
-    return read.content === undefined ? read : undefined;
-  } catch (error) {
-    if ((error as CoterieError).code === 'WRONG_TYPE') return undefined;
-    throw error;
-  }
-};
-
 const ttlMsOf = async (client: Client, key: KeyInput): Promise<number | undefined> => {
-  const read = await plainValuesOf(client, key);
+  const read = await plainValuesOf((options) => client.get(key, options));
+  // The expiry methods of any handle serve all types.
   if (read === undefined) return client.counterOf(key).ttlMs();
   if (read.state !== 'found') return undefined;
   return Math.max(0, (read.expiresAtMs ?? Infinity) - Date.now());
-};
-
-/**
- * Resolves to whether there was a key. PEXPIRE keeps only the newest sibling, even if that came
- * after the read here. So a plain value is put again, which replaces only what was read.
- */
-export const expire = async (client: Client, key: KeyInput, ttlMs: number): Promise<boolean> => {
-  const read = await plainValuesOf(client, key);
-  if (read === undefined) return client.counterOf(key).expire(ttlMs);
-  const { state, values, context } = read;
-  if (state !== 'found') return false;
-  if (values.length > 1) {
-    throw new CommandFailure(
-      `this key has ${values.length} values, and expire would drop all but one: ` +
-        'get them, and write the one to keep with set --ttl',
-      EXIT.refused,
-    );
-  }
-  await client.put(key, values[0]!, { context, ifContext: true, ttlMs });
-  return true;
 };

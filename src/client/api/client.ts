@@ -22,6 +22,7 @@ import type { Codec } from '../datatypes/codecs.ts';
 import type { ClientEvent } from '../transport/events.ts';
 import { Executor } from './executor.ts';
 import type { BuildRequest, ClientParts } from './executor.ts';
+import { expire } from './expiry.ts';
 import { CounterHandle, MapHandle, SetHandle } from './handles.ts';
 import type { Total } from './handles.ts';
 import { ListHandle, SortedSetHandle } from './ordered-handles.ts';
@@ -37,6 +38,7 @@ import type {
   Change,
   ClientOptions,
   DeleteRangeOptions,
+  ExpireOptions,
   GetOptions,
   HandleOptions,
   LeaseOptions,
@@ -61,6 +63,7 @@ import {
   checkOneSite,
   checkOperateOptions,
   checkOperationOptions,
+  checkUpdateOptions,
 } from './option-checks.ts';
 import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
@@ -191,6 +194,7 @@ export class Client {
    * gets all siblings and merges them itself. What others write meanwhile stays as a sibling.
    * `change` runs again only if nothing was written. With the library's mergers, except
    * `lastWriteWins`, it goes through while the key's owners are down, and then says `degraded`.
+   * Without `keepTtl` it replaces the key's expiry, as a put does.
    *
    * On a strong key it starts over if another wrote first. Each try then has the client's default
    * deadline; only a `timeoutMs` given here limits all of them together.
@@ -213,13 +217,23 @@ export class Client {
   async update(
     key: KeyInput,
     change: (seen: never) => unknown,
-    options: UpdateOptions & { readonly merge?: unknown } = {},
+    { keepTtl = false, ...options }: UpdateOptions & { readonly merge?: unknown } = {},
   ): Promise<Applied> {
+    checkUpdateOptions({ keepTtl });
     const name = keyOf(key);
     const merge = options.merge as Merge | AnyMergeable | undefined;
     return this.#executor.whole(options, (timed) =>
-      this.#updater.run({ key: name, change, merge, options: timed }),
+      this.#updater.run({ key: name, change, merge, keepTtl, options: timed }),
     );
+  }
+
+  /**
+   * Lets a key of any type expire in `ttlMs`; with `Infinity`, never. Resolves to whether there is a
+   * key. A plain value is put again, so a concurrent delete may be undone until the expiry. Refuses
+   * siblings (TOO_MANY_SIBLINGS), and a value that it sees change (CONDITION_NOT_MET).
+   */
+  async expire(key: KeyInput, ttlMs: number, options: ExpireOptions = {}): Promise<boolean> {
+    return expire(this[INTERNALS], keyOf(key), ttlMs, options);
   }
 
   /**

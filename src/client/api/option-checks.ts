@@ -7,14 +7,7 @@ import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
 import type { ConnectOptions } from './connect.ts';
 import { SORT_KEY } from './inputs.ts';
-import type {
-  GetOptions,
-  PutOptions,
-  RangeOptions,
-  ScanOptions,
-  UpdateOptions,
-  WriteOptions,
-} from './options.ts';
+import type { GetOptions, PutOptions, RangeOptions, ScanOptions, WriteOptions } from './options.ts';
 
 type Expected = readonly [what: string, isFine: (value: unknown) => boolean];
 
@@ -66,7 +59,7 @@ const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
 /** Of all operations: one that an operation does not use does no harm. */
 const OF_OPERATIONS: Readonly<
   Record<
-    | keyof (GetOptions & UpdateOptions & WriteOptions & ScanOptions & RangeOptions)
+    | keyof (GetOptions & WriteOptions & ScanOptions & RangeOptions)
     | 'merge'
     | 'pattern'
     | 'everyMs',
@@ -117,8 +110,17 @@ const OF_TYPED_KEYS = {
 /** Nobody reads a longer list. */
 const LISTED_MAX = 15;
 
+/** Options that ask for what only another method does. Redis says NX and KEEPTTL. */
+const ELSEWHERE: readonly (readonly [RegExp, string])[] = [
+  [/^(ifAbsent|nx)$/i, 'to write only a new key, use put with ifAbsent'],
+  [/^(ifContext|context)$/, 'to replace only what a get saw, use put with its context'],
+  [/^keepTtl$/i, 'only update takes keepTtl'],
+];
+
 /** Names the options that begin like `name`, or else tells what the options are. */
 const hintFor = (name: string, names: readonly string[]): string => {
+  const elsewhere = ELSEWHERE.find(([pattern]) => pattern.test(name));
+  if (elsewhere !== undefined) return elsewhere[1];
   // Redis and Deno KV say EX, PX and expireIn.
   const start = /^(ex$|px$|expir)/i.test(name) ? 'ttl' : name.slice(0, 3).toLowerCase();
   const near = names.filter((each) => each.slice(0, 3).toLowerCase() === start);
@@ -145,6 +147,9 @@ const checkBy =
 
 export const checkConnectOptions = checkBy(OF_CONNECT);
 export const checkOperationOptions = checkBy(OF_OPERATIONS);
+/** Of the options that only `update` takes. A put that ignored `keepTtl` would drop an expiry. */
+export const checkUpdateOptions = checkBy({ keepTtl: FLAG });
+export const checkExpireOptions = checkBy(OF_TYPED_KEYS);
 export const checkOperateOptions = checkBy({ ...OF_TYPED_KEYS, stopsAtError: FLAG });
 export const checkSetOptions = checkBy({ ...OF_TYPED_KEYS, ttlMs: CHECKED_WHERE_USED });
 export const checkLeaseOptions = checkBy({

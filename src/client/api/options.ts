@@ -95,7 +95,14 @@ export type RangeOptions = SiteReadOptions &
   };
 export type WatchGroupOptions = SiteReadOptions & RangeBounds;
 export type DeleteRangeOptions = RangeOptions & Pick<PutOptions, 'w' | 'dw'>;
-export type UpdateOptions = PutOptions & SiteReadOptions;
+export type UpdateOptions = PutOptions &
+  SiteReadOptions & {
+    /**
+     * Write the expiry that was read, or none if the value had none. `ttlMs` then applies only to a
+     * key without a value. By default an update replaces the expiry, as a put does.
+     */
+    readonly keepTtl?: boolean | undefined;
+  };
 export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' | 'w' | 'dw'> & {
   /** Replicas that must answer first. If it is given, the operation never degrades. */
   readonly r?: number | undefined;
@@ -103,6 +110,7 @@ export type OperateOptions = Pick<PutOptions, 'timeoutMs' | 'signal' | 'scope' |
   readonly stopsAtError?: boolean | undefined;
 };
 export type SetOptions = Omit<OperateOptions, 'stopsAtError'> & Pick<PutOptions, 'ttlMs'>;
+export type ExpireOptions = Omit<OperateOptions, 'stopsAtError'>;
 /** Of each operation on a counter or a collection. */
 export type HandleOptions = Omit<OperateOptions, 'stopsAtError'> & {
   /**

@@ -5,6 +5,7 @@ import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
 import { badArgument, uintOf } from '../../wire/fields.ts';
 import type { Answered } from '../transport/operation.ts';
 import type { GetOptions, PutOptions } from './options.ts';
+import type { Values } from './values.ts';
 
 /** A put, without what differs from try to try. */
 export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
@@ -52,15 +53,26 @@ export const modeOf = (lastWriteWins: boolean | undefined): GetRequest['mode'] =
 /** Ends before the last date that exists, in the year 275760. */
 const TTL_MS_MAX = 8e15;
 
+/** An expiry that takes the place of `ttlMs`. Programs cannot give it as an option. */
+export type KeptExpiry = { readonly keptExpiry?: PutRequest['expiresAt'] };
+
+/** What makes a put keep the expiry of `read`. Without a value there is none to keep. */
+export const keepingExpiryOf = ({ state, expiresAtMs }: Values): KeptExpiry =>
+  state === 'found' ? { keptExpiry: expiresAtMs ?? 'never' } : {};
+
 /** When a put counts as written, and when it expires. Nodes refuse fractions, as `mtimeMs` has. */
-export const timesOf = ({ writtenAtMs, ttlMs }: PutOptions, nowMs: number) => {
+export const timesOf = (
+  { writtenAtMs, ttlMs, keptExpiry }: PutOptions & KeptExpiry,
+  nowMs: number,
+): Pick<PutRequest, 'writtenAt' | 'expiresAt' | 'ttlMs'> => {
   const writtenAt = uintOf(Math.floor(writtenAtMs ?? nowMs));
   if (writtenAt === undefined) throw badArgument('writtenAtMs', 'ms since 1970', writtenAtMs);
   if (ttlMs === undefined || ttlMs === Infinity) {
-    return { writtenAt, expiresAt: ttlMs && ('never' as const) };
+    return { writtenAt, expiresAt: keptExpiry ?? (ttlMs === Infinity ? 'never' : undefined) };
   }
-  if (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX) {
-    return { writtenAt, expiresAt: nowMs + ttlMs, ttlMs };
+  if (!Number.isInteger(ttlMs) || ttlMs <= 0 || ttlMs > TTL_MS_MAX) {
+    throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
   }
-  throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
+  if (keptExpiry !== undefined) return { writtenAt, expiresAt: keptExpiry };
+  return { writtenAt, expiresAt: nowMs + ttlMs, ttlMs };
 };

@@ -25,7 +25,7 @@ import type { Applied, Merge, UpdateOptions } from './options.ts';
 import { ownWriters } from '../datatypes/own-writers.ts';
 import { pause } from './pause.ts';
 import type { Reader } from './reader.ts';
-import { isConflict } from './requests.ts';
+import { isConflict, keepingExpiryOf } from './requests.ts';
 import type { Writer } from './writer.ts';
 
 export type Update = {
@@ -33,6 +33,7 @@ export type Update = {
   /** What the caller does with the values read; the overloads of `update` pair it with `merge`. */
   readonly change: (seen: never) => unknown;
   readonly merge: Merge | AnyMergeable | undefined;
+  readonly keepTtl: boolean;
   readonly options: Timed<UpdateOptions>;
 };
 
@@ -116,13 +117,15 @@ export class Updater {
     // To merge siblings is to keep them, also where the key's prefix says that the last write wins.
     const all = { ...options, lastWriteWins: options.lastWriteWins ?? (merge && false) };
     const downTo = mayDegrade(update) ? 'no-owner' : undefined;
-    const { values, context, degraded, version } = await this.#reader.readFirst(key, all, downTo);
+    const read = await this.#reader.readFirst(key, all, downTo);
+    const { values, context, degraded, version } = read;
+    const expiry = update.keepTtl ? keepingExpiryOf(read) : {};
     if (version !== undefined) all.lastWriteWins = false;
     const taken = new Map<string, number>();
     let value: Uint8Array | undefined;
     try {
       value = await this.#next(update, values, taken);
-      const applied = await this.#writer.write(key, value, { ...all, context });
+      const applied = await this.#writer.write(key, value, { ...all, ...expiry, context });
       return degraded ? { ...applied, degraded } : applied;
     } catch (error) {
       const refused = error instanceof CoterieError && error.outcome === 'refused';

@@ -8,7 +8,7 @@ import { contextsOf, textOfContext } from './inputs.ts';
 import type { Answered } from '../transport/operation.ts';
 import type { Applied, PutOptions, WriteOptions } from './options.ts';
 import { expected, modeOf, timesOf } from './requests.ts';
-import type { NewPut } from './requests.ts';
+import type { KeptExpiry, NewPut } from './requests.ts';
 import type { Session } from './session.ts';
 import { ranked } from './stamps.ts';
 import type { Stamps } from './stamps.ts';
@@ -33,7 +33,7 @@ export class Writer {
   async write(
     key: Key,
     value: Uint8Array | 'tombstone',
-    options: Timed<WriteOptions>,
+    options: Timed<WriteOptions & KeptExpiry>,
   ): Promise<Applied> {
     return this.put(this.newPut(key, value, options), options);
   }

@@ -46,7 +46,13 @@ export type EntryChange = {
 };
 
 export type DataWrite =
-  | ({ readonly type: 'put'; readonly value: string; readonly context: string } & KeyName)
+  | ({
+      readonly type: 'put';
+      readonly value: string;
+      readonly context: string;
+      /** The key had an expiry when the edit began, so the put is refused if the key is gone. */
+      readonly hadExpiry?: boolean;
+    } & KeyName)
   | ({ readonly type: 'delete'; readonly context: string } & KeyName)
   /** Deletes a collection. Its pages have no context. */
   | ({ readonly type: 'clear' } & KeyName)

@@ -24,7 +24,8 @@ const format = signal<Format | undefined>(undefined);
 
 /** A change that is being prepared. It replaces only what `context` had seen when it began. */
 type Draft = { readonly context: string } & (
-  { readonly type: 'edit'; readonly bytes: Uint8Array } | { readonly type: 'delete' }
+  | { readonly type: 'edit'; readonly bytes: Uint8Array; readonly hadExpiry: boolean }
+  | { readonly type: 'delete' }
 );
 
 export const OpenKey = (props: {
@@ -51,7 +52,8 @@ export const OpenKey = (props: {
     // The button that has the focus is about to go.
     body.current?.focus();
   };
-  const edit = (bytes: Uint8Array): void => begin({ type: 'edit', bytes, context });
+  const edit = (bytes: Uint8Array): void =>
+    begin({ type: 'edit', bytes, context, hadExpiry: isFound && ttlMs !== undefined });
   const write = async (request: DataWrite): Promise<boolean> => {
     if (isWriting.current) return false;
     isWriting.current = true;
@@ -124,7 +126,15 @@ export const OpenKey = (props: {
           <Editor
             bytes={draft.bytes}
             preferred={format.value ?? 'text'}
-            save={(value) => void write({ type: 'put', ...name, value, context: draft.context })}
+            save={(value) =>
+              void write({
+                type: 'put',
+                ...name,
+                value,
+                context: draft.context,
+                hadExpiry: draft.hadExpiry,
+              })
+            }
             refuse={setRefusal}
             cancel={() => begin(undefined)}
           />

@@ -65,7 +65,12 @@ story('errors name the next step', async (db) => {
     [() => db.set('k', 'v', { EX: 5 }), /did you mean ttlMs\?$/],
     [() => db.get('k', { Timout: 5 }), /did you mean timeoutMs\?$/],
     [() => db.get('k', { zone: 'a' }), /see "Request options" in the manual$/],
-    [() => db.set('k', 'v', { ifAbsent: true }), /expected one of timeoutMs, .*ttlMs$/],
+    [() => db.set('k', 'v', { strict: true }), /expected one of timeoutMs, .*ttlMs$/],
+    [() => db.set('k', 'v', { ifAbsent: true }), /^ifAbsent is not an option; .*use put/],
+    [() => db.set('k', 'v', { NX: true }), /use put with ifAbsent/],
+    [() => db.set('k', 'v', { context: '' }), /use put/],
+    [() => db.put('k', 'v', { keepTtl: true }), /only update/],
+    [() => db.update('k', () => 'v', { keepTtl: 'yes' }), /^keepTtl: expected true or false/],
     [() => db.set('k', 'v', { ttlMs: 0 }), /^ttlMs: expected/],
   ]) {
     await assert.rejects(async () => call(), { code: 'BAD_ARGUMENT', message });
