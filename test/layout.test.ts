@@ -24,7 +24,7 @@ const LAYERS = {
   server: 'core ports adapters node client redis inspector node:',
   index: 'core ports adapters node client inspector server node:',
   cli: 'core adapters node client sim inspector server index commander node:',
-  build: 'actors host esbuild terser node:',
+  build: 'actors host esbuild node:',
 };
 
 /** Folders with a list of their own. `charts` is made by the page's build. */

@@ -1,4 +1,7 @@
-/** What the bundles of the client share: they hold neither XState nor the compiler of charts. */
+/**
+ * What the bundles of the client share. They hold neither XState nor the compiler of charts, which
+ * would add 13 kB gzipped.
+ */
 import type { BuildOptions, Plugin } from 'esbuild';
 import { getMachine } from '../../actors/get.ts';
 import { chartOf } from '../host/chart.ts';

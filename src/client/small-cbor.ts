@@ -1,7 +1,7 @@
 /**
  * CBOR for the browser bundle, in place of wire/cbor.ts (`browser` in package.json): cbor-x would
- * make the bundle a third larger. It writes the bytes that cbor-x writes and reads what cbor-x
- * reads, or it throws.
+ * add 10 kB gzipped, and generates code at run time. It writes the bytes that cbor-x writes and
+ * reads what cbor-x reads, or it throws.
  *
  * It knows plain data, byte strings, bigints of 64 bits, and Date, Set and Map.
  */

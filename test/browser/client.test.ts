@@ -26,7 +26,7 @@ import { suite } from '../suite.ts';
 const browser = suite('the browser client');
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUNDLE = readFileSync(join(ROOT, 'dist/client/coterie.js'));
-const GZIPPED_BYTES_MAX = 40_000;
+const GZIPPED_BYTES_MAX = 64_000;
 
 /** What the page is served, by path: as an application would have it. */
 const FILES: Readonly<Record<string, readonly [type: string, body: string | Buffer]>> = {

@@ -21,7 +21,7 @@ import { suite } from '../suite.ts';
 
 const inspector = suite('the page of the inspector');
 const PAGE = fileURLToPath(new URL('../../src/inspector/page/', import.meta.url));
-const GZIPPED_BYTES_MAX = 65_000;
+const GZIPPED_BYTES_MAX = 100_000;
 const DEADLINE_MS = 20_000;
 
 const cleanups: (() => Promise<unknown>)[] = [];

@@ -33,9 +33,6 @@ await build({
   minify: true,
   format: 'esm',
   target: 'es2022',
-  // Calls of `h` are shorter than those of the automatic runtime, with which the types are checked.
-  tsconfigRaw: { compilerOptions: { jsxFactory: 'h', jsxFragmentFactory: 'Fragment' } },
-  inject: [`${SOURCE}jsx.ts`],
   charset: 'utf8',
   logLevel: 'warning',
   plugins: [chartsModule],
