@@ -42,7 +42,7 @@ const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
   node: 'config telemetry capability peers ring storage membership replica background coordinator streaming segments anti-entropy sites * .',
   adapters: '* .',
-  client: 'datatypes transport api .',
+  client: 'datatypes transport calls handles api .',
   redis: 'resp requests commands .',
   sim: 'runtime world checkers runner .',
   inspector: 'data recorder queries . page build',
@@ -107,16 +107,27 @@ layout('inside a top folder, a folder imports only those before it', () => {
   assert.deepEqual(shown(broken), []);
 });
 
-layout('no files import values from each other in a circle', () => {
-  let left = imports.filter(({ isFile, isValue }) => isFile && isValue);
-  assert.ok(left.length > 1000);
+const circlesIn = (some) => {
+  let left = some;
   // An import is in no circle if nobody imports its file, or if its target imports nothing.
   for (let before = Infinity; left.length < before;) {
     before = left.length;
     const [importers, targets] = ['from', 'to'].map((end) => new Set(left.map((it) => it[end])));
     left = left.filter(({ from, to }) => targets.has(from) && importers.has(to));
   }
-  assert.deepEqual(shown(left), []);
+  return shown(left);
+};
+
+layout('no files import values from each other in a circle', () => {
+  const values = imports.filter(({ isFile, isValue }) => isFile && isValue);
+  assert.ok(values.length > 1000);
+  assert.deepEqual(circlesIn(values), []);
+});
+
+layout("the client's files do not even import types from each other in a circle", () => {
+  const ofClient = imports.filter(({ from }) => layerOf(from) === 'client');
+  assert.ok(ofClient.length > 100);
+  assert.deepEqual(circlesIn(ofClient), []);
 });
 
 layout('the test of a source file lies in the folder of the same name', () => {

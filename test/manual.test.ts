@@ -69,7 +69,7 @@ manual('a page that has moved leaves a pointer', () => {
 
 manual('api.md names every method of the client and every option', () => {
   const methods = Object.getOwnPropertyNames(Client.prototype).filter((n) => n !== 'constructor');
-  const options = ['server/node-options.ts', 'client/api/options.ts', 'client/api/connect.ts']
+  const options = ['server/node-options.ts', 'client/calls/options.ts']
     .flatMap((file) => read(`src/${file}`).match(/^export type \w+Options = .*?^};/gms))
     .flatMap((type) => [...type.matchAll(/^ {2}readonly (\w+)/gm)].map(([, name]) => name));
   assert.ok(methods.length > 15 && options.length > 50);

@@ -1,7 +1,7 @@
 /** `coterie/browser`: the client library for web pages, bundled into one file without imports. */
 import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
-import type { ConnectOptions } from './api/connect.ts';
+import type { ConnectOptions } from './calls/options.ts';
 import { smallMd5 } from './transport/small-md5.ts';
 import { webClock, webRandom, webSockets } from './transport/web-socket.ts';
 

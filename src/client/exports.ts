@@ -35,9 +35,14 @@ export type { Codec } from './datatypes/codecs.ts';
 export { addWinsMap, counter, observedRemoveSet } from './datatypes/causal-types.ts';
 export type { CounterFace, MapFace, MapState, SetFace } from './datatypes/causal-types.ts';
 export type { ClientEvent } from './transport/events.ts';
-export type { CounterHandle, MapHandle, SetHandle } from './api/handles.ts';
-export type { ListHandle, ListOptions, Scored, SortedSetHandle } from './api/ordered-handles.ts';
-export type { CommandInput, Operated, Result } from './api/operate.ts';
+export type { CounterHandle, MapHandle, SetHandle } from './handles/handles.ts';
+export type {
+  ListHandle,
+  ListOptions,
+  Scored,
+  SortedSetHandle,
+} from './handles/ordered-handles.ts';
+export type { CommandInput, Operated, Result } from './calls/commands.ts';
 export type { Lease } from './api/lease.ts';
 export type { GotOne, PutOne } from './api/many.ts';
 export { lastWriteWins, maximum, minimum, unionOfSets } from './datatypes/mergeable.ts';
@@ -47,9 +52,9 @@ export type { Range, Row } from './api/ranges.ts';
 export { sortKey, sortKeyParts } from './datatypes/sort-keys.ts';
 export type { SortKeyPart } from './datatypes/sort-keys.ts';
 export type { TypedClient, TypedRow, TypedValues } from './api/typed.ts';
-export type { Values } from './api/values.ts';
+export type { Values } from './calls/values.ts';
 export type { GroupChange, WatchedValues } from './api/watches.ts';
-export type { ConnectOptions } from './api/connect.ts';
+export type { ConnectOptions } from './calls/options.ts';
 export type { KeyState } from '../core/record/record.ts';
 export type { NodeStatus, Status } from '../wire/status.ts';
 export type { RingReply, TypedContent } from '../wire/client-messages.ts';

@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { CounterFace, MapFace, SetFace } from './datatypes/causal-types.ts';
 import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
-import type { ConnectOptions } from './api/connect.ts';
+import type { ConnectOptions } from './calls/options.ts';
 import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './transport/node-socket.ts';
 
 export * from './exports.ts';

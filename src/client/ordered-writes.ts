@@ -11,13 +11,13 @@ import type { Key } from '../core/base/ids.ts';
 import { unbundled } from './transport/context-bundle.ts';
 import type { Client } from './api/client.ts';
 import type { Executor, Timed } from './api/executor.ts';
-import { bytesToSend, keyOf } from './api/inputs.ts';
-import type { ValueInput } from './api/inputs.ts';
+import { bytesToSend, keyOf } from './calls/inputs.ts';
+import type { ValueInput } from './calls/inputs.ts';
 import { INTERNALS } from './api/internals.ts';
 import type { Internals } from './api/internals.ts';
 import type { Reader } from './api/reader.ts';
 import { isConflict } from './api/requests.ts';
-import type { Values } from './api/values.ts';
+import type { Values } from './calls/values.ts';
 import type { Writer } from './api/writer.ts';
 
 /** The options of every read of such a store. A degraded read could undo a logout. */

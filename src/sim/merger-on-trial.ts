@@ -1,10 +1,10 @@
 /** The mergers that the simulator can try, and how it puts items into their values and finds them. */
 import { json } from '../client/datatypes/codecs.ts';
-import { bytesOf } from '../client/api/inputs.ts';
-import type { ValueInput } from '../client/api/inputs.ts';
+import { bytesOf } from '../client/calls/inputs.ts';
+import type { ValueInput } from '../client/calls/inputs.ts';
 import { mergedState, seenIn } from '../client/datatypes/mergeable.ts';
 import type { Mergeable } from '../client/datatypes/mergeable.ts';
-import type { Merge } from '../client/api/options.ts';
+import type { Merge } from '../client/calls/options.ts';
 import { mergedOf } from '../client/api/updater.ts';
 import type { Basket } from './checkers/baskets.ts';
 

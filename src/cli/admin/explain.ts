@@ -1,7 +1,7 @@
 /** `coterie hints`, `top-keys` and `explain`: why a node is busy, and why a key is as it is. */
 import { ageText } from '../../core/base/age-text.ts';
 import type { Command } from 'commander';
-import type { KeyItem } from '../../client/api/inputs.ts';
+import type { KeyItem } from '../../client/calls/inputs.ts';
 import type { Client } from '../../client/index.ts';
 import type { Explained, HintsShown, TopKeys } from '../../node/admin/operator-commands.ts';
 import { integer } from '../shared/exit.ts';

@@ -1,6 +1,6 @@
 /** Reads the segments of the large collections in a page of a backup (RULES L4). */
 import { nodeDigest } from '../../adapters/node-digest.ts';
-import type { KeyItem } from '../../client/api/inputs.ts';
+import type { KeyItem } from '../../client/calls/inputs.ts';
 import type { Client } from '../../client/index.ts';
 import { lackingIn } from '../../core/backup/bundle.ts';
 import { bytesOfString } from '../../core/base/ids.ts';

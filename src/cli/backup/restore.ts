@@ -19,7 +19,7 @@ import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import { Progress } from '../shared/progress.ts';
 import { ownersOf } from '../admin/ring.ts';
-import { itemOfKey } from '../../client/api/inputs.ts';
+import { itemOfKey } from '../../client/calls/inputs.ts';
 
 type RestoreFlags = ConnectionFlags & { readonly partition?: string };
 

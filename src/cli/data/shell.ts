@@ -9,7 +9,7 @@ import { inspect, types } from 'node:util';
 import type { Command } from 'commander';
 import * as library from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
-import { Values } from '../../client/api/values.ts';
+import { Values } from '../../client/calls/values.ts';
 import { Row } from '../../client/api/ranges.ts';
 import { utf8Of } from '../shared/terminal.ts';
 import { withClient, withConnection } from './data.ts';

@@ -1,6 +1,6 @@
 /** The flags and the output that the commands of counters and collections share. */
 import type { Command } from 'commander';
-import { wrongType } from '../../client/api/values.ts';
+import { wrongType } from '../../client/calls/values.ts';
 import { bytes } from '../../client/index.ts';
 import type { Client, Codec, HandleOptions, KeyInput } from '../../client/index.ts';
 import { integer, usage } from '../shared/exit.ts';

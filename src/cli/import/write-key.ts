@@ -3,8 +3,8 @@
  * collection. A repeat of either does no harm, except to a list, which could get its elements twice.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { succeeded } from '../../client/api/operate.ts';
-import type { CommandInput } from '../../client/api/operate.ts';
+import { succeeded } from '../../client/calls/commands.ts';
+import type { CommandInput } from '../../client/calls/commands.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
 import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';

@@ -1,8 +1,8 @@
 /** Keys on the command line: as typed, or with `--escaped` as `scan` prints them. */
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { itemOfKey, keyOf } from '../../client/api/inputs.ts';
-import type { KeyItem } from '../../client/api/inputs.ts';
+import { itemOfKey, keyOf } from '../../client/calls/inputs.ts';
+import type { KeyItem } from '../../client/calls/inputs.ts';
 import { parseSortKey, showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import type { KeyInput } from '../../client/index.ts';
 import { DATABASE_COUNT } from '../../core/base/databases.ts';

@@ -11,28 +11,22 @@
  */
 // For `await using`: the user's tsconfig may lack this lib.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { bytesOfKey } from '../../core/base/ids.ts';
 import { databaseOf } from '../../core/base/databases.ts';
+import { bytesOfKey } from '../../core/base/ids.ts';
 import { groupOf, isRowKey } from '../../core/base/row-keys.ts';
-import { checkedDatabase } from '../../wire/fields.ts';
 import type { RingReply } from '../../wire/client-messages.ts';
+import { checkedDatabase } from '../../wire/fields.ts';
 import type { Status } from '../../wire/status.ts';
-import { json } from '../datatypes/codecs.ts';
-import type { Codec } from '../datatypes/codecs.ts';
-import type { ClientEvent } from '../transport/events.ts';
-import { Executor } from './executor.ts';
-import type { BuildRequest, ClientParts } from './executor.ts';
-import { expire } from './expiry.ts';
-import { CounterHandle, MapHandle, SetHandle } from './handles.ts';
-import type { Total } from './handles.ts';
-import { ListHandle, SortedSetHandle } from './ordered-handles.ts';
-import type { ListOptions } from './ordered-handles.ts';
-import { bytesToSend, keyOf } from './inputs.ts';
-import type { ContextInput, KeyInput, KeyPart, ValueInput } from './inputs.ts';
-import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
-import { runMany } from './many.ts';
-import type { GotOne, PutOne } from './many.ts';
-import { planOfGets, planOfPuts } from './many-plans.ts';
+import type { CommandInput, Operated } from '../calls/commands.ts';
+import { bytesToSend, keyOf } from '../calls/inputs.ts';
+import type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
+import {
+  checkEntry,
+  checkOneSite,
+  checkOperateOptions,
+  checkOperationOptions,
+  checkUpdateOptions,
+} from '../calls/option-checks.ts';
 import type {
   Applied,
   Change,
@@ -55,41 +49,49 @@ import type {
   UpdateOptions,
   WatchGroupOptions,
   WriteOptions,
-} from './options.ts';
-import { operate } from './operate.ts';
-import type { CommandInput, Operated } from './operate.ts';
-import {
-  checkEntry,
-  checkOneSite,
-  checkOperateOptions,
-  checkOperationOptions,
-  checkUpdateOptions,
-} from './option-checks.ts';
+} from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
+import { json } from '../datatypes/codecs.ts';
+import type { Codec } from '../datatypes/codecs.ts';
+import type { AnyMergeable, Mergeable } from '../datatypes/mergeable.ts';
+import { CounterHandle, MapHandle, SetHandle } from '../handles/handles.ts';
+import type { Total } from '../handles/handles.ts';
+import type { KeyAccess } from '../handles/key-access.ts';
+import { ListHandle, SortedSetHandle } from '../handles/ordered-handles.ts';
+import type { ListOptions } from '../handles/ordered-handles.ts';
+import type { ClientEvent } from '../transport/events.ts';
+import type { Transport } from '../transport/transport.ts';
+import { Executor } from './executor.ts';
+import type { BuildRequest, ClientParts } from './executor.ts';
+import { expire } from './expiry.ts';
 import { INTERNALS } from './internals.ts';
 import type { Internals } from './internals.ts';
 import { acquireLease } from './lease.ts';
 import type { Lease } from './lease.ts';
+import { runMany } from './many.ts';
+import type { GotOne, PutOne } from './many.ts';
+import { planOfGets, planOfPuts } from './many-plans.ts';
+import { operate } from './operate.ts';
 import { publish, subscribe } from './pubsub.ts';
 import type { Message } from './pubsub.ts';
+import { Ranges } from './ranges.ts';
+import type { Range } from './ranges.ts';
 import { Reader } from './reader.ts';
+import { repeated } from './repeated.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
 import { Setter } from './setter.ts';
-import { repeated } from './repeated.ts';
-import type { Transport } from '../transport/transport.ts';
 import { TypedClient } from './typed.ts';
 import type { TypedValues } from './typed.ts';
 import { Updater } from './updater.ts';
-import type { Values } from './values.ts';
+import { mapped } from './watch-loop.ts';
 import { watchGroup, watchKey } from './watches.ts';
 import type { GroupChange, WatchedValues } from './watches.ts';
 import { Writer } from './writer.ts';
-import { Ranges } from './ranges.ts';
-import type { Range } from './ranges.ts';
 
 export type { ClientParts } from './executor.ts';
-export type { ContextInput, KeyInput, KeyPart, ValueInput } from './inputs.ts';
-export type * from './options.ts';
+export type { ContextInput, KeyInput, KeyPart, ValueInput } from '../calls/inputs.ts';
+export type * from '../calls/options.ts';
 
 const STATUS_EVERY_MS = 1000;
 
@@ -101,6 +103,7 @@ export class Client {
   readonly #setter: Setter;
   readonly #updater: Updater;
   readonly #ranges: Ranges;
+  readonly #access: KeyAccess;
   readonly [INTERNALS]: Internals;
 
   /** Over any transport; `connect` and `clientOver` make the usual ones. Throws BAD_TIMEOUT. */
@@ -113,6 +116,10 @@ export class Client {
     this.#setter = new Setter(this.#executor);
     this.#updater = new Updater(this.#executor, this.#reader, this.#writer);
     this.#ranges = new Ranges(this.#executor, this.#reader, this.#writer);
+    this.#access = {
+      operate: (...args) => operate(this.#executor, ...args),
+      watch: (key, all, show) => mapped(watchKey(this.#executor, key, all), show),
+    };
   }
 
   /**
@@ -257,7 +264,7 @@ export class Client {
     options: HandleOptions = {},
   ): Promise<Total<By>> {
     const all = { ...options, bigint: typeof by === 'bigint' };
-    return new CounterHandle<Total<By>>(this.#executor, key, all).increment(by);
+    return new CounterHandle<Total<By>>(this.#access, key, all).increment(by);
   }
 
   /** The counter at `key`. With `bigint` its totals are bigints. */
@@ -265,7 +272,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly bigint?: Big } = {},
   ): CounterHandle<Big extends true ? bigint : number> {
-    return new CounterHandle(this.#executor, key, options);
+    return new CounterHandle(this.#access, key, options);
   }
 
   /** The set at `key`. Its members are text, or what `codec` encodes. */
@@ -273,7 +280,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): SetHandle<T> {
-    return new SetHandle(this.#executor, key, options);
+    return new SetHandle(this.#access, key, options);
   }
 
   /** The map at `key`. Its values are text, or what `codec` encodes. */
@@ -281,7 +288,7 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): MapHandle<T> {
-    return new MapHandle(this.#executor, key, options);
+    return new MapHandle(this.#access, key, options);
   }
 
   /** The sorted set at `key`. Its members are text, or what `codec` encodes. */
@@ -289,12 +296,12 @@ export class Client {
     key: KeyInput,
     options: HandleOptions & { readonly codec?: Codec<T> } = {},
   ): SortedSetHandle<T> {
-    return new SortedSetHandle(this.#executor, key, options);
+    return new SortedSetHandle(this.#access, key, options);
   }
 
   /** The list at `key`. Its elements are text, or what `codec` encodes. */
   listOf<T = string>(key: KeyInput, options: ListOptions<T> = {}): ListHandle<T> {
-    return new ListHandle(this.#executor, key, options);
+    return new ListHandle(this.#access, key, options);
   }
 
   /**

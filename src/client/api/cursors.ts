@@ -9,7 +9,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { fnv1a } from '../../core/base/fnv.ts';
 import { KEY_BYTES_MAX, showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
-import { fromBase64Url, toBase64Url } from './base64url.ts';
+import { fromBase64Url, toBase64Url } from '../calls/base64url.ts';
 
 const HASH_BYTES = 4;
 const BOUND_AT = 1 + HASH_BYTES;

@@ -9,17 +9,17 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import { checkedTimeoutMs } from '../../wire/fields.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
+import { checkedTimeoutMs } from '../../wire/fields.ts';
+import { checkOperationOptions } from '../calls/option-checks.ts';
+import type { ClientOptions, OperationOptions } from '../calls/options.ts';
 import { Events } from '../transport/events.ts';
 import { runOperation } from '../transport/operation.ts';
 import type { Answered, OperationPlan } from '../transport/operation.ts';
-import { OpenRequests } from './open-requests.ts';
-import { checkOperationOptions } from './option-checks.ts';
-import type { ClientOptions, OperationOptions } from './options.ts';
-import { Stamps } from './stamps.ts';
 import { RetryBudget } from '../transport/restraint.ts';
 import type { Transport } from '../transport/transport.ts';
+import { OpenRequests } from './open-requests.ts';
+import { Stamps } from './stamps.ts';
 
 export type ClientParts = {
   readonly clock: Clock;

@@ -1,13 +1,12 @@
 /** Changes the expiry of a key of any type. A plain value gets its expiry from the put that writes it. */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
-import { badArgument } from '../../wire/fields.ts';
-import { expiring } from './handles.ts';
+import { checkedCommands, expiring, succeeded } from '../calls/commands.ts';
+import { checkExpireOptions } from '../calls/option-checks.ts';
+import type { ExpireOptions, GetOptions } from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
 import type { Internals } from './internals.ts';
-import { checkedCommands, sendCommands, succeeded } from './operate.ts';
-import { checkExpireOptions } from './option-checks.ts';
-import type { ExpireOptions, GetOptions } from './options.ts';
-import type { Values } from './values.ts';
+import { sendCommands } from './operate.ts';
 
 /** What `get` reads of a key, or undefined for a counter or a collection. */
 export const plainValuesOf = async (
@@ -35,7 +34,6 @@ export const expire = (
   options: ExpireOptions,
 ): Promise<boolean> => {
   checkExpireOptions(options);
-  if (ttlMs === undefined) throw badArgument('ttlMs', 'a number of ms', ttlMs);
   const commands = checkedCommands(expiring(ttlMs, true));
   return executor.whole(options, async (timed) => {
     const read = await plainValuesOf((how) =>

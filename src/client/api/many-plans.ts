@@ -1,10 +1,10 @@
 /** How `getMany` and `putMany` fill their batches and read the answers. */
+import type { GetOptions, PutOptions } from '../calls/options.ts';
+import { Values } from '../calls/values.ts';
 import type { Timed } from './executor.ts';
 import type { GotOne, ManyPlan, PutOne } from './many.ts';
-import type { GetOptions, PutOptions } from './options.ts';
 import type { Reader } from './reader.ts';
 import type { NewGet, NewPut } from './requests.ts';
-import { Values } from './values.ts';
 import type { Writer } from './writer.ts';
 
 export const planOfGets = (

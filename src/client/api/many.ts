@@ -6,9 +6,9 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { MANY_MAX } from '../../wire/client-messages.ts';
 import type { HandledRequest, PartReply } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { Applied } from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
 import type { Executor, Timed } from './executor.ts';
-import type { Applied } from './options.ts';
-import type { Values } from './values.ts';
 
 /** One result; `index` is the place of its key in the call. */
 export type OneOf<Name extends string, T> =

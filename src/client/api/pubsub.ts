@@ -1,11 +1,11 @@
 /** Publishes messages, and subscribes to them (RULES P). A subscription is kept open like a watch. */
 import { bytesOfString } from '../../core/base/ids.ts';
 import { checkedKey } from '../../wire/fields.ts';
+import { bytesOfPart, bytesToSend } from '../calls/inputs.ts';
+import type { KeyPart, ValueInput } from '../calls/inputs.ts';
+import type { PublishOptions, SubscribeOptions } from '../calls/options.ts';
 import { text } from '../datatypes/codecs.ts';
 import type { Executor } from './executor.ts';
-import { bytesOfPart, bytesToSend } from './inputs.ts';
-import type { KeyPart, ValueInput } from './inputs.ts';
-import type { PublishOptions, SubscribeOptions } from './options.ts';
 import { expected } from './requests.ts';
 import { keepWatching } from './watch-loop.ts';
 

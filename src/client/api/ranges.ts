@@ -10,17 +10,17 @@ import { MANY_MAX, RANGE_LIMIT_MAX } from '../../wire/client-messages.ts';
 import type { RowsReply, ValueReply } from '../../wire/client-messages.ts';
 import { badArgument, checkedGroup } from '../../wire/fields.ts';
 import { rangeIn } from '../../wire/range-codec.ts';
+import { bytesOfPart } from '../calls/inputs.ts';
+import type { KeyPart } from '../calls/inputs.ts';
+import { checkOneSite, checkOperationOptions } from '../calls/option-checks.ts';
+import type { DeleteRangeOptions, RangeOptions } from '../calls/options.ts';
+import { Values } from '../calls/values.ts';
 import { boundIn, cursorAt } from './cursors.ts';
 import type { Executor } from './executor.ts';
-import { bytesOfPart } from './inputs.ts';
-import type { KeyPart } from './inputs.ts';
-import { planOfPuts } from './many-plans.ts';
 import { runMany } from './many.ts';
-import { checkOneSite, checkOperationOptions } from './option-checks.ts';
-import type { DeleteRangeOptions, RangeOptions } from './options.ts';
+import { planOfPuts } from './many-plans.ts';
 import type { Reader } from './reader.ts';
 import { expected, isConflict } from './requests.ts';
-import { Values } from './values.ts';
 import type { Writer } from './writer.ts';
 
 /** One row of a group: what a get of it returns, and its sort key. */

@@ -5,14 +5,14 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Degradation } from '../../core/quorum/read-tally.ts';
-import type { Executor, Timed } from './executor.ts';
+import type { GetOptions } from '../calls/options.ts';
+import { Values } from '../calls/values.ts';
 import { jitteredMs } from '../transport/operation.ts';
-import type { GetOptions } from './options.ts';
+import type { Executor, Timed } from './executor.ts';
 import { pause } from './pause.ts';
 import { expected, newGet } from './requests.ts';
 import type { NewGet } from './requests.ts';
 import type { Session } from './session.ts';
-import { Values } from './values.ts';
 
 export class Reader {
   readonly #executor: Executor;

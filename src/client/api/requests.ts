@@ -3,9 +3,10 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { GetRequest, PutRequest } from '../../wire/client-messages.ts';
 import { badArgument, uintOf } from '../../wire/fields.ts';
+import { checkTtlMs } from '../calls/option-checks.ts';
+import type { GetOptions, PutOptions } from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
 import type { Answered } from '../transport/operation.ts';
-import type { GetOptions, PutOptions } from './options.ts';
-import type { Values } from './values.ts';
 
 /** A put, without what differs from try to try. */
 export type NewPut = Omit<PutRequest, 'timeoutMs' | 'attempt'>;
@@ -50,9 +51,6 @@ export const isConflict = (error: unknown): boolean => {
 export const modeOf = (lastWriteWins: boolean | undefined): GetRequest['mode'] =>
   lastWriteWins === undefined ? undefined : lastWriteWins ? 'last-write-wins' : 'causal';
 
-/** Ends before the last date that exists, in the year 275760. */
-const TTL_MS_MAX = 8e15;
-
 /** An expiry that takes the place of `ttlMs`. Programs cannot give it as an option. */
 export type KeptExpiry = { readonly keptExpiry?: PutRequest['expiresAt'] };
 
@@ -67,12 +65,8 @@ export const timesOf = (
 ): Pick<PutRequest, 'writtenAt' | 'expiresAt' | 'ttlMs'> => {
   const writtenAt = uintOf(Math.floor(writtenAtMs ?? nowMs));
   if (writtenAt === undefined) throw badArgument('writtenAtMs', 'ms since 1970', writtenAtMs);
-  if (ttlMs === undefined || ttlMs === Infinity) {
-    return { writtenAt, expiresAt: keptExpiry ?? (ttlMs === Infinity ? 'never' : undefined) };
-  }
-  if (!Number.isInteger(ttlMs) || ttlMs <= 0 || ttlMs > TTL_MS_MAX) {
-    throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
-  }
-  if (keptExpiry !== undefined) return { writtenAt, expiresAt: keptExpiry };
+  if (ttlMs !== undefined) checkTtlMs(ttlMs);
+  if (keptExpiry !== undefined || ttlMs === undefined) return { writtenAt, expiresAt: keptExpiry };
+  if (ttlMs === Infinity) return { writtenAt, expiresAt: 'never' };
   return { writtenAt, expiresAt: nowMs + ttlMs, ttlMs };
 };

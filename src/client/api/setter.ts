@@ -3,11 +3,11 @@
  * request at any node (RULES T7).
  */
 import type { Key } from '../../core/base/ids.ts';
+import { checkedCommands, expiring, succeeded } from '../calls/commands.ts';
+import { checkSetOptions } from '../calls/option-checks.ts';
+import type { SetOptions } from '../calls/options.ts';
 import type { Executor } from './executor.ts';
-import { expiring } from './handles.ts';
-import { checkedCommands, sendCommands, succeeded } from './operate.ts';
-import { checkSetOptions } from './option-checks.ts';
-import type { SetOptions } from './options.ts';
+import { sendCommands } from './operate.ts';
 import { isConflict } from './requests.ts';
 
 /** If a later set of the key by this client was applied, `replacedWith` gives the quorums of that one. */

@@ -1,19 +1,23 @@
 /** A client whose values pass through one codec: `client.as(json<Cart>())`. */
-import type { Codec } from '../datatypes/codecs.ts';
-import type { Applied, Client, GetOptions, UpdateOptions, WriteOptions } from './client.ts';
-import type { KeyInput, KeyPart } from './inputs.ts';
+import type { KeyInput, KeyPart } from '../calls/inputs.ts';
 import type {
+  Applied,
+  Change,
   DeleteRangeOptions,
+  GetOptions,
   RangeOptions,
   SetOptions,
   SiteReadOptions,
+  UpdateOptions,
   WatchGroupOptions,
-} from './options.ts';
+  WriteOptions,
+} from '../calls/options.ts';
+import type { Values } from '../calls/values.ts';
+import type { Codec } from '../datatypes/codecs.ts';
 import { withCursor } from './ranges.ts';
 import type { Range, Row } from './ranges.ts';
-import type { Values } from './values.ts';
 import { mapped } from './watch-loop.ts';
-import type { GroupChange } from './watches.ts';
+import type { GroupChange, WatchedValues } from './watches.ts';
 
 /** The fields of what a get returns, with all siblings decoded. */
 export type TypedValues<T> = Pick<
@@ -24,12 +28,29 @@ export type TypedValues<T> = Pick<
 /** A row of a group, with its siblings decoded. */
 export type TypedRow<T> = TypedValues<T> & Pick<Row, 'sort' | 'sortText'>;
 
+/** The methods of `Client` that a typed client wraps. */
+export type BytesClient = {
+  get(key: KeyInput, options: GetOptions): Promise<Values>;
+  range(group: KeyPart, options: RangeOptions): Range;
+  deleteRange(group: KeyPart, options: DeleteRangeOptions): Promise<{ readonly deleted: number }>;
+  watch(key: KeyInput, options: SiteReadOptions): AsyncGenerator<WatchedValues, void, void>;
+  watchGroup(group: KeyPart, options: WatchGroupOptions): AsyncGenerator<GroupChange, void, void>;
+  set(key: KeyInput, value: Uint8Array, options: SetOptions): Promise<void>;
+  put(key: KeyInput, value: Uint8Array, options: WriteOptions): Promise<Applied>;
+  delete(key: KeyInput, options: WriteOptions): Promise<Applied>;
+  update(
+    key: KeyInput,
+    change: Change<readonly Uint8Array[]>,
+    options: UpdateOptions,
+  ): Promise<Applied>;
+};
+
 /** Reads and writes values of one type; made by `client.as(codec)`. */
 export class TypedClient<T> {
-  readonly #client: Client;
+  readonly #client: BytesClient;
   readonly #codec: Codec<T>;
 
-  constructor(client: Client, codec: Codec<T>) {
+  constructor(client: BytesClient, codec: Codec<T>) {
     this.#client = client;
     this.#codec = codec;
   }

@@ -6,10 +6,10 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ChangesReply, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { OperationOptions } from '../calls/options.ts';
 import { endedBy } from '../transport/events.ts';
 import { jitteredMs } from '../transport/operation.ts';
 import type { BuildRequest, Executor } from './executor.ts';
-import type { OperationOptions } from './options.ts';
 import { pause } from './pause.ts';
 import { expected } from './requests.ts';
 

@@ -3,13 +3,13 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { ChangedRow, ChangesReply, ValueReply } from '../../wire/client-messages.ts';
+import type { KeyPart } from '../calls/inputs.ts';
+import { checkOneSite } from '../calls/option-checks.ts';
+import type { RangeOptions, SiteReadOptions, WatchGroupOptions } from '../calls/options.ts';
+import { Values } from '../calls/values.ts';
 import type { Executor } from './executor.ts';
-import type { KeyPart } from './inputs.ts';
-import { checkOneSite } from './option-checks.ts';
-import type { RangeOptions, SiteReadOptions, WatchGroupOptions } from './options.ts';
 import { Row, groupRangeOf } from './ranges.ts';
 import { newGet } from './requests.ts';
-import { Values } from './values.ts';
 import { keepWatching } from './watch-loop.ts';
 
 /** What a get would return, as a watch yields it. */

@@ -1,7 +1,7 @@
 /** Reads a collection a page at a time, and changes one entry of it, with the commands of Redis. */
 import type { Client, KeyInput } from '../../client/api/client.ts';
-import { succeeded } from '../../client/api/operate.ts';
-import type { CommandInput, Result } from '../../client/api/operate.ts';
+import { succeeded } from '../../client/calls/commands.ts';
+import type { CommandInput, Result } from '../../client/calls/commands.ts';
 import { byteString } from '../../core/base/ids.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';
 import type { CollectionType } from '../../core/datatypes/content.ts';

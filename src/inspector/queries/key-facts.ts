@@ -1,6 +1,6 @@
 /** The type, size and time left of a key, found without listing a collection. */
 import type { KeyInput } from '../../client/api/client.ts';
-import type { Values } from '../../client/api/values.ts';
+import type { Values } from '../../client/calls/values.ts';
 import { addWinsMap } from '../../client/datatypes/causal-types.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
 import { byteString } from '../../core/base/ids.ts';

@@ -1,6 +1,6 @@
 /** The open key. A value is watched; a collection is polled, since a watch would list all of it. */
 import type { KeyInput } from '../../client/api/client.ts';
-import type { Values } from '../../client/api/values.ts';
+import type { Values } from '../../client/calls/values.ts';
 import { showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import { utf8 } from '../../core/base/bytes.ts';
 import { isCollection } from '../../core/datatypes/collections.ts';

@@ -1,6 +1,6 @@
 /** Writes a value from the page, and keeps the expiry that its key has now. */
 import type { Client, KeyInput } from '../../client/api/client.ts';
-import { keyOf } from '../../client/api/inputs.ts';
+import { keyOf } from '../../client/calls/inputs.ts';
 import { INTERNALS } from '../../client/api/internals.ts';
 import { keepingExpiryOf } from '../../client/api/requests.ts';
 import { TIMEOUT_MS } from './query.ts';

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { json } from '../../../src/client/datatypes/codecs.ts';
 import { connect } from '../../../src/client/index.ts';
-import { Values } from '../../../src/client/api/values.ts';
+import { Values } from '../../../src/client/calls/values.ts';
 import { CoterieError } from '../../../src/core/base/errors.ts';
 import { keyOfText } from '../../../src/core/base/ids.ts';
 import type { PutRequest, ServerReply } from '../../../src/wire/client-messages.ts';

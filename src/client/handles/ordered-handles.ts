@@ -6,11 +6,11 @@
  */
 import { badArgument } from '../../wire/fields.ts';
 import { scoreOf } from '../../wire/operation-codec.ts';
-import type { Executor } from './executor.ts';
+import type { CommandInput } from '../calls/commands.ts';
+import type { KeyInput } from '../calls/inputs.ts';
 import { Handle, contentAs } from './handles.ts';
 import type { AllOptions, Shown } from './handles.ts';
-import type { KeyInput } from './inputs.ts';
-import type { CommandInput } from './operate.ts';
+import type { KeyAccess } from './key-access.ts';
 
 export type Scored<T> = [member: T, score: number];
 
@@ -85,11 +85,11 @@ export class ListHandle<T = string> extends Handle<T[], T> {
 
   /** Throws CoterieError for a wrong key or option. */
   constructor(
-    executor: Executor,
+    access: KeyAccess,
     key: KeyInput,
     { sizeMax = Number.MAX_SAFE_INTEGER, ...options }: ListOptions<T>,
   ) {
-    super(executor, key, options);
+    super(access, key, options);
     if (!Number.isSafeInteger(sizeMax) || sizeMax < 1) {
       throw badArgument('sizeMax', 'an integer from 1', sizeMax);
     }

@@ -175,3 +175,29 @@ export type ClientOptions = {
   /** How long `close` waits for operations under way, ms. */
   readonly drainMs?: number | undefined;
 };
+
+export type ConnectOptions = ClientOptions & {
+  /** This program's name in the nodes' logs. */
+  readonly name?: string | undefined;
+  /** A token made by `coterie token add`, if the nodes require one. */
+  readonly token?: string | undefined;
+  /** How many requests may wait for a node, or for room on the connection. */
+  readonly queueMax?: number | undefined;
+  /**
+   * Who coordinates gets and puts of one key: `owner`, a node that has a copy of it, which saves a
+   * hop (default, except in browsers and with `addresses: 'given'`); `server`, one node for all
+   * keys; or `client`, this library, which reads from the replicas itself and hands puts to an
+   * owner. `owner` and `client` connect to every node if that saves hops; where they cannot, one
+   * node coordinates. Everything else goes through one node.
+   */
+  readonly coordination?: 'server' | 'owner' | 'client' | undefined;
+  /** `given`: uses only the addresses given, to ask one particular node. */
+  readonly addresses?: 'learnt' | 'given' | undefined;
+  /**
+   * The id of the cluster, as `coterie status` shows it. Nodes of other clusters are never asked.
+   * Default: the cluster of the first node that answers.
+   */
+  readonly cluster?: string | undefined;
+  /** With `addresses: 'given'`: the id of the node that must answer there. */
+  readonly node?: string | undefined;
+};

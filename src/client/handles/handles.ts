@@ -9,20 +9,17 @@ import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { TypedContent } from '../../wire/client-messages.ts';
 import { contentOfResult } from '../../wire/operation-codec.ts';
+import { checkedInteger, expiring, succeeded } from '../calls/commands.ts';
+import type { CommandInput, Result } from '../calls/commands.ts';
+import { bytesOfPart, keyOf } from '../calls/inputs.ts';
+import type { KeyInput, KeyPart } from '../calls/inputs.ts';
+import { checkHandleOptions } from '../calls/option-checks.ts';
+import type { HandleOptions, OperateOptions, SiteReadOptions } from '../calls/options.ts';
+import { wrongType } from '../calls/values.ts';
+import type { Values } from '../calls/values.ts';
 import { text } from '../datatypes/codecs.ts';
 import type { Codec } from '../datatypes/codecs.ts';
-import type { Executor } from './executor.ts';
-import { bytesOfPart, keyOf } from './inputs.ts';
-import type { KeyInput, KeyPart } from './inputs.ts';
-import { checkedInteger, operate, succeeded } from './operate.ts';
-import type { CommandInput, Result } from './operate.ts';
-import { checkHandleOptions } from './option-checks.ts';
-import type { HandleOptions, OperateOptions, SiteReadOptions } from './options.ts';
-import { timesOf } from './requests.ts';
-import { wrongType } from './values.ts';
-import type { Values } from './values.ts';
-import { mapped } from './watch-loop.ts';
-import { watchKey } from './watches.ts';
+import type { KeyAccess } from './key-access.ts';
 
 /** The type of the result of an increment by `By`. */
 export type Total<By> = By extends bigint ? bigint : number;
@@ -40,7 +37,7 @@ const ONLY_TEXT: Codec<string> = {
 
 /** What all handles have. `Whole` is the content of the key, and `Item` what the codec encodes. */
 export abstract class Handle<Whole, Item> {
-  readonly #executor: Executor;
+  readonly #access: KeyAccess;
   readonly #key: Key;
   readonly #options: OperateOptions;
   /** What follows each change. */
@@ -49,11 +46,11 @@ export abstract class Handle<Whole, Item> {
   protected readonly isBig: boolean;
 
   /** Throws CoterieError for a wrong key or option. */
-  constructor(executor: Executor, key: KeyInput, given: AllOptions<Item>) {
+  constructor(access: KeyAccess, key: KeyInput, given: AllOptions<Item>) {
     checkHandleOptions(given);
     const { ttlMs, renew = false, codec, bigint = false, ...options } = given;
     if (renew && ttlMs === undefined) throw new CoterieError('BAD_ARGUMENT', 'renew needs ttlMs');
-    this.#executor = executor;
+    this.#access = access;
     this.#key = keyOf(key);
     this.#options = options;
     this.#expiry = ttlMs === undefined ? [] : expiring(ttlMs, renew);
@@ -65,7 +62,7 @@ export abstract class Handle<Whole, Item> {
   watch(options: SiteReadOptions = {}): AsyncGenerator<Whole, void, void> {
     const { r, timeoutMs, signal } = this.#options;
     const all = { r, timeoutMs, signal, ...options, lastWriteWins: true };
-    return mapped(watchKey(this.#executor, this.#key, all), (state) => this.wholeOf(state));
+    return this.#access.watch(this.#key, all, (state) => this.wholeOf(state));
   }
 
   /** Deletes the key, whatever its type. Resolves to whether there was one. */
@@ -114,22 +111,12 @@ export abstract class Handle<Whole, Item> {
 
   /** The result of the first command. The others only trim or set the expiry, which cannot fail. */
   async #run(commands: readonly CommandInput[], isRead = false): Promise<Result> {
-    const { results } = await operate(this.#executor, this.#key, commands, this.#options, isRead);
+    const { results } = await this.#access.operate(this.#key, commands, this.#options, isRead);
     return succeeded(results[0]!);
   }
 }
 
 export type Shown = Pick<Values, 'values' | 'content'>;
-
-/** Any time will do that PERSIST can then take away. */
-const A_DAY_MS = 86_400_000;
-
-/** Throws CoterieError BAD_ARGUMENT. A prefix's time-to-live spares only a key that lost its expiry. */
-export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
-  timesOf({ ttlMs }, 0);
-  if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
-  return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];
-};
 
 /** The content if it is of `type`, or undefined if there is no key. Throws WRONG_TYPE. */
 export const contentAs = <Type extends TypedContent['type']>(

@@ -5,9 +5,15 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { Codec } from '../datatypes/codecs.ts';
-import type { ConnectOptions } from './connect.ts';
 import { SORT_KEY } from './inputs.ts';
-import type { GetOptions, PutOptions, RangeOptions, ScanOptions, WriteOptions } from './options.ts';
+import type {
+  ConnectOptions,
+  GetOptions,
+  PutOptions,
+  RangeOptions,
+  ScanOptions,
+  WriteOptions,
+} from './options.ts';
 
 type Expected = readonly [what: string, isFine: (value: unknown) => boolean];
 
@@ -192,4 +198,13 @@ export const checkEntry = (entry: WriteOptions): void => {
     const message = `${name} is not an option of a single entry: give it to putMany, for all of them`;
     throw new CoterieError('BAD_ARGUMENT', message);
   }
+};
+
+/** Ends before the last date that exists, in the year 275760. */
+const TTL_MS_MAX = 8e15;
+
+/** Throws CoterieError BAD_ARGUMENT unless `ttlMs` is a lifetime or `Infinity`. */
+export const checkTtlMs = (ttlMs: number): void => {
+  if (ttlMs === Infinity || (Number.isInteger(ttlMs) && ttlMs > 0 && ttlMs <= TTL_MS_MAX)) return;
+  throw badArgument('ttlMs', 'a whole number of ms from 1 to what a date can hold', ttlMs);
 };

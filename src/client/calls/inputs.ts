@@ -2,8 +2,8 @@
 import { kept, utf8 } from '../../core/base/bytes.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
-import { unbundled } from '../transport/context-bundle.ts';
 import { badArgument, checkedDatabase, checkedKey, keyOfItem } from '../../wire/fields.ts';
+import { unbundled } from '../transport/context-bundle.ts';
 import { fromBase64Url, toBase64Url, urlSafe } from './base64url.ts';
 
 export { itemOfKey, keyOfItem } from '../../wire/fields.ts';

@@ -1,0 +1,76 @@
+/** The commands of operations on typed keys, and their results. */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import type { OperateRequest } from '../../wire/client-messages.ts';
+import { badArgument } from '../../wire/fields.ts';
+import { commandsOf } from '../../wire/operation-codec.ts';
+import { bytesOf } from './inputs.ts';
+import type { ValueInput } from './inputs.ts';
+import { checkTtlMs } from './option-checks.ts';
+
+export type { Result };
+
+/** A command of Redis without its key: `['hincrby', 'visits', 1]`. Numbers must be integers. */
+export type CommandInput = readonly [name: string, ...args: (ValueInput | number | bigint)[]];
+
+export type Operated = {
+  /** One for each command that ran. One of the type `error` has changed nothing. */
+  readonly results: readonly Result[];
+  /** The node that applied the commands. */
+  readonly node: string;
+  /** Fewer than R owners answered, so the results may lack earlier changes. */
+  readonly degraded: boolean;
+};
+
+/** Throws CoterieError BAD_ARGUMENT or VALUE_TOO_LARGE. */
+export const checkedCommands = (inputs: readonly CommandInput[]): OperateRequest['commands'] =>
+  commandsOf(Array.isArray(inputs) ? inputs.map(itemOfCommand) : inputs);
+
+const itemOfCommand = (command: unknown): unknown =>
+  Array.isArray(command)
+    ? command.map((part, at) => (at === 0 ? String(part).toLowerCase() : bytesOfArgument(part)))
+    : command;
+
+const bytesOfArgument = (argument: ValueInput | number | bigint): Uint8Array =>
+  bytesOf(
+    typeof argument === 'number' || typeof argument === 'bigint'
+      ? String(checkedInteger(argument))
+      : argument,
+  );
+
+/** Throws CoterieError BAD_ARGUMENT: a larger number has been rounded already. */
+export const checkedInteger = (value: number | bigint): number | bigint => {
+  if (
+    typeof value === 'bigint' ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value)
+  ) {
+    return value;
+  }
+  throw badArgument('an integer', 'a number below 2^53 or a bigint of 64 bits', value);
+};
+
+/** By the words of Redis, which the nodes use. */
+const CODES = [
+  [/^WRONGTYPE/, 'WRONG_TYPE'],
+  [/^REFUSED/, 'NOT_READY'],
+  [/^TOOLARGE/, 'VALUE_TOO_LARGE'],
+  [/not an integer/, 'NOT_AN_INTEGER'],
+  [/overflow/, 'OVERFLOW'],
+] as const;
+
+/** Throws a result of the type `error` as a CoterieError. */
+export const succeeded = (result: Result): Result => {
+  const { type, text } = (result ?? {}) as { type?: string; text: string };
+  if (type !== 'error') return result;
+  const code = CODES.find(([sign]) => sign.test(text))?.[1] ?? 'BAD_ARGUMENT';
+  throw new CoterieError(code, text.replace(/^\w+ /, ''));
+};
+
+/** Any time will do that PERSIST can then take away. */
+const A_DAY_MS = 86_400_000;
+
+/** Throws CoterieError BAD_ARGUMENT. A prefix's time-to-live spares only a key that lost its expiry. */
+export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
+  checkTtlMs(ttlMs);
+  if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];
+  return [renew ? ['pexpire', ttlMs] : ['pexpire', ttlMs, 'nx']];
+};
