@@ -75,6 +75,7 @@ commands('subcommands win, and a near miss writes nothing', async () => {
     assert.equal((await db.get(words.split(' ').at(-1))).state, 'never-seen');
   }
   await says('set k v EX 60', 2, '', /--ttl 60s/);
+  await says('set k v --if-absent', 2, '', /put --if-absent/);
   await says('set string list milk', 0, 'OK\n');
   assert.equal((await db.get('list')).text(), 'milk');
 });

@@ -1,4 +1,5 @@
 /** `coterie set KEY VALUE`, which shares its name with the subcommands for sets. */
+import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { HandleOptions } from '../../client/index.ts';
 import { integer, usage } from '../shared/exit.ts';
@@ -33,6 +34,10 @@ export const addSetValueCommand = (set: Command): void => {
     .option('--dw <dw>', 'replicas that must have the write on disk', integer)
     .addOption(scopeOption())
     .allowExcessArguments()
+    .addOption(new Option('--if-absent').hideHelp())
+    .on('option:if-absent', () => {
+      throw usage('set always overwrites: to write only a new key, use put --if-absent');
+    })
     .action(async (text: string, argument: string | undefined, flags: SetFlags) => {
       if (set.args[0] !== command.name())
         refuseNearMiss(
