@@ -44,8 +44,9 @@ export const followRows = async (
         isComplete = false;
       } else if (change.caughtUp) isComplete = true;
       else if (change.state !== 'found') rows.delete(byteString(change.sort));
+      // The last result is still built from `rows`, so a row too many must not enter it.
+      else if (rows.size >= 2 * PAGE_ROWS && !rows.has(byteString(change.sort))) break;
       else rows.set(byteString(change.sort), summaryOf(change, values));
-      if (rows.size > 2 * PAGE_ROWS) break;
       if (!isComplete) continue;
       if (rows.size === 0 && end !== undefined) break;
       const present = rows;
