@@ -589,10 +589,23 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   {
     name: 'a repeated or overtaken message delivered (P3)',
     changes: [
-      ['src/node/pubsub/message-router', 'sequence <= (this.#heard.get(start) ?? 0)', 'false'],
+      [
+        'src/node/pubsub/message-router',
+        'sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)',
+        'false',
+      ],
     ],
     invariant: 'messages keep their order',
     options: LOSSY,
+  },
+  {
+    name: 'a leaver that owns nothing taken for down (P2)',
+    changes: [
+      ['src/node/pubsub/recipients', 'map.isTooLate(node)', '!ring.nodes().includes(node)'],
+    ],
+    invariant: 'no subscriber is deaf',
+    options: { faults: ['join', 'leave'] },
+    needs: ({ strikes }) => strikes.some(({ kind }) => kind === 'leave'),
   },
   {
     name: 'a message that is not passed on within another site (P3)',

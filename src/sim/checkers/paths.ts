@@ -89,6 +89,7 @@ export const PATHS = [
   'change watched',
   'watch reset',
   'message delivered',
+  'message promised under faults',
   'write relayed',
   'other site asked',
   'caught up with another site',

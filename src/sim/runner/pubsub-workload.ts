@@ -1,6 +1,6 @@
 /**
  * Simulated clients that publish and subscribe, in a third of the seeds (RULES P1). While faults
- * last, messages may only be missing. Afterwards they must arrive, also for older subscriptions.
+ * last, messages must arrive over sound links. Afterwards all must, also for older subscriptions.
  */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Message, Subscriber, Topic } from '../../core/base/topics.ts';
@@ -8,7 +8,9 @@ import type { Node } from '../../node/node.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import type { Paths } from '../checkers/paths.ts';
+import { SoundLinks } from '../checkers/sound-links.ts';
 import { demand } from '../runtime/invariants.ts';
+import { IN_TIME_MS } from '../runtime/network.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
 import type { Stepper } from './stepper.ts';
@@ -22,6 +24,8 @@ type Subscription = Subscriber & {
   readonly topic: Topic;
   /** The number of the last message from each life of a node. */
   readonly heard: Map<string, number>;
+  /** The numbers of all its messages. */
+  readonly numbers: Set<number>;
 };
 
 const CHANNELS = ['a', 'b'];
@@ -29,19 +33,27 @@ const TOPICS: readonly Topic[] = [
   ...CHANNELS.map((name): Topic => ({ kind: 'channel', name })),
   { kind: 'pattern', name: '*' },
 ];
-const SUBSCRIPTIONS_MAX = 5;
+const SUBSCRIPTIONS_MAX = 12;
 const PAUSE_MS_MAX = 300;
 /** Longer than a message takes to another site. */
 const TRAVEL_MS = 1000;
+/** Enough to open an idle link within a site, and to send a message over it. */
+const NEAR_TRAVEL_MS = 4 * IN_TIME_MS;
 
 const lifeOf = ({ id, lives }: Host): string => `${id}.${lives}`;
 const isFor = ({ topic }: Subscription, channel: string): boolean =>
   topic.kind === 'pattern' || topic.name === channel;
+/** As `ring` knows it, since a node announces nothing to a newcomer that it has not heard of. */
+const isSameSite = (ring: Node['ringView'], a: Host, b: Host): boolean =>
+  ring.siteNameOf(a.id) === ring.siteNameOf(b.id);
 
 export class PubsubWorkload {
   readonly #surroundings: Surroundings;
   readonly #random: Random;
-  readonly #isChosen: boolean;
+  /** Undefined in the seeds without pub/sub. */
+  readonly #links: SoundLinks | undefined;
+  /** The subscriptions that were asked for and have not ended, and the confirmed ones among them. */
+  readonly #open = new Set<Subscription>();
   readonly #confirmed = new Set<Subscription>();
   #published = 0;
   #hasEnded = false;
@@ -49,11 +61,12 @@ export class PubsubWorkload {
   constructor(surroundings: Surroundings) {
     this.#surroundings = surroundings;
     this.#random = surroundings.world.random('pubsub');
-    this.#isChosen = this.#random.fraction() < 1 / 3 && !surroundings.scenario.holdsFeatures;
+    const isChosen = this.#random.fraction() < 1 / 3 && !surroundings.scenario.holdsFeatures;
+    this.#links = isChosen ? new SoundLinks(surroundings.world) : undefined;
   }
 
   start(): void {
-    if (this.#isChosen) this.#step();
+    if (this.#links !== undefined) this.#step();
   }
 
   end(): void {
@@ -62,7 +75,7 @@ export class PubsubWorkload {
 
   /** Throws InvariantBroken unless a message from each node reaches all, and nothing stays behind. */
   checkFinal(stepper: Stepper): void {
-    if (!this.#isChosen) return;
+    if (this.#links === undefined) return;
     const hosts = this.#runningHosts().filter(
       ({ node }) => node!.state === 'serving' && !node!.ringView.isSiteGone,
     );
@@ -125,12 +138,46 @@ export class PubsubWorkload {
     clock.schedule(() => this.#step(), this.#random.fraction() * PAUSE_MS_MAX);
     const hosts = this.#runningHosts();
     if (hosts.length === 0) return;
+    for (const each of this.#open) if (each.host.node !== each.node) each.end();
+    // Clients subscribe again at once, so a node has a subscriber when it starts, joins or leaves.
+    for (const each of hosts) {
+      const hasOne = [...this.#open].some(({ node }) => node === each.node);
+      if (!hasOne && each.node!.state === 'serving') this.#subscribe(each);
+    }
     const host = this.#pick(hosts);
     if (this.#random.fraction() < 0.7) {
       // In turns of their own, so that the network can reorder them.
-      CHANNELS.forEach((channel, ms) => clock.schedule(() => this.#publish(host, channel), ms));
+      CHANNELS.forEach((channel, ms) =>
+        clock.schedule(() => this.#publishAndCheck(host, channel), ms),
+      );
     } else if (this.#confirmed.size < SUBSCRIPTIONS_MAX) this.#subscribe(host);
     else this.#pick([...this.#confirmed]).end();
+  }
+
+  /** Checks that a message which its node has taken reaches the subscriptions that P1 names. */
+  #publishAndCheck(host: Host, channel: string): void {
+    const { world, paths } = this.#surroundings;
+    const { node } = host;
+    const sinceMs = world.clock.nowMs;
+    const wanted = [...this.#confirmed].filter(
+      (each) => isFor(each, channel) && isSameSite(each.node.ringView, each.host, host),
+    );
+    const isPromised = (each: Subscription): boolean =>
+      this.#confirmed.has(each) &&
+      each.host.node === each.node &&
+      (each.host === host || this.#links!.isSound(host, each.host, sinceMs));
+    const check = (): void => {
+      if (host.node !== node) return;
+      for (const each of wanted.filter(isPromised)) {
+        paths.add('message promised under faults');
+        const what = (): string =>
+          `${each.host.id} lacks ${number}, published at ${host.id} at ${sinceMs.toFixed(3)}`;
+        demand(each.numbers.has(number), 'no subscriber is deaf', '', what);
+      }
+    };
+    const number = this.#publish(host, channel, (reply) => {
+      if (reply.type !== 'failed') world.clock.schedule(check, NEAR_TRAVEL_MS);
+    });
   }
 
   /** Returns the number of the message. */
@@ -160,18 +207,21 @@ export class PubsubWorkload {
       node,
       topic,
       heard: new Map(),
+      numbers: new Set(),
       // Not within the node's call, which would take a broken invariant for its own failure.
       deliver: ({ message }) => void clock.schedule(() => this.#heard(subscriber, message), 0),
       end: () => {
+        this.#open.delete(subscriber);
         this.#confirmed.delete(subscriber);
         if (host.node === node) node.topics.delete(subscriber, kind, name);
       },
     };
+    this.#open.add(subscriber);
     node.handler.handle(
       { type: 'subscribe', kind, names: [name], subscriber, timeoutMs: TRY_TIMEOUT_MS },
       (reply) => {
-        if (reply.type === 'failed' || node.state !== 'serving') subscriber.end();
-        else this.#confirmed.add(subscriber);
+        if (reply.type === 'failed') subscriber.end();
+        else if (this.#open.has(subscriber)) this.#confirmed.add(subscriber);
       },
     );
   }
@@ -185,6 +235,7 @@ export class PubsubWorkload {
     demand(isFor(subscription, channel), 'no invention', '', what);
     demand(Number(number) > last, 'messages keep their order', '', what);
     heard.set(life, Number(number));
+    subscription.numbers.add(Number(number));
     this.#surroundings.paths.add('message delivered');
   }
 

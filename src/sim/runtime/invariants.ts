@@ -30,6 +30,8 @@ export const INVARIANTS = {
   'watchers catch up': 'once the faults end, every watcher holds what a get returns',
   'messages keep their order':
     'a subscription gets the messages of one node in order, and none twice',
+  'no subscriber is deaf':
+    'over a sound link, a message reaches each confirmed subscription of its site that stays open',
   'messages arrive':
     'once the faults end, a message reaches every subscription, and is counted for those of its site',
   'ranges are complete': 'a page shows each row that a get would have to show, and as new',

@@ -46,6 +46,8 @@ export type Bottleneck = { readonly bytesPerMs: number; readonly delayMs: number
 const KERNEL_BYTES = 256 * 1024;
 /** The adapter's heartbeat notices after two rounds that the other end is gone. */
 const SILENCE_MS = 30_000;
+/** A frame that takes longer than this is late, ms. */
+export const IN_TIME_MS = 100;
 
 /** What became of a frame when it was sent. */
 export type FrameFate = 'sent' | 'lost' | 'doubled';
@@ -54,6 +56,8 @@ export class SimNetwork {
   readonly faults: NetworkFaults = { ...CALM_NETWORK };
   /** Hears of every frame; the bytes are lent for the call. */
   observe: ((from: string, to: string, frame: Uint8Array, fate: FrameFate) => void) | undefined;
+  /** Hears when a frame is lost, late or overtaken, and when a dial fails or a connection breaks. */
+  troubled: (from: string, to: string) => void = () => undefined;
   /** How much longer the process of a host stands still, while its frames wait, ms. */
   pausedForMs: (host: string) => number = () => 0;
   /** The extra delay between two distant hosts, ms. */
@@ -65,6 +69,8 @@ export class SimNetwork {
   readonly #acceptors = new Map<string, Acceptor>();
   readonly #ends = new Set<End>();
   readonly #cuts = new Set<string>();
+  /** By direction, when the last frame is due on any connection. */
+  readonly #lastDueMs = new Map<string, number>();
   /** By clogged direction, the arrivals held back, in order. */
   readonly #clogs = new Map<string, (() => void)[]>();
   /** By host, each with the time at which all that has entered it has passed. */
@@ -158,22 +164,22 @@ export class SimNetwork {
   #dial(from: string, to: string, purpose: LinkPurpose, events: ConnectionEvents): Connection {
     const near = endAt(from, events, undefined);
     this.#ends.add(near);
-    this.#clock.schedule(
-      () => {
-        const accept = this.#acceptors.get(to);
-        if (!near.open) return;
-        if (accept === undefined || this.#isCut(from, to) || this.#isCut(to, from)) {
-          this.#hangUp(near, 1006, 'unreachable');
-          return;
-        }
-        const far = endAt(to, undefined, near);
-        near.peer = far;
-        this.#ends.add(far);
-        far.events = accept(this.#connection(far, from), purpose);
-        near.events?.opened();
-      },
-      this.#delay(from, to),
-    );
+    const delayMs = this.#delay(from, to);
+    if (delayMs > IN_TIME_MS) this.troubled(from, to);
+    this.#clock.schedule(() => {
+      const accept = this.#acceptors.get(to);
+      if (!near.open) return;
+      if (accept === undefined || this.#isCut(from, to) || this.#isCut(to, from)) {
+        if (accept !== undefined) this.troubled(from, to);
+        this.#hangUp(near, 1006, 'unreachable');
+        return;
+      }
+      const far = endAt(to, undefined, near);
+      near.peer = far;
+      this.#ends.add(far);
+      far.events = accept(this.#connection(far, from), purpose);
+      near.events?.opened();
+    }, delayMs);
     return this.#connection(near, to);
   }
 
@@ -199,6 +205,7 @@ export class SimNetwork {
       carried += 1;
       this.#carry(end, frame);
     }
+    if (carried === 0) this.troubled(end.host, end.peer.host);
     const fate = carried === 0 ? 'lost' : carried === 1 ? 'sent' : 'doubled';
     this.observe?.(end.host, end.peer.host, frame, fate);
   }
@@ -220,11 +227,15 @@ export class SimNetwork {
       due = Math.max(due, end.arrivesAfter);
       end.arrivesAfter = due;
     } else due += this.#delay(end.host, peer.host) * 5;
+    const way = `${end.host} ${peer.host}`;
+    const overtakes = due < (this.#lastDueMs.get(way) ?? 0);
+    if (!overtakes) this.#lastDueMs.set(way, due);
+    if (overtakes || due > this.#clock.nowMs + IN_TIME_MS) this.troubled(end.host, peer.host);
     end.underWay += frame.length;
     this.#arrive(end, peer, due, () => {
       end.underWay -= frame.length;
       if (!sameBytes(sent, frame)) throw new Error(`${end.host} changed a frame it had sent`);
-      if (!peer.open || this.#isCut(end.host, peer.host)) return;
+      if (!peer.open || this.#isCut(end.host, peer.host)) return this.troubled(end.host, peer.host);
       peer.events?.received(frame);
       // The port lends the frame only for the call: a receiver that kept it must see rubbish.
       frame.fill(0xdb);
@@ -236,6 +247,7 @@ export class SimNetwork {
     this.#clock.schedule(() => {
       const held = this.#clogs.get(`${end.host} ${peer.host}`);
       const pausedMs = this.pausedForMs(peer.host);
+      if (held !== undefined || pausedMs > 0) this.troubled(end.host, peer.host);
       if (held !== undefined) held.push(arrive);
       // A process that wakes up runs the timers that are due before it reads a socket.
       else if (pausedMs > 0) this.#clock.schedule(arrive, pausedMs + 0.001);
@@ -252,6 +264,7 @@ export class SimNetwork {
     this.#shut(end, code, reason);
     const { peer } = end;
     if (peer === undefined || !peer.open) return;
+    if (code === 1006) this.troubled(end.host, peer.host);
     const due = Math.max(this.#clock.nowMs + this.#delay(end.host, peer.host), end.arrivesAfter);
     this.#arrive(end, peer, due, () => {
       if (this.#isCut(end.host, peer.host)) this.#fallSilent(end);
