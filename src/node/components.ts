@@ -348,7 +348,7 @@ export const composeComponents = (
   const ranges = new Ranges({ ...shared, coordinators, prefixDefaults });
   let lastNumber = firstNumber(random);
   const nextNumber = (): number => ++lastNumber;
-  const recipients = new Recipients({ self, clock, config, state: hooks.state, peers, ring });
+  const recipients = new Recipients({ self, clock, config, state: hooks.state, map, peers, ring });
   return {
     ...hooks,
     ...shared,

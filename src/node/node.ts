@@ -340,6 +340,7 @@ export class Node {
         before = this.#state;
         if (before === 'serving') this.clientPort.announceGoingAway();
         this.#state = 'left';
+        this.#capabilities.events.fellSilent();
       },
       spokeAgain: () => {
         if (this.#state === 'left') this.#state = before;

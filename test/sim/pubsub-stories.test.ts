@@ -160,6 +160,8 @@ for (const type of ['leave', 'remove']) {
   stories(`after node ${type}, a subscriber gets every message until it is cut off`, () => {
     const { world, publish, subscribe, pass } = setUp({ nodes: 4 });
     const heard = subscribe(3);
+    // The node stores the change before it acts on it, so it is the last to do so.
+    world.hosts[3].disk.faults.commitMs = [300, 300];
     world.hosts[0].node.changeMembership({ type, node: 'n4' });
     let count = 0;
     while (!heard.includes('GOING_AWAY') && count < 1000) {
@@ -169,6 +171,9 @@ for (const type of ['leave', 'remove']) {
     // The last one may have been under way.
     assert.deepEqual(heard.slice(0, count - 1), numbers(count - 1));
     assert.equal(heard.at(-1), 'GOING_AWAY');
+    pass(1000);
+    subscribe(1);
+    assert.equal(publish(0, 'later'), 1);
   });
 }
 

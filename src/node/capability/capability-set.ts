@@ -32,6 +32,7 @@ export class CapabilitySet {
     leavesSuspected: this.#emitter('leavesSuspected'),
     strongKeyRestored: this.#emitter('strongKeyRestored'),
     handOverAsked: this.#emitter('handOverAsked'),
+    fellSilent: this.#emitter('fellSilent'),
     stopping: this.#emitter('stopping'),
   };
 

@@ -89,6 +89,8 @@ export type NodeEvents = {
    * `done` once this node has no operation for those keys under way.
    */
   handOverAsked(node: NodeId, done: () => void): void;
+  /** The node has given everything away and takes no more requests, since it leaves (RULES C8). */
+  fellSilent(): void;
   /** The node has begun to stop, or has failed. */
   stopping(): void;
 };

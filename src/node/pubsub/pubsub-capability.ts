@@ -25,10 +25,10 @@ import type { SubscribeRequestsDependencies } from './subscribe-requests.ts';
 type Dependencies = SubscribeRequestsDependencies &
   MessageRouterDependencies &
   PeerTopicsDependencies &
-  Pick<NodeBasics, 'state'> & { readonly peers: Pick<Peers, 'keepOpen'> };
+  Pick<NodeBasics, 'isSilent'> & { readonly peers: Pick<Peers, 'keepOpen'> };
 
 export const pubsub = (dependencies: Dependencies): Capability => {
-  const { topics, peers, recipients, ring, state } = dependencies;
+  const { topics, peers, recipients, ring, isSilent } = dependencies;
   const budgets = new LinkBudgets(dependencies);
   const router = new MessageRouter(dependencies, budgets);
   const publishes = new PublishRequests(dependencies, router);
@@ -48,9 +48,6 @@ export const pubsub = (dependencies: Dependencies): Capability => {
   };
   const endSubscribers = (): void => {
     for (const { subscribers } of topics.own()) for (const each of subscribers) each.end();
-  };
-  const endUnserved = (): void => {
-    if ((state() !== 'serving' && state() !== 'joining') || ring.isSiteGone) endSubscribers();
   };
 
   return {
@@ -86,12 +83,14 @@ export const pubsub = (dependencies: Dependencies): Capability => {
         budgets.remind();
         publishes.resume();
       },
-      ringChanged: endUnserved,
-      housekeeping: () => {
-        endUnserved();
-        if (topics.subscriptions > 0) peers.keepOpen(recipients.inSite());
-        if (!topics.isEmpty) recipients.probeLeavers();
+      ringChanged: () => {
+        if (isSilent() || ring.isSiteGone) endSubscribers();
       },
+      housekeeping: () => {
+        if (topics.subscriptions > 0) peers.keepOpen(recipients.inSite());
+        if (!topics.isEmpty) recipients.probeDeparting();
+      },
+      fellSilent: endSubscribers,
       stopping: endSubscribers,
     },
     metrics: () => [

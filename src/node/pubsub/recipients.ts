@@ -1,17 +1,19 @@
 /**
  * The nodes that messages and announcements go to, and their health (RULES P2). Any node that serves
- * clients may have subscribers. So these include the leavers that own nothing any more, which the
- * failure detector does not judge.
+ * clients may have subscribers. So these include nodes that the failure detector does not judge:
+ * leavers that own nothing any more, and removed nodes that may not know it yet.
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { healthOf } from '../../core/ring/suspicion.ts';
 import type { Health } from '../../core/ring/suspicion.ts';
 import type { NodeBasics } from '../capability/capability.ts';
+import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
 export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config' | 'state'> & {
-  readonly peers: Pick<Peers, 'hasMet' | 'signsOf' | 'probe'>;
+  readonly map: Pick<ClusterMap, 'mayReturn' | 'isTooLate'>;
+  readonly peers: Pick<Peers, 'hasMet' | 'isInReach' | 'signsOf' | 'probe'>;
   readonly ring: RingView;
 };
 
@@ -28,7 +30,7 @@ export class Recipients {
   /** The other nodes in all sites, whatever their health. */
   all(): readonly NodeId[] {
     const { self, ring } = this.#dependencies;
-    return [...ring.nodes(), ...this.#unlistedLeavers()].filter((node) => node !== self);
+    return [...new Set([...ring.nodes(), ...this.#departing()])].filter((node) => node !== self);
   }
 
   inSite(): readonly NodeId[] {
@@ -37,9 +39,9 @@ export class Recipients {
 
   /** A node that the failure detector has not judged, such as a new member, is judged by its link. */
   healthOf(node: NodeId): Health {
-    const { config, peers, ring } = this.#dependencies;
+    const { config, map, peers, ring } = this.#dependencies;
     if (ring.isJudged(node)) return ring.healthOf(node);
-    if (ring.isRemoved(node) || ring.isSiteGoneOf(node)) return 'down';
+    if (map.isTooLate(node) || ring.isSiteGoneOf(node)) return 'down';
     return healthOf(peers.signsOf([node])[0]!, [], config.suspicion, undefined);
   }
 
@@ -60,13 +62,14 @@ export class Recipients {
     if (state() === 'joining') this.#joiningAtMs = clock.monotonicMs();
   }
 
-  /** Without a question, the link to a frozen leaver would show no silence. */
-  probeLeavers(): void {
-    for (const node of this.#unlistedLeavers()) this.#dependencies.peers.probe(node);
+  /** Without a question, the link to a frozen node would show no silence. */
+  probeDeparting(): void {
+    const { peers, ring } = this.#dependencies;
+    for (const node of this.#departing()) if (!ring.isJudged(node)) peers.probe(node);
   }
 
-  #unlistedLeavers(): readonly NodeId[] {
-    const { ring } = this.#dependencies;
-    return ring.leavers().filter((node) => !ring.nodes().includes(node));
+  #departing(): readonly NodeId[] {
+    const { map, peers, ring } = this.#dependencies;
+    return [...ring.leavers(), ...map.mayReturn().filter((node) => peers.isInReach(node))];
   }
 }
