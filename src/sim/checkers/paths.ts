@@ -47,6 +47,7 @@ export const PATHS = [
   'clock refused',
   'sibling cap',
   'delete forgotten',
+  'gone node returned',
   'condition met',
   'condition not met',
   'expired value read',

@@ -28,6 +28,7 @@ import { isMember, isWaitedFor, operator } from '../world/moves.ts';
 import type { Paths } from '../checkers/paths.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { hostsOf } from '../world/sites.ts';
+import { bringBackGone, giveUpRemoved } from './gone-nodes.ts';
 import type { SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import type { Watchers } from './watchers.ts';
@@ -94,11 +95,13 @@ export const settle = (
   if (scenario.hintsOnly) checkConvergence(world, scenario.keys);
   // Still without reads, anti-entropy must repair whatever else was lost.
   stepper.advanceUntil('owners become equal', () => rootsAreEqual(world));
+  giveUpRemoved(stepper);
   if (scenario.forgets) {
     forgetSome(stepper, workload, scenario);
     stepper.advance(FORGETTING_MS);
     stepper.advanceUntil('owners become equal again', () => rootsAreEqual(world));
   }
+  bringBackGone(stepper, paths);
   watchers.finish(stepper);
   const readFromMs = earliestMs(world);
   const values = readAll(stepper, scenario, (key, found) => workload.checkFinal(key, found));

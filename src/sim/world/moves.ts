@@ -5,6 +5,7 @@
  */
 import type { MembershipChange } from '../../core/ring/members.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
+import type { GoneResult } from '../../node/membership/gone-command.ts';
 import type { Fault } from './faults.ts';
 import type { Strike } from './scenario.ts';
 import type { Host, World } from './world.ts';
@@ -12,6 +13,9 @@ import type { Host, World } from './world.ts';
 /** Operators leave at least this many members in a site. */
 const MEMBERS_MIN = 3;
 const REMOVED_MAX = 1;
+const GONE_POLL_MS = 500;
+/** Longer than the phase of faults, whose end also ends what waits for this long. */
+const FAULTS_MS_MAX = 600_000;
 
 export const MOVES = {
   /** A waiting node becomes a member, sometimes with twice the weight. */
@@ -93,6 +97,38 @@ export const operator = (world: World, at: number, change: MembershipChange): vo
   world.say(`operator at ${asked.id}: ${words}${refusal === undefined ? '' : `: ${refusal}`}`);
 };
 
+/**
+ * Runs `coterie node remove --gone` for a removed node: asks one member after another, and calls
+ * `gone` if that is the result. Returns what interrupts it.
+ */
+export const declareGone = (world: World, { id }: Host, gone: () => void): (() => void) => {
+  const random = world.random(`gone ${id}`);
+  const args = { node: id, confirmed: true };
+  const request = { type: 'admin', command: 'membership.gone', args, timeoutMs: 5000 } as const;
+  let isOver = false;
+  const poll = (): void => {
+    if (isOver) return;
+    world.clock.schedule(poll, GONE_POLL_MS);
+    const asked = pickOf(members(world), random.fraction());
+    if (asked === undefined) return;
+    world.ask(asked, request, (reply) => {
+      const state = 'result' in reply && (reply.result as GoneResult).state;
+      if (isOver || (state !== 'gone' && state !== 'left')) return;
+      isOver = true;
+      world.say(`operator at ${asked.id}: ${id} is ${state}`);
+      if (state === 'gone') gone();
+    });
+  };
+  poll();
+  return () => (isOver = true);
+};
+
+/** Starts a node that was given up, with the disk that it had. */
+export const bringBack = (world: World, host: Host): void => {
+  host.gone = false;
+  if (host.node === undefined) world.start(host);
+};
+
 /** Whether any node sees it as a member. */
 export const isMember = (world: World, host: Host): boolean =>
   world.hosts.some(({ node }) => node?.ringView.members().some(({ id }) => id === host.id));
@@ -129,6 +165,13 @@ const buryLater = (
   // A node removed by mistake counts as a lost disk, also for what it takes until it hears of that.
   else world.lose(host, 'disk', 'from now on');
   world.during(size * 4000, () => operator(world, other, change));
+  if (world.random(`gives up ${host.id}`).fraction() < 0.5) return;
+  // The operator adds --gone, and the node turns up again while the faults go on.
+  const interrupt = declareGone(world, host, () => {
+    world.lose(host, 'disk', 'from now on');
+    bringBack(world, host);
+  });
+  world.during(FAULTS_MS_MAX, interrupt);
 };
 
 const pickOf = (hosts: readonly Host[], fraction: number): Host | undefined =>
