@@ -388,7 +388,9 @@ export class Peers {
           trace.log('error', 'node.outdated', { peer: link.node, reason });
         }
         if (route === undefined) return;
-        if (code === PEER_CLOSE.unproved) route.isUnproved = true;
+        // Without the earlier failure, the next one counts as news and ends this finding.
+        if (code === PEER_CLOSE.unproved)
+          Object.assign(route, { isUnproved: true, failure: undefined });
         if (link === undefined && code === 1006) dialFailed(route, reason, trace);
         if (code === TLS_REFUSED) dialFailed(route, reason, trace, 'TLS');
         const idle = route.node === undefined ? undefined : this.#idle.get(route.node);

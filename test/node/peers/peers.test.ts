@@ -378,4 +378,22 @@ links('a link that broke unnoticed gives way when the peer dials', () => {
   assert.deepEqual(heard.sort(), ['a 1', 'b 1']);
 });
 
+links('a node counts as refused only until nothing answers at its address', () => {
+  for (const refusal of [4401, 1015]) {
+    let code = 1006;
+    const dial = (remote, _purpose, events) => {
+      clock.schedule(() => events.closed(code, `reason ${code}`), 1);
+      return { remote };
+    };
+    const { clock, peers } = setup({ links: { dial } });
+    peers.keepConnected('wss://b:1', nodeId('b'));
+    const refused = [1006, refusal, 1006].map((next) => {
+      code = next;
+      clock.advance(5000);
+      return peers.isRefused(nodeId('b'));
+    });
+    assert.deepEqual(refused, [false, true, false], `code ${refusal}`);
+  }
+});
+
 links.run();
