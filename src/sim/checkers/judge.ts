@@ -2,7 +2,7 @@
  * Judges what it can the moment it happens, while the story is still short: every answer to a
  * client, every row that reaches a disk, and the caps.
  */
-import { keyOfText } from '../../core/base/ids.ts';
+import { keyOfText, nodeId } from '../../core/base/ids.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
 import type { PutId } from '../../core/base/ids.ts';
 import { encodeRecord } from '../../core/record/record-bytes.ts';
@@ -339,6 +339,10 @@ export class OnlineJudge {
     } else if (event.type === 'said' && event.text.includes(' error strong.unavailable ')) {
       const isTrue = this.#world.damagedRows > 0 || this.#history.hasLostDiskSince(0);
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
+    } else if (event.type === 'said' && RETIRED.test(event.text)) {
+      const [, stopped, refused] = RETIRED.exec(event.text)!;
+      const isTrue = this.#world.givenUpForGood.has(nodeId(stopped ?? refused!));
+      this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
     }
@@ -405,6 +409,9 @@ export class OnlineJudge {
 const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
   disk.faults.freeBytes < config.replica.freeBytesMin + MiB ||
   config.replica.bufferedBytesMax < MiB;
+
+/** A node stops because it is gone, or another refuses it for that (RULES C8). */
+const RETIRED = /^(\S+) fails: .* with --gone| warn peer\.retired {"peer":"([^"]+)"/;
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>

@@ -105,6 +105,7 @@ export const declareGone = (world: World, { id }: Host, gone: () => void): (() =
   const random = world.random(`gone ${id}`);
   const args = { node: id, confirmed: true };
   const request = { type: 'admin', command: 'membership.gone', args, timeoutMs: 5000 } as const;
+  world.givenUpForGood.add(id);
   let isOver = false;
   const poll = (): void => {
     if (isOver) return;

@@ -120,6 +120,8 @@ export class World {
   damagedRows = 0;
   /** Nodes that operators told to leave or declared dead. */
   readonly toldToGo = new Set<NodeId>();
+  /** Nodes for which operators have run `node remove --gone`. */
+  readonly givenUpForGood = new Set<NodeId>();
   /** Sites that were told to leave, or destroyed. */
   readonly sitesGivenUp = new Set<string>();
   /** When an operator first added each site, virtual ms. */
