@@ -19,7 +19,7 @@ import { Holdings } from './holdings.ts';
 import { InvariantBroken, demand } from '../runtime/invariants.ts';
 import { checkQuorums } from './quorums.ts';
 import { RingsSeen } from './rings-seen.ts';
-import { mayGo } from '../world/scenario.ts';
+import { hasTrueClocks, mayGo } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { hostsOf, lastingSites } from '../world/sites.ts';
 import { StreamChecks } from './streams.ts';
@@ -46,6 +46,8 @@ export class OnlineJudge {
   readonly #rings: RingsSeen;
   readonly #surrenders: Surrenders;
   readonly #conditions: Conditions;
+  /** Whether every node always knows the true time. */
+  readonly #clocksAgree: boolean;
   readonly #putOfDot = new Map<string, PutId>();
 
   constructor(world: World, scenario: Scenario, history: History, digest: Digest) {
@@ -53,6 +55,8 @@ export class OnlineJudge {
     this.#scenario = scenario;
     this.#history = history;
     this.#digest = digest;
+    this.#clocksAgree =
+      hasTrueClocks(scenario) && scenario.strikes.every(({ kind }) => kind !== 'sleep');
     this.#rings = new RingsSeen(world);
     this.#holdings = new Holdings({ world, scenario, history, digest, rings: this.#rings });
     const holdings = this.#holdings;
@@ -229,11 +233,16 @@ export class OnlineJudge {
   }
 
   /** A read must hide expired values, and show those that cannot have expired. */
-  #judgeTimes(host: Host, { key, values, shown }: ReadFate): void {
+  #judgeTimes(host: Host, { key, values, shown, startedMs }: ReadFate): void {
     this.#lookAtClocks();
     const nowMs = host.clock.wallMs();
     // A node whose clock is ahead of most goes by theirs, as it heard of them a while ago.
-    const earliestMs = Math.min(...this.#world.hosts.map(({ clock }) => clock.wallMs())) - 15_000;
+    const { hosts, clock: worldClock } = this.#world;
+    const lagMs = Math.min(
+      15_000,
+      this.#clocksAgree ? worldClock.nowMs - startedMs + 1000 : Infinity,
+    );
+    const earliestMs = Math.min(...hosts.map(({ clock }) => clock.wallMs())) - lagMs;
     const late = values.find((name) => this.#history.get(name)!.expiresAt <= earliestMs);
     demand(late === undefined, 'expired is invisible', key, () => {
       const agoMs = nowMs - this.#history.get(late!)!.expiresAt;
