@@ -91,7 +91,8 @@ const WRITES: readonly SeedMutant[] = [
     name: 'an ack for a put known only from a read',
     changes: [[REPLICA, '|| !sameRecord(now.record, held.record)', '']],
     invariant: 'acks are true',
-    options: SPLITS,
+    options: { ...SPLITS, nodes: 3, keys: 2, clients: 3 },
+    needs: ({ operations }) => operations.some(({ twice }) => twice !== 'no'),
   },
   {
     name: 'a duplicate ack counted twice',
@@ -144,11 +145,10 @@ const WRITES: readonly SeedMutant[] = [
     needs: withReaping,
   },
   {
-    name: 'a purged record that stays in its Merkle tree',
-    changes: [[STORE, 'this.forest.replace(', 'if (row !== undefined) this.forest.replace(']],
+    name: 'a replaced record that stays in its Merkle tree',
+    changes: [[STORE, 'place.leaf, this.hashOf(slot),', 'place.leaf, NO_HASH,']],
     invariant: 'trees equal a rebuild',
-    options: CALM,
-    needs: withReaping,
+    options: { ...CALM, n: 1 },
   },
   {
     name: 'a hint dropped before delivery is confirmed',
@@ -160,7 +160,7 @@ const WRITES: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'convergence',
-    options: SPLITS,
+    options: { ...SPLITS, keys: 100 },
     needs: ({ hintsOnly }) => hintsOnly,
   },
   {
@@ -294,7 +294,7 @@ const READS: readonly SeedMutant[] = [
     name: 'expired values shown',
     changes: [[RECORD, '!record.siblings.some(due)', 'true']],
     invariant: 'expired is invisible',
-    options: CRASHES,
+    options: CALM,
     needs: withExpiries,
   },
   {
@@ -394,8 +394,8 @@ const READS: readonly SeedMutant[] = [
     needs: withRows,
   },
   {
-    name: 'a reverse range that sorts buffered rows forwards',
-    changes: [['src/node/storage/group-rows', 'range.reverse ? (a, b) => byName(b, a) :', '']],
+    name: 'a range that lists buffered rows beyond its end',
+    changes: [['src/node/storage/row-cursor', 'compareBytes(name, to) < 0', 'true']],
     invariant: 'ranges are in order',
     options: CALM,
     needs: withRows,
@@ -512,7 +512,7 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     changes: [['src/node/sites/site-exchange', '!isResting &&', 'false &&']],
     invariant: 'progress',
     options: { sites: true, faults: ['site-cut'] },
-    needs: withSites,
+    needs: (it) => withSites(it) && it.strikes.some(({ kind }) => kind === 'site-cut'),
   },
   {
     name: 'reaping that asks its own site alone (E8)',
@@ -587,18 +587,6 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
     needs: hasWatchers,
   },
   {
-    name: 'a repeated or overtaken message delivered (P3)',
-    changes: [
-      [
-        'src/node/pubsub/message-router',
-        'sequence <= (this.#heard.get(start) ?? this.#heardBefore.get(start) ?? 0)',
-        'false',
-      ],
-    ],
-    invariant: 'messages keep their order',
-    options: LOSSY,
-  },
-  {
     name: 'a leaver that owns nothing taken for down (P2)',
     changes: [
       ['src/node/pubsub/recipients', 'map.isTooLate(node)', '!ring.nodes().includes(node)'],
@@ -606,6 +594,12 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
     invariant: 'no subscriber is deaf',
     options: { faults: ['join', 'leave'] },
     needs: ({ strikes }) => strikes.some(({ kind }) => kind === 'leave'),
+  },
+  {
+    name: 'a repeated or overtaken message delivered (P3)',
+    changes: [['src/node/pubsub/message-router', 'if (sequence <=', 'if (false && sequence <=']],
+    invariant: 'messages keep their order',
+    options: LOSSY,
   },
   {
     name: 'a message that is not passed on within another site (P3)',
@@ -616,7 +610,27 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   },
 ];
 
+/** With one client of plain keys, the faults last longest and a run costs least. */
 const TYPED_KEYS: readonly SeedMutant[] = [
+  {
+    name: 'a round that goes on without an owner in reach (T1)',
+    changes: [
+      ['src/node/operations/key-rounds', '= this.#lacksOwnerInReach(key, read)', '= false'],
+    ],
+    invariant: 'rounds read the owners in reach',
+    options: { faults: ['narrow-link'], clients: 1 },
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a merge that drops the expiries of both sides (T5)',
+    changes: [
+      ['src/core/datatypes/state-merge', 'dotted(a.expiries, b.expiries)', '[]'],
+      ['src/core/datatypes/record-state', '!Number.isFinite(at)', 'true'],
+    ],
+    invariant: 'expiries survive a merge',
+    options: { ...SPLITS, clients: 1 },
+    needs: withTypedKeys,
+  },
   {
     name: 'a failed operation repeated at the next owner (T1)',
     changes: [['actors/operation', '!isRefused || !PASSED_OVER.has(reply.code)', 'false']],
@@ -641,7 +655,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a forwarded operation without a begin-by time (A17)',
     changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
     invariant: 'no write begins late',
-    options: { faults: ['pause', 'sleep'] },
+    options: { faults: ['clog', 'pause', 'sleep'], clients: 1 },
     needs: withTypedKeys,
   },
   {
@@ -674,32 +688,48 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withTypedKeys,
   },
   {
-    name: 'an add of a present member that gets no new dot (T2)',
+    name: 'an SADD that adds only the first of its members',
     changes: [
-      ['src/core/datatypes/draft', 'for (const member of members)', 'for (const member of added)'],
+      [
+        'src/core/datatypes/draft',
+        'for (const member of members)',
+        'for (const member of members.slice(0, 1))',
+      ],
     ],
     invariant: 'an add beats a remove',
-    options: SPLITS,
+    options: { ...CALM, clients: 1 },
     needs: withTypedKeys,
   },
   {
-    name: 'a merge in which the earlier string wins (T2)',
+    name: 'a stamped SET taken for the repeat of an earlier one (T7)',
     changes: [
       [
-        'src/core/datatypes/state-merge',
-        'compareStamps(a.stamp, b.stamp)',
-        'compareStamps(b.stamp, a.stamp)',
+        'src/core/datatypes/draft',
+        'this.#stamp = stamp;',
+        "this.#stamp = stamp; if (stamp && this.#state.strings.length > 0) return 'applied';",
       ],
     ],
     invariant: 'the later string wins',
-    options: SPLITS,
+    options: { ...CALM, clients: 1 },
     needs: withTypedKeys,
   },
   {
-    name: 'an expired key removed without asking the other nodes (A18)',
-    changes: [['src/node/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
+    name: 'a sweep that removes typed keys whose expiry is still to come (A18)',
+    changes: [
+      [
+        'src/node/reap/expiry-service',
+        'removableSince(record, passedMs, config.reap.expiredBytesMin, source)',
+        'record.siblings.some((it) => it.expiresAt > 0) ? 0 : undefined',
+      ],
+      [
+        'src/node/storage/expiry-sweep',
+        'if (expiresAt > passedMs)',
+        'if (expiresAt > passedMs && !isTyped)',
+      ],
+      ['src/node/storage/expiry-sweep', 'reading?.earliestMs ?? 0', '0'],
+    ],
     invariant: 'renewed keys stay',
-    options: SPLITS,
+    options: { ...CALM, clients: 1 },
     needs: withTypedKeys,
   },
   {
@@ -712,16 +742,20 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withTypedKeys,
   },
   {
-    name: 'a push at the head that keeps the sign of the tail (T9)',
+    name: 'a removal from a list that pushes the rest back in reverse (T9)',
     changes: [
       [
-        'src/core/datatypes/segments/merge',
-        'parts.push(b.slice(j - 1, j))',
-        'parts.unshift(b.slice(j - 1, j))',
+        'src/core/datatypes/commands/lists',
+        '(list) => list.without(found)',
+        `(list, dot) => {
+          const rest = list.without(found).slice(0, Infinity);
+          const values = rest.map(([, { value }]) => value);
+          return list.without([...found, ...rest]).pushed('head', values, dot, draft.nowMs);
+        }`,
       ],
     ],
     invariant: 'a list has one order',
-    options: SPLITS,
+    options: { ...CALM, clients: 1 },
     needs: withTypedKeys,
   },
   {

@@ -113,8 +113,16 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // A writer must miss an expiry, or a replica a purge.
   {
     name: 'an ended state that is merged as it is (T5)',
-    changes: [['src/core/datatypes/record-state', 'state = hasEnded ?', 'state = false ?']],
+    changes: [
+      ['src/core/datatypes/record-state', 'hasEnded = state !== EMPTY_STATE', 'hasEnded = false'],
+    ],
     story: ['test/sim/operation-stories', 'an expiry does not take what is added after it'],
+  },
+  // The first owner must miss the last renewal, and sweep before that reaches it.
+  {
+    name: 'an expired key removed although another node has renewed it (A18)',
+    changes: [['src/node/reap/expired-keys', '!sameRecord(merged, asked) ||', '']],
+    story: ['test/sim/expiry-stories', 'a key survives a renewal that was missed by'],
   },
   // Every node must lose its epochs at once.
   {

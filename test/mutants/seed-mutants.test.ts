@@ -1,0 +1,20 @@
+/** The list of planted bugs covers the invariants. Only `npm run mutants` runs them. */
+import * as assert from 'node:assert/strict';
+import { INVARIANTS } from '../../src/sim/runtime/invariants.ts';
+import { checkWishes } from '../../src/sim/world/scenario.ts';
+import { suite } from '../suite.ts';
+import { SEED_MUTANTS } from './seed-mutants.ts';
+
+const mutants = suite('the planted bugs');
+
+mutants('every invariant has one, and none names an invariant that does not exist', () => {
+  const named = new Set(SEED_MUTANTS.map(({ invariant }) => invariant));
+  assert.deepEqual([...named].sort(), Object.keys(INVARIANTS).sort());
+});
+
+mutants('each has a name of its own, and options that the simulator takes', () => {
+  assert.equal(new Set(SEED_MUTANTS.map(({ name }) => name)).size, SEED_MUTANTS.length);
+  for (const { options } of SEED_MUTANTS) checkWishes(options);
+});
+
+mutants.run();
