@@ -27,6 +27,8 @@ import { Surrenders } from './surrenders.ts';
 import type { Host, World } from '../world/world.ts';
 
 const MiB = 1024 * 1024;
+/** A node looks for a stall on each tick of its failure detector, four times in this time. */
+const STALL_NOTICED_MS = 1000;
 
 /** Without a site, a read may have been made in any. */
 type Reader = { readonly site?: string; readonly scope?: ReadFate['scope'] };
@@ -352,6 +354,10 @@ export class OnlineJudge {
       const [, stopped, refused] = RETIRED.exec(event.text)!;
       const isTrue = this.#world.givenUpForGood.has(nodeId(stopped ?? refused!));
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
+    } else if (event.type === 'said' && event.text.includes(' warn node.stalled ')) {
+      const { clock } = this.#world.hosts.find(({ id }) => event.text.startsWith(`${id} `))!;
+      const isTrue = clock.undisturbedForMs <= STALL_NOTICED_MS;
+      this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
     }
@@ -424,6 +430,6 @@ const RETIRED = /^(\S+) fails: .* with --gone| warn peer\.retired {"peer":"([^"]
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>
-  / (?:error|warn) (?!node\.failed|node\.outlived|node\.stalled|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow|strong\.recovered)/.test(
+  / (?:error|warn) (?!node\.failed|node\.outlived|disk\.(?:low|behind|copied)|hint\.refused|peer\.down|request\.slow|strong\.recovered)/.test(
     line,
   ) || / fails: (?!commit failed: (?:EIO|ENOSPC|a commit took longer))/.test(line);

@@ -48,6 +48,8 @@ export type Ending = {
   readonly history: History;
   /** The wall time at which the run began; undefined if a fault has moved a clock. */
   readonly epochMs: number | undefined;
+  /** Whether a wall clock may have been set back while its machine slept, which hides that sleep. */
+  readonly mayHideSleep: boolean;
   /** The wall time of the final read. */
   readonly nowMs: number;
 };
@@ -160,15 +162,15 @@ class FinalJudge {
     }
     const { endedMs, outcome, isPlain } = this.#key.changes[base]!;
     const isOlder = outcome === 'applied' && !isPlain && endedMs + SLACK_MS < set.startedMs;
-    const isWrong = isOlder && this.#ending.epochMs !== undefined && !this.#hasPlain;
-    this.#demand(!isWrong, 'the later string wins', `#${base} hides #${set.id}`);
-    const isLate = this.#isOverBefore(this.#key.changes[base]!, set, SLACK_MS) && !this.#hasPlain;
+    // Strings that have not seen each other are ordered by the clocks of their nodes.
+    if (this.#ending.epochMs === undefined || this.#hasPlain) return;
+    this.#demand(!isOlder, 'the later string wins', `#${base} hides #${set.id}`);
+    const isLate = this.#isOverBefore(this.#key.changes[base]!, set, SLACK_MS);
     this.#demand(!isLate, 'no write begins late', `#${base} hides #${set.id}`);
   }
 
-  /** A wall clock that is set back can hide a sleep, so this is judged only with true clocks. */
   #isOverBefore(earlier: Change, later: Change, slackMs = 0): boolean {
-    return this.#ending.epochMs !== undefined && earlier.beginByMs + slackMs < later.startedMs;
+    return !this.#ending.mayHideSleep && earlier.beginByMs + slackMs < later.startedMs;
   }
 
   #mayTake(change: Change, add: Change): boolean {

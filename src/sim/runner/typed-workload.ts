@@ -26,7 +26,7 @@ import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
 import { keyOfLabel, labelAt } from '../world/key-labels.ts';
-import { hasTrueClocks } from '../world/scenario.ts';
+import { hasTrueClocks, slowestRateOf } from '../world/scenario.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host } from '../world/world.ts';
 import { RedisClients } from './redis-clients.ts';
@@ -129,9 +129,11 @@ export class TypedWorkload implements SideWorkload {
 
   checkFinal(stepper: Stepper): void {
     const { world, scenario, history } = this.#dependencies;
+    const strikes = scenario.strikes.map(({ kind }) => kind);
     const ending = {
       history,
       epochMs: hasTrueClocks(scenario) ? EPOCH_MS : undefined,
+      mayHideSleep: strikes.includes('sleep') && strikes.includes('clock-jump'),
       nowMs: this.#wallMs,
     };
     const replies: HandledReply[] = [];
@@ -281,6 +283,7 @@ export class TypedWorkload implements SideWorkload {
     else if (this.#chance(plainPuts)) [kind, isPlain] = ['set', true];
     else if (this.#chance(plainDeletes)) [kind, isPlain] = ['delete', true];
     const ttlMs = kind === 'touch' ? DAY_MS : 1 + this.#random.integer(TTL_MS_MAX);
+    const slowestRate = slowestRateOf(this.#dependencies.scenario);
     return {
       id: changes.length,
       kind,
@@ -288,7 +291,8 @@ export class TypedWorkload implements SideWorkload {
       expiresAt: kind === 'expire' || kind === 'touch' ? this.#wallMs + ttlMs : Infinity,
       startedMs: this.#dependencies.world.clock.nowMs,
       endedMs: Infinity,
-      beginByMs: this.#dependencies.world.clock.nowMs + UNNOTICED_STALL_MS + TRY_TIMEOUT_MS,
+      beginByMs:
+        this.#dependencies.world.clock.nowMs + (UNNOTICED_STALL_MS + TRY_TIMEOUT_MS) / slowestRate,
       outcome: 'open',
       durable: [],
       saw: undefined,

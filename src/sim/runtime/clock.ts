@@ -106,13 +106,28 @@ export class LifeClock implements Clock {
   /** How far ahead drift had put this clock when the rate last changed, and when that was. */
   #ahead = 0;
   #rateSince = 0;
-  /** How far the wall clock is ahead, ms; a fault changes it to make the clock jump. */
-  skewMs: number;
+  #skewMs: number;
+  #jumpedAheadAtMs = -Infinity;
 
   constructor(world: WorldClock, skewMs = 0) {
     this.#world = world;
     this.#bornMs = world.nowMs;
-    this.skewMs = skewMs;
+    this.#skewMs = skewMs;
+  }
+
+  /** How far the wall clock is ahead, ms; a fault changes it to make the clock jump. */
+  get skewMs(): number {
+    return this.#skewMs;
+  }
+
+  set skewMs(ms: number) {
+    if (ms > this.#skewMs) this.#jumpedAheadAtMs = this.#world.nowMs;
+    this.#skewMs = ms;
+  }
+
+  /** How long ago a pause or a sleep ended, or the wall clock jumped ahead, ms. */
+  get undisturbedForMs(): number {
+    return this.#world.nowMs - Math.max(this.#pausedUntil || -Infinity, this.#jumpedAheadAtMs);
   }
 
   /** From now on nothing runs that this life has scheduled or will schedule. */

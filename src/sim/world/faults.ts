@@ -18,6 +18,8 @@ export type Fault = {
 
 const HEALTHY_COMMIT_MS = [0.2, 3] as const;
 const MINUTE_MS = 60_000;
+/** By this share a clock may run fast or slow. */
+export const DRIFT_MAX = 0.2;
 
 /** The process or the machine of one node dies, and starts again after a while. */
 const crash =
@@ -200,7 +202,7 @@ export const FAULTS = {
     strike: (world, { where, size }) => {
       const host = hostAt(world, where);
       world.say(`${host.id}'s clock drifts`);
-      host.clock.drift(0.8 + size * 0.4);
+      host.clock.drift(1 + (2 * size - 1) * DRIFT_MAX);
       world.during(10_000, () => host.clock.drift(1));
     },
   },

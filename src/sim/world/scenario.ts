@@ -8,7 +8,7 @@ import type { Config } from '../../node/config/config.ts';
 import type { Random } from '../../ports/random.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
-import { FAULTS, FAULT_NAMES } from './faults.ts';
+import { DRIFT_MAX, FAULTS, FAULT_NAMES } from './faults.ts';
 import { MOVES } from './moves.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
@@ -249,6 +249,10 @@ const strikesStrongKeys = (seed: number, kind: FaultName): boolean => {
 
 export const hasTrueClocks = ({ strikes }: Scenario): boolean =>
   strikes.every(({ kind }) => kind !== 'clock-jump' && kind !== 'clock-drift');
+
+/** How fast the slowest clock of a node runs at times. */
+export const slowestRateOf = ({ strikes }: Scenario): number =>
+  strikes.some(({ kind }) => kind === 'clock-drift') ? 1 - DRIFT_MAX : 1;
 
 /** Whether the options leave the cluster and its faults to the seed. */
 const isOpen = ({ nodes, n, faults = 'all' }: ScenarioOptions): boolean =>

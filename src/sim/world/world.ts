@@ -240,8 +240,11 @@ export class World {
       storage: this.#storageOf(host, clock, random),
       links: this.network.linksOf(host.name),
       trace: {
-        log: (level, event, facts) =>
-          this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`),
+        log: (level, event, facts) => {
+          // A process that died during a pause may still be told of a connection that closed then.
+          if (host.lives !== life) return;
+          this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`);
+        },
       },
       advertise: host.address,
       featureSupport: host.featureSupport,
