@@ -184,6 +184,7 @@ const ONE_OF_EACH: readonly PeerMessage[] = [
   { type: 'expiry.answer', request: 6, confirmed: [key], objected: [] },
   { type: 'forget', batch: 6, agreed: [0] },
   { type: 'read', request: 7, key, want: 'with-values', cause: 'n1.7' },
+  { type: 'read', request: 7, key, want: 'header', evenIfIncomplete: true },
   ...[
     { type: 'subscribe', topics: [key] },
     { type: 'renew' },
