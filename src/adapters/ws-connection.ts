@@ -48,6 +48,8 @@ export class WsConnection implements Connection {
   #arrived = 0;
   /** Bytes received by the last heartbeat: part of a large message is a sign of life, too. */
   #readBefore = 0;
+  /** Bytes received by the last whole frame of any kind. */
+  #readWhole = 0;
   #pings = 0;
   #pingsSinceMs = 0;
 
@@ -62,7 +64,7 @@ export class WsConnection implements Connection {
       if (this.#outlet === undefined) this.#tlsRefusal = tlsRefusalOf(error);
     });
     ws.on('pong', (data) => {
-      this.#heard = true;
+      this.#heardFrame();
       this.#arrived = Number(String(data)) || 0;
     });
     ws.on('ping', () => this.#pinged());
@@ -109,6 +111,10 @@ export class WsConnection implements Connection {
     return this.#ws.bufferedAmount + this.#gatheredBytes;
   }
 
+  partBytes(): number {
+    return this.#bytesRead - this.#readWhole;
+  }
+
   close(code: number, reason: string): void {
     this.#flush();
     if (this.#ws.readyState === WebSocket.CONNECTING || !maySend(code)) this.#ws.terminate();
@@ -121,7 +127,7 @@ export class WsConnection implements Connection {
 
   deliverTo(events: ConnectionEvents): void {
     this.#ws.on('message', (data: Buffer, isBinary: boolean) => {
-      this.#heard = true;
+      this.#heardFrame();
       // Messages that arrive after our close frame are dropped.
       if (this.#ws.readyState !== WebSocket.OPEN) return;
       if (isBinary) events.received(data);
@@ -140,7 +146,7 @@ export class WsConnection implements Connection {
   /** Called once per heartbeat. */
   beat(): void {
     if (this.#ws.readyState !== WebSocket.OPEN) return;
-    const read = (this.#outlet?.socket as Partial<Socket> | undefined)?.bytesRead ?? 0;
+    const read = this.#bytesRead;
     this.#silentBeats = this.#heard || read !== this.#readBefore ? 0 : this.#silentBeats + 1;
     const more = Math.min(BEATS_MAX, (this.#sent - this.#arrived) / BEAT_BYTES);
     if (this.#silentBeats > more) return this.terminate();
@@ -149,8 +155,17 @@ export class WsConnection implements Connection {
     this.#ws.ping(String(this.#sent));
   }
 
-  #pinged(): void {
+  get #bytesRead(): number {
+    return (this.#outlet?.socket as Partial<Socket> | undefined)?.bytesRead ?? 0;
+  }
+
+  #heardFrame(): void {
     this.#heard = true;
+    this.#readWhole = this.#bytesRead;
+  }
+
+  #pinged(): void {
+    this.#heardFrame();
     const now = performance.now();
     if (now - this.#pingsSinceMs > 1000) {
       this.#pingsSinceMs = now;

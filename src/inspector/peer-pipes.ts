@@ -72,6 +72,7 @@ class Pipe {
         connection.greeted();
       },
       bufferedBytes: () => connection.bufferedBytes(),
+      partBytes: () => (this.#isCut() ? 0 : (connection.partBytes?.() ?? 0)),
       close: (code, reason) => connection.close(code, reason),
       terminate: () => {
         this.#isTerminated = true;

@@ -35,6 +35,8 @@ export type Connection = {
    * bound.
    */
   bufferedBytes(): number;
+  /** About how many bytes have arrived of a frame that is not whole yet. */
+  partBytes?(): number;
   /** Closes after the frames sent before, if they can still arrive. `code`: a WebSocket close code. */
   close(code: number, reason: string): void;
   /** Closes at once, without a close frame. */

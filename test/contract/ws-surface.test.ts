@@ -465,4 +465,20 @@ surface('closing does not wait for one who never begins his TLS handshake', asyn
   await turnsUntil(() => isClosed && mute.isOver());
 });
 
+it('the part of a frame that has arrived is counted, until the frame is whole', async (place) => {
+  const { socket, heard } = raw(place.links);
+  socket.write(handshake());
+  await turnsUntil(() => heard().includes('\r\n\r\n'));
+  const { connection, frames } = place.accepted[0]!;
+  const whole = frame(2, new Uint8Array(1000));
+  socket.write(whole);
+  await turnsUntil(() => frames.length === 1);
+  socket.write(whole.subarray(0, 300));
+  await turnsUntil(() => connection!.partBytes!() === 300);
+  socket.write(whole.subarray(300));
+  await turnsUntil(() => frames.length === 2);
+  assert.equal(connection!.partBytes!(), 0);
+  socket.destroy();
+});
+
 surface.run();

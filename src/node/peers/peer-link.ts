@@ -71,6 +71,8 @@ export class PeerLink {
   #heardAtMs: number;
   /** The first question since the peer was last heard. */
   #askedAtMs: number | undefined;
+  /** The part of a frame that had arrived at the last look, and when it was last seen to grow. */
+  #part = { bytes: 0, grewAtMs: -Infinity };
   /** When the unanswered ping was sent, and the last one. */
   #pingAtMs: number | undefined;
   #pingedAtMs: number;
@@ -189,13 +191,17 @@ export class PeerLink {
 
   signs(nowMs: number, isNeighbour: boolean): PeerSigns {
     const askedMs = this.unansweredMs(nowMs);
+    // On a congested link one frame may take seconds, and its sender is slow, but not down.
+    const bytes = this.connection.partBytes?.() ?? 0;
+    const hasGrown = bytes > 0 && bytes !== this.#part.bytes;
+    this.#part = { bytes, grewAtMs: hasGrown ? nowMs : this.#part.grewAtMs };
     // A ping carries the first words, until a pong confirms them.
     const isInUse = this.#isInUse || askedMs > 0 || this.#wordsKnown === undefined;
     return {
       node: this.node,
       link: 'open',
       interest: isInUse ? 'in-use' : isNeighbour ? 'neighbour' : 'none',
-      silentMs: askedMs,
+      silentMs: Math.min(askedMs, nowMs - this.#part.grewAtMs),
       askedMs,
       heardMs: nowMs - this.#heardAtMs,
       roundTripMs: this.#roundTrips.length === 0 ? undefined : Math.min(...this.#roundTrips),

@@ -37,10 +37,17 @@ type End = {
   sentByMs: number;
   /** Bytes sent and not yet arrived or lost. */
   underWay: number;
+  /** Until then, parts of the frames for this end keep coming out of a bottleneck. */
+  tricklesUntilMs: number;
 };
 
 /** The slow way into one host, which all its senders share. */
-export type Bottleneck = { readonly bytesPerMs: number; readonly delayMs: number };
+export type Bottleneck = {
+  readonly bytesPerMs: number;
+  readonly delayMs: number;
+  /** No frame waits longer than this for its turn, so that a backlog ends soon after the fault. */
+  readonly backlogMsMax?: number;
+};
 
 /** What kernels buffer without the sender noticing. */
 const KERNEL_BYTES = 256 * 1024;
@@ -190,6 +197,7 @@ export class SimNetwork {
       // Every host may send as much as it likes from the start.
       greeted: () => undefined,
       bufferedBytes: () => (end.open ? Math.max(0, end.underWay - KERNEL_BYTES) : 0),
+      partBytes: () => (this.#isTrickling(end) ? Math.ceil(this.#clock.nowMs) : 0),
       close: (code, reason) => this.#hangUp(end, code, reason),
       terminate: () => this.#hangUp(end, 1006, 'terminated'),
     };
@@ -219,8 +227,9 @@ export class SimNetwork {
     let due = end.sentByMs + this.#delay(end.host, peer.host);
     const bottleneck = this.#bottlenecks.get(peer.host);
     if (bottleneck !== undefined) {
-      const { bytesPerMs, delayMs, freeAtMs } = bottleneck;
-      bottleneck.freeAtMs = Math.max(freeAtMs, due) + frame.length / bytesPerMs;
+      const { bytesPerMs, delayMs, backlogMsMax = Infinity, freeAtMs } = bottleneck;
+      const passedMs = Math.max(freeAtMs, due) + frame.length / bytesPerMs;
+      peer.tricklesUntilMs = bottleneck.freeAtMs = Math.min(passedMs, due + backlogMsMax);
       due = bottleneck.freeAtMs + delayMs;
     }
     if (this.#random.fraction() >= this.faults.reordering) {
@@ -296,6 +305,11 @@ export class SimNetwork {
     return least + this.#random.fraction() * (most - least) + this.fartherMs(from, to);
   }
 
+  #isTrickling({ host, peer, tricklesUntilMs }: End): boolean {
+    if (peer === undefined || this.#clock.nowMs >= tricklesUntilMs) return false;
+    return !this.#isCut(peer.host, host) && !this.#clogs.has(`${peer.host} ${host}`);
+  }
+
   #isCut(from: string, to: string): boolean {
     return this.#cuts.has(`${from} ${to}`);
   }
@@ -313,4 +327,5 @@ const endAt = (host: string, events: ConnectionEvents | undefined, peer: End | u
   arrivesAfter: 0,
   sentByMs: 0,
   underWay: 0,
+  tricklesUntilMs: 0,
 });

@@ -114,7 +114,7 @@ export const FAULTS = {
       const { id, name } = hostAt(world, where);
       const bottleneck =
         chance < 0.5
-          ? { bytesPerMs: 5 + other * other * 100, delayMs: 0 }
+          ? { bytesPerMs: 5 + other * other * 100, delayMs: 0, backlogMsMax: 4000 }
           : { bytesPerMs: Infinity, delayMs: other * 1400 };
       world.say(`the link to ${id} is narrow`);
       world.network.narrow(name, bottleneck);
