@@ -11,6 +11,7 @@
  *    └──timeout──▶ done (repairs)
  *
  * A read that may degrade (RULES A13) also replies with fewer answers, once nobody is left to ask.
+ * That of an operation round (T1) does so at its timeout too, if only fallbacks are silent.
  * The same machine runs in a client that coordinates its own reads.
  */
 import { assign, setup } from 'xstate';
@@ -22,6 +23,7 @@ import {
   countedAnswers,
   isDegraded,
   lacksOwners,
+  mayGoWithoutFallbacks,
   readAwaited,
   readMissing,
   readVerdict,
@@ -116,6 +118,8 @@ export const getMachine = setup({
   guards: {
     quorumComplete: ({ context }) => readVerdict(context.tally) === 'won' && isComplete(context),
     quorumLost: ({ context }) => readVerdict(context.tally) === 'lost',
+    onlyFallbacksSilent: ({ context }) =>
+      mayGoWithoutFallbacks(context.tally) && isComplete(context) && !isOwedValues(context),
     allAnswered: ({ context }) => allAnswered(context.tally) && isComplete(context),
   },
   actions: {
@@ -126,7 +130,7 @@ export const getMachine = setup({
     }),
     askOneMore: ({ context }) => ask(context, 1),
     checkSilent: ({ context: { tally, input } }) => {
-      if (tally.degradable === undefined && tally.awaitedOwners.length === 0) return;
+      if (tally.degradable === undefined && tally.awaitedOwners === undefined) return;
       for (const node of readAwaited(tally)) input.ports.checkHealth?.(input.request, node);
     },
     recordOneMore: assign(({ context }) => {
@@ -201,7 +205,12 @@ export const getMachine = setup({
         'replica.refused': ASK_ANOTHER,
         'replica.lost': ASK_ANOTHER,
       },
-      after: { timeout: { target: 'done', actions: ['replyFailed', 'repairStale'] } },
+      after: {
+        timeout: [
+          { guard: 'onlyFallbacksSilent', target: 'done', actions: ['replyValue', 'repairStale'] },
+          { target: 'done', actions: ['replyFailed', 'repairStale'] },
+        ],
+      },
       states: {
         waiting: {
           after: {
@@ -247,6 +256,10 @@ const NOTHING = reconcile([], UNLIMITED);
 const NOBODY: readonly NodeId[] = [];
 
 const isComplete = ({ reconciled }: GetContext): boolean => reconciled.missing.length === 0;
+
+/** Whether a node that has announced a newer value has yet to send it. */
+const isOwedValues = ({ tally, fetching }: GetContext): boolean =>
+  readAwaited(tally).some((node) => fetching.includes(node));
 
 /** A replica for each missing value, unless one has been asked already. */
 const holdersToAsk = (context: GetContext): readonly NodeId[] => {

@@ -615,7 +615,11 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   {
     name: 'a round that goes on without an owner in reach (T1)',
     changes: [
-      ['src/node/operations/key-rounds', '= this.#lacksOwnerInReach(key, read)', '= false'],
+      [
+        'src/node/operations/key-rounds',
+        'const isShort =',
+        "if (read.type === 'failed') read = { type: 'value', degraded: true }; const isShort =",
+      ],
     ],
     invariant: 'rounds read the owners in reach',
     options: { faults: ['narrow-link'], clients: 1 },
@@ -623,12 +627,9 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   },
   {
     name: 'a merge that drops the expiries of both sides (T5)',
-    changes: [
-      ['src/core/datatypes/state-merge', 'dotted(a.expiries, b.expiries)', '[]'],
-      ['src/core/datatypes/record-state', '!Number.isFinite(at)', 'true'],
-    ],
+    changes: [['src/core/datatypes/record-state', '!Number.isFinite(at)', 'true']],
     invariant: 'expiries survive a merge',
-    options: { ...SPLITS, clients: 1 },
+    options: { ...SPLITS, clients: 1, operations: 150 },
     needs: withTypedKeys,
   },
   {

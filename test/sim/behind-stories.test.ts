@@ -141,10 +141,28 @@ stories('with a fallback it stays writable while the other owners are frozen', (
   assert.ok(tookMs < 2500);
 });
 
+stories('nor does it go on alone while the owners are down and the fallback is slow', () => {
+  const { world, first, second, third, answerMs, answered } = withStaleOwner(4);
+  for (const host of [second, third]) world.crash(host);
+  world.clock.advance(500);
+  for (const { id } of world.hosts) answerMs[id] = 700;
+  assert.equal(lastOf(answered(first, 'hset last 1; hlen').reply), 3);
+});
+
+stories('one slow fallback of two does not make it unwritable', () => {
+  for (const slow of [0, 1]) {
+    const { world, first, stale, second, third, answerMs, answered } = withStaleOwner(5);
+    const fallbacks = world.hosts.filter((host) => ![stale, second, third].includes(host));
+    for (const host of [second, third]) world.crash(host);
+    answerMs[fallbacks[slow].id] = Infinity;
+    assert.equal(lastOf(answered(first, 'hset last 1').reply), 1);
+  }
+});
+
 stories('an owner that returns behind a narrow link loses no field of its renewed hashes', () => {
-  const { world, first } = typed();
+  const { world, first } = typed({ nodes: 4 });
   const host = world.hosts[first];
-  const keys = Array.from({ length: 200 }, (_, at) => keyOfText(`h${at}`))
+  const keys = Array.from({ length: 400 }, (_, at) => keyOfText(`h${at}`))
     .filter((key) => host.node.ringView.ownersOf(key)[0] === host.id)
     .slice(0, 40);
   const fill = (name) =>
@@ -157,12 +175,15 @@ stories('an owner that returns behind a narrow link loses no field of its renewe
   onAll(first, `${fill('old')}; pexpire 5000`);
   world.stop(host, () => undefined);
   until(world, 'it has stopped', () => host.node === undefined);
-  onAll((first + 1) % 3, `${fill('new')}; pexpire 3600000`);
+  onAll((first + 1) % 4, `${fill('new')}; pexpire 3600000`);
   world.clock.advance(5000);
   world.network.narrow(host.name, { bytesPerMs: 120, delayMs: 0 });
   world.start(host);
   until(world, 'it is ready', () => /node.phase.*ready/.test(world.transcript.slice(-9).join()));
+  const readyAt = world.transcript.length;
   const outcomes = onAll(first, 'hset last 1').map(outcomeOf);
+  const isDown = (line) => line.includes(`${host.id} warn peer.down`);
+  assert.deepEqual(world.transcript.slice(readyAt).filter(isDown), []);
   world.network.heal();
   world.clock.advance(20_000);
   const sizes = { applied: [61], refused: [60], unknown: [60, 61] };

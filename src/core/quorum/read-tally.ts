@@ -20,8 +20,8 @@ export type ReadTally = {
   readonly strict: boolean;
   /** Undefined if the read must have R answers that count. */
   readonly degradable: Degradable | undefined;
-  /** Until R owners have answered, no fallback's answer ends the wait for these (T1). */
-  readonly awaitedOwners: readonly NodeId[];
+  /** Only for a round (T1). Until R owners have answered, no fallback's answer ends the wait for these. */
+  readonly awaitedOwners: readonly NodeId[] | undefined;
 };
 
 /** The fewest owners that a degraded read may rest on (A13). */
@@ -43,7 +43,7 @@ export const startRead = (
   candidates: readonly NodeId[],
   { r, strict }: Pick<ReadTally, 'r' | 'strict'>,
   degradable?: Degradable,
-  awaitedOwners = NOBODY,
+  awaitedOwners?: readonly NodeId[],
 ): ReadTally => ({
   candidates,
   asked: NOBODY,
@@ -147,6 +147,16 @@ export const isDegraded = (tally: ReadTally): boolean =>
 /** Whether fewer than R owners have answered. */
 export const lacksOwners = (tally: ReadTally): boolean => ownerAnswers(tally) < tally.r;
 
+/**
+ * Whether a round may go on without the fallbacks that are still silent (T1). If only one node has
+ * answered, which is mostly the reader, the others may be silent because its own link is slow.
+ */
+export const mayGoWithoutFallbacks = (tally: ReadTally): boolean =>
+  tally.awaitedOwners !== undefined &&
+  tally.degradable !== undefined &&
+  tally.answers.length > 1 &&
+  !awaitsOwner(tally);
+
 /** Who was asked and may still answer. */
 export const readAwaited = (tally: ReadTally): readonly NodeId[] =>
   tally.asked.filter((node) => isAwaited(tally, node));
@@ -179,7 +189,9 @@ const mayDegrade = (tally: ReadTally): boolean => {
 };
 
 const awaitsOwner = (tally: ReadTally): boolean =>
-  lacksOwners(tally) && tally.awaitedOwners.some((node) => isAwaited(tally, node));
+  tally.awaitedOwners !== undefined &&
+  lacksOwners(tally) &&
+  tally.awaitedOwners.some((node) => isAwaited(tally, node));
 
 const ownerAnswers = ({ answers }: ReadTally): number => {
   let owners = 0;

@@ -54,6 +54,8 @@ export type RoundCounts = { readonly rounds: number; readonly operations: number
 /** At least one operation, all with the same key and quorums. */
 type Round = readonly Waiting[];
 
+type Found = Extract<GetReply, { readonly type: 'value' }>;
+
 /** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
 const FIRST_READ_MS_MAX = 1000;
 /** One key may take this share of the node's coordinators. */
@@ -123,49 +125,46 @@ export class KeyRounds {
     const degraded = 'no-owner';
     const get = { key, r, scope, strict: false, degraded, timeoutMs, isForRound: true } as const;
     router.shared.read(get, membersOf(round), (read) => {
-      const isBehind = read.type === 'failed' && this.#dependencies.segmentFetches.isFetching(key);
-      const lacksOwner = this.#lacksOwnerInReach(key, read);
-      if (lacksOwner && !isBehind && timeoutMs < leftMs) return this.#next(key, timeoutMs);
+      const isShort = read.type === 'failed' || read.answered !== undefined;
+      const isBehind = isShort && this.#dependencies.segmentFetches.isFetching(key);
+      const suffices = read.type === 'value' && !this.#lacksOwnerInReach(key, read);
+      if (!suffices && !isBehind && timeoutMs < leftMs) return this.#next(key, timeoutMs);
       queue.splice(0, round.length);
       if (isBehind) this.#failAll(round, STILL_FETCHING);
-      else if (lacksOwner) this.#failAll(round, read.type === 'failed' ? refused(read) : UNREAD);
-      else this.#attempt(round, () => this.#apply(round, read));
+      else if (suffices) this.#attempt(round, () => this.#apply(round, read));
+      else this.#failAll(round, read.type === 'failed' ? refused(read) : UNREAD);
       this.#next(key);
     });
   }
 
-  /** Whether `read` has brought neither R owners' records nor that of every other owner in reach. */
-  #lacksOwnerInReach(key: Key, read: GetReply): boolean {
-    const answered = read.type === 'failed' ? [] : read.answered;
+  /** An owner that was out of reach during the read may be back. */
+  #lacksOwnerInReach(key: Key, { answered }: Found): boolean {
     if (answered === undefined) return false;
     const { self, ring } = this.#dependencies;
     const inReach = ring.readersIn(ring.placeOf(key).partition, 'owners');
     return inReach.some((owner) => owner !== self && !answered.includes(owner));
   }
 
-  #apply(all: Round, read: GetReply | undefined): void {
+  #apply(all: Round, read: Found | undefined): void {
     const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const awaited = all.filter(({ request }) => this.#isAwaited(request));
     if (awaited.length === 0) return;
-    const { key, r, scope } = awaited[0]!.operation;
-    const defaults = defaultsOf(prefixDefaults, key);
-    const mustRead = (r ?? defaults.r) !== undefined || scope === 'all';
-    if (read?.type === 'failed' && mustRead) return this.#failAll(awaited, refused(read));
-    const degraded = read?.type === 'failed' || read?.degraded === true;
+    const { operation } = awaited[0]!;
+    const { key } = operation;
+    const degraded = read?.degraded === true;
     // The owners that the read went without may also have left too few nodes for the write.
-    const tooFew = degraded ? writeRefusal(awaited[0]!.operation, this.#dependencies) : undefined;
+    const tooFew = degraded ? writeRefusal(operation, this.#dependencies) : undefined;
     if (tooFew !== undefined) return this.#failAll(awaited, tooFew);
     if (nursery.isFull) return this.#failAll(awaited, overloaded(nursery.alive));
 
     const putId = hexOf(random.bytes(8)) as PutId;
-    const known = read === undefined || read.type === 'failed' ? EMPTY_RECORD : read.record;
-    const open = replica.openState(key, putId, known);
+    const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
     // Judged after the write has been dated, so that a freeze in between cannot date it later.
     const beginMs = this.#dependencies.deadlines.nowMs();
     const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
     const round = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
-    const operations = round.map(({ operation }) => operation);
+    const operations = round.map((each) => each.operation);
     // Field by field: two spreads cost more than a SET itself.
     const { nowMs, id, writer, mark } = open.write;
     const write = {
@@ -174,7 +173,7 @@ export class KeyRounds {
       writer,
       mark,
       limits: limitsWith(config, this.#dependencies.features.enabled),
-      defaultTtlMs: defaults.ttlMs,
+      defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
     };
     const outcome = applyOperations(open.state, operations, write, { key, scripts, random });
     const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
