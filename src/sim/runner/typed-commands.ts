@@ -136,6 +136,12 @@ export const DIALECTS = {
   session: { ...COUNTER, kinds: ['set', 'touch', 'touch', 'touch', 'touch', 'delete'] },
   /** A set whose short lifetimes are often extended. */
   renewed: { ...SET, kinds: ['add', 'add', 'expire', 'touch'] },
+  /** A counter that begins with a long lifetime, which is cut short or deleted with it. */
+  limiter: {
+    ...COUNTER,
+    kinds: ['set', 'set', 'add', 'add', 'add', 'delete', 'expire'],
+    commandOf: (it) => COUNTER.commandOf(it) + (it.kind === 'set' ? ' ex 86400' : ''),
+  },
   mixed: {
     kinds: ['add', 'add', 'add', 'set', 'delete'],
     read: 'type',

@@ -17,7 +17,7 @@ import { isRecordKey, keyOfRecordKey } from '../../node/storage/stored.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';
-import { checkMergedExpiry, checkRemoval, isSwept } from '../checkers/expired-keys.ts';
+import { MergedExpiries, checkRemoval, isSwept } from '../checkers/expired-keys.ts';
 import { degradedCheckOf } from '../checkers/round-reads.ts';
 import { checkSegments } from '../checkers/segments.ts';
 import { checkFinalView, checkView } from '../checkers/typed-keys.ts';
@@ -74,6 +74,8 @@ export class TypedWorkload implements SideWorkload {
   readonly #random: Random;
   readonly #redis: RedisClients;
   readonly #keys: Plan[] = [];
+  /** Half of the seeds have all kinds of key. The others have two, which so meet more faults. */
+  readonly #dialects: readonly Dialect[];
   /** The keys that still take changes. */
   readonly #open: Plan[];
   #running = 0;
@@ -83,18 +85,21 @@ export class TypedWorkload implements SideWorkload {
     this.#dependencies = dependencies;
     this.#random = dependencies.world.random('typed keys');
     this.#redis = new RedisClients(dependencies);
+    const all = Object.values<Dialect>(DIALECTS);
+    this.#dialects = this.#chance(0.5) ? all : [this.#pick(all), this.#pick(all)];
     this.#open = Array.from({ length: KEYS_AT_ONCE }, () => this.#newKey());
   }
 
   start(): void {
     const { world, scenario, history, judge, digest, count } = this.#dependencies;
+    const expiries = new MergedExpiries();
     world.observe((event) => {
       if (event.type !== 'committed' || event.result.type !== 'durable') return;
       judge.check(() => checkSegments(event.host, event.ops, digest, count));
       for (const { table, key: row } of event.ops) {
         const stored = table === 'records' && isRecordKey(row) ? keyOfRecordKey(row) : undefined;
         const key = stored && this.#keys.find(({ name }) => keyOfLabel(name) === stored);
-        if (key) judge.check(() => checkMergedExpiry(event.host, key));
+        if (key) judge.check(() => expiries.stored(event.host, key.name));
       }
     });
     this.#keepReading(world.random('typed reads'));
@@ -173,7 +178,7 @@ export class TypedWorkload implements SideWorkload {
   }
 
   #newKey(): Plan {
-    const dialect = this.#pick<Dialect>(Object.values(DIALECTS));
+    const dialect = this.#pick(this.#dialects);
     const hasPlain = this.#chance(0.25);
     const key: Plan = {
       name: labelAt(`${SIDE_PREFIX}typed`, this.#keys.length),
@@ -282,7 +287,9 @@ export class TypedWorkload implements SideWorkload {
     else if (this.#chance(expiries)) kind = 'expire';
     else if (this.#chance(plainPuts)) [kind, isPlain] = ['set', true];
     else if (this.#chance(plainDeletes)) [kind, isPlain] = ['delete', true];
-    const ttlMs = kind === 'touch' ? DAY_MS : 1 + this.#random.integer(TTL_MS_MAX);
+    // Most lifetimes are short, so that they end while the key still takes changes.
+    const shortMs = 1 + Math.floor(this.#random.fraction() ** 3 * TTL_MS_MAX);
+    const ttlMs = kind === 'touch' ? DAY_MS : shortMs;
     const slowestRate = slowestRateOf(this.#dependencies.scenario);
     return {
       id: changes.length,
