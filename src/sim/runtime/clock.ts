@@ -107,7 +107,8 @@ export class LifeClock implements Clock {
   #ahead = 0;
   #rateSince = 0;
   #skewMs: number;
-  #jumpedAheadAtMs = -Infinity;
+  /** The end of all pauses and sleeps so far, or the last jump ahead of the wall clock. */
+  #disturbedUntilMs = -Infinity;
 
   constructor(world: WorldClock, skewMs = 0) {
     this.#world = world;
@@ -121,13 +122,13 @@ export class LifeClock implements Clock {
   }
 
   set skewMs(ms: number) {
-    if (ms > this.#skewMs) this.#jumpedAheadAtMs = this.#world.nowMs;
+    if (ms > this.#skewMs) this.#disturbUntil(this.#world.nowMs);
     this.#skewMs = ms;
   }
 
   /** How long ago a pause or a sleep ended, or the wall clock jumped ahead, ms. */
   get undisturbedForMs(): number {
-    return this.#world.nowMs - Math.max(this.#pausedUntil || -Infinity, this.#jumpedAheadAtMs);
+    return this.#world.nowMs - this.#disturbedUntilMs;
   }
 
   /** From now on nothing runs that this life has scheduled or will schedule. */
@@ -139,6 +140,7 @@ export class LifeClock implements Clock {
   /** Stops the process for `ms`, as SIGSTOP does: its late timers then run all at once. */
   pause(ms: number): void {
     this.#pausedUntil = this.#world.nowMs + ms;
+    this.#disturbUntil(this.#pausedUntil);
   }
 
   /**
@@ -146,6 +148,8 @@ export class LifeClock implements Clock {
    */
   sleep(ms: number): void {
     if (this.pausedForMs > 0) return;
+    // A shorter pause may have cut an earlier sleep short, but timers are late by both.
+    this.#disturbedUntilMs += ms;
     this.pause(ms);
     this.#sleptMs += ms;
   }
@@ -212,6 +216,10 @@ export class LifeClock implements Clock {
     timer.task = undefined;
     this.#pending -= 1;
     task();
+  }
+
+  #disturbUntil(ms: number): void {
+    this.#disturbedUntilMs = Math.max(this.#disturbedUntilMs, ms);
   }
 
   #drifted(): number {
