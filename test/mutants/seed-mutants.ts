@@ -653,10 +653,20 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: (it) => withTypedKeys(it) && it.network.duplication > 0,
   },
   {
-    name: 'a forwarded operation without a begin-by time (A17)',
-    changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
+    name: 'a forwarded DEL that waits, and then ignores its begin-by time (A17)',
+    changes: [
+      [
+        'src/node/operations/operations',
+        'const isRead =',
+        `if (beginByMs !== undefined && operation.commands.at(-1).name === 'del') {
+          const late = { ...operation, header: undefined, beginByMs: undefined };
+          return void this.#dependencies.clock.setTimeout(() => this.forwarded(from, late, send), 2000);
+        }
+        const isRead =`,
+      ],
+    ],
     invariant: 'no write begins late',
-    options: { faults: ['clog', 'pause', 'sleep'], clients: 1 },
+    options: { ...CALM, clients: 1, operations: 150 },
     needs: withTypedKeys,
   },
   {

@@ -174,4 +174,10 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/strong-stories', 'keeps its promise through a power loss'],
   },
+  // A delete must wait at a frozen owner while the key still takes other changes.
+  {
+    name: 'a forwarded operation without a begin-by time (A17)',
+    changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
+    story: ['test/sim/late-write-stories', 'given up in its owner'],
+  },
 ];
