@@ -71,6 +71,9 @@ const startHaproxy = (config) => {
     ]);
 };
 
+const A_IS_DOWN = /redis\/a is DOWN(?!.*redis\/a is UP)/s;
+const A_IS_UP = new RegExp(`^(?!.*${A_IS_DOWN.source})`, 's');
+
 for (const [name, config, flags, clientOptions] of [
   ['plain', plain, [], {}],
   ['TLS', plain.replace(/^(?= {2}server)/m, tlsLine), tlsFlags, { tls: { ca: CA } }],
@@ -104,8 +107,10 @@ for (const [name, config, flags, clientOptions] of [
     };
     await logged(/redis\/c is DOWN.*coterie_writable/);
     await serves();
+    // The first check may have found a down, if it had not met b yet.
+    await logged(A_IS_UP);
     await a.end('SIGKILL');
-    await logged(/redis\/a is DOWN, reason: Layer4/);
+    await logged(A_IS_DOWN);
     await serves();
   });
 }
