@@ -129,7 +129,7 @@ const tallyFacts = (context: object | undefined): Facts | undefined => {
   return facts;
 };
 
-type Ports = { readonly [name: string]: (...given: never[]) => void };
+type Ports = { readonly [name: string]: (...given: never[]) => unknown };
 
 /** `ports` that tell of each call, then make it within `within`. */
 export const listenedPorts = (
@@ -145,7 +145,9 @@ export const listenedPorts = (
       (...given: never[]) => {
         const calls = strongCalls(input, name, given) ?? [callParts(name, given)];
         for (const call of calls) tell(callHappening(call, self));
-        within(() => port(...given));
+        let result: unknown;
+        within(() => (result = port(...given)));
+        return result;
       },
     ]),
   );
