@@ -1,7 +1,4 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
-import { hasRows } from '../../src/sim/runner/row-workload.ts';
-import { hasStrongKeys } from '../../src/sim/runner/strong-workload.ts';
-import { hasTypedKeys } from '../../src/sim/runner/typed-workload.ts';
 import { hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 import type { SeedMutant } from './mutant.ts';
@@ -16,10 +13,9 @@ const MOVES: ScenarioOptions = {
 const SITES: ScenarioOptions = { ...CALM, sites: true };
 const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
 
-/** A seed has only the first side workload that it may have. */
-const withRows = (it: Scenario): boolean => !hasStrongKeys(it) && hasRows(it);
-const withTypedKeys = (it: Scenario): boolean =>
-  !hasStrongKeys(it) && !hasRows(it) && hasTypedKeys(it);
+const withRows = ({ side }: Scenario): boolean => side === 'rows';
+const withTypedKeys = ({ side }: Scenario): boolean => side === 'typed';
+const withStrongKeys = ({ side }: Scenario): boolean => side === 'strong';
 const withSites = ({ layout }: Scenario): boolean => layout !== undefined;
 const withReaping = ({ forgets }: Scenario): boolean => forgets;
 const withScans = ({ operations }: Scenario): boolean =>
@@ -610,7 +606,6 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
   },
 ];
 
-/** With one client of plain keys, the faults last longest and a run costs least. */
 const TYPED_KEYS: readonly SeedMutant[] = [
   {
     name: 'a round that goes on without an owner in reach (T1)',
@@ -622,14 +617,14 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'rounds read the owners in reach',
-    options: { faults: ['narrow-link'], clients: 1 },
+    options: { faults: ['narrow-link'] },
     needs: withTypedKeys,
   },
   {
     name: 'a merge that drops the expiries of both sides (T5)',
     changes: [['src/core/datatypes/record-state', '!Number.isFinite(at)', 'true']],
     invariant: 'expiries survive a merge',
-    options: { ...SPLITS, clients: 1, operations: 150 },
+    options: SPLITS,
     needs: withTypedKeys,
   },
   {
@@ -666,7 +661,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'no write begins late',
-    options: { ...CALM, clients: 1, operations: 150 },
+    options: CALM,
     needs: withTypedKeys,
   },
   {
@@ -708,7 +703,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'an add beats a remove',
-    options: { ...CALM, clients: 1 },
+    options: CALM,
     needs: withTypedKeys,
   },
   {
@@ -721,7 +716,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'the later string wins',
-    options: { ...CALM, clients: 1 },
+    options: CALM,
     needs: withTypedKeys,
   },
   {
@@ -740,7 +735,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ['src/node/storage/expiry-sweep', 'reading?.earliestMs ?? 0', '0'],
     ],
     invariant: 'renewed keys stay',
-    options: { ...CALM, clients: 1 },
+    options: CALM,
     needs: withTypedKeys,
   },
   {
@@ -766,7 +761,53 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'a list has one order',
-    options: { ...CALM, clients: 1 },
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a merge in which the earlier string wins (T2)',
+    changes: [
+      [
+        'src/core/datatypes/state-merge',
+        'stringsAbove(floor, [...a.strings, ...b.strings])',
+        'stringsAbove(floor, [...a.strings, ...b.strings]).slice(0, 1)',
+      ],
+    ],
+    invariant: 'the later string wins',
+    options: SPLITS,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a ranking that keeps the old score of a member (L5)',
+    changes: [
+      [
+        'src/core/datatypes/sorted-set',
+        'if (old !== undefined)',
+        'if (old !== undefined && score === undefined)',
+      ],
+    ],
+    invariant: 'commands agree with the value',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a rank that leaves out the segments before it (L5)',
+    changes: [
+      [
+        'src/core/datatypes/segments/segmented-map',
+        "totalOf(ranges.slice(0, index), 'count') +",
+        '',
+      ],
+    ],
+    invariant: 'commands agree with the value',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
+    name: "a client's set that is dated anew by each node (T7)",
+    changes: [['src/node/operations/client-stamps', '{ stamp, ...request }', 'request']],
+    invariant: 'removed stays removed',
+    options: LOSSY,
     needs: withTypedKeys,
   },
   {
@@ -799,21 +840,21 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     ],
     invariant: 'strong keys are linearizable',
     options: { strong: true, faults: ['join', 'leave', 'shifting-majority'] },
-    needs: hasStrongKeys,
+    needs: withStrongKeys,
   },
   {
     name: 'a wiped disk that votes (S2)',
     changes: [['src/core/strong/epochs', '&& each.disk === disk', '']],
     invariant: 'strong keys are linearizable',
     options: { strong: true, faults: ['shifting-majority'] },
-    needs: hasStrongKeys,
+    needs: withStrongKeys,
   },
   {
     name: 'a read without write-back (S4)',
     changes: [['src/core/strong/tally', 'return isAlike &&', 'return']],
     invariant: 'strong keys are linearizable',
     options: { strong: true, faults: ['cut', 'clog', 'kill', 'reset', 'network'] },
-    needs: hasStrongKeys,
+    needs: withStrongKeys,
   },
   {
     name: 'reaping without a floor (S7)',
@@ -822,7 +863,7 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     ],
     invariant: 'strong keys are linearizable',
     options: { ...CALM, strong: true },
-    needs: (it) => hasStrongKeys(it) && withReaping(it),
+    needs: (it) => withStrongKeys(it) && withReaping(it),
   },
   {
     name: 'a proposer that never takes up a key again after a refusal (S3)',
@@ -835,7 +876,7 @@ const STRONG_KEYS: readonly SeedMutant[] = [
     ],
     invariant: 'strong keys return',
     options: { ...SPLITS, strong: true },
-    needs: hasStrongKeys,
+    needs: withStrongKeys,
   },
 ];
 

@@ -104,6 +104,14 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/core/datatypes/counter', 'removed: longestRuns(seen)', 'removed: []']],
     story: ['test/sim/operation-stories', 'takes only the increments that it saw'],
   },
+  // One side must only add, the other remove last, and no later add may hide the loss.
+  {
+    name: 'a member that is added again under its old dot (T2)',
+    changes: [
+      ['src/core/datatypes/draft', 'for (const member of members)', 'for (const member of added)'],
+    ],
+    story: ['test/core/datatypes/state', 'an add beats a remove'],
+  },
   // The put must be dated between two writes of the key.
   {
     name: 'a last-write-wins put that drops a typed sibling (T5)',

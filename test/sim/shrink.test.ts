@@ -10,7 +10,7 @@ import { suite } from '../suite.ts';
 
 const shrinking = suite('a failing story');
 
-const SEED = 5;
+const SEED = 1;
 const options: RunOptions = { seed: SEED, digest: nodeDigest };
 
 /** A run that nobody has to wait for: it breaks if these strikes and operations are in it. */
@@ -62,10 +62,10 @@ shrinking('says what broke, when, what befell the key, and how to replay it', ()
   const run = runThatNeeds([2], [7]);
   const shorter = { ...options, onlyStrikes: [2], onlyOperations: [5, 6, 7] };
   const report = reportOf(run(shorter), shorter);
-  assert.match(report, /seed 5, phase faults, after 23\.0 s: no acknowledged write lost: v7/);
+  assert.match(report, /seed 1, phase faults, after 23\.0 s: no acknowledged write lost: v7/);
   assert.match(report, /n1 dies[^]*client 1 puts key0 = v7/);
   assert.doesNotMatch(report, /key01/);
-  assert.match(report, /simulate --seed 5 --trace --only-strikes 2 --only-operations 5-7\n/);
+  assert.match(report, /simulate --seed 1 --trace --only-strikes 2 --only-operations 5-7\n/);
 });
 
 shrinking('lists of numbers are read as they are written', () => {

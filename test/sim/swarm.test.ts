@@ -1,12 +1,17 @@
 /** A fixed batch of simulated clusters under faults; and that a seed is one story. */
 import * as assert from 'node:assert/strict';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { COMMANDS } from '../../src/core/datatypes/commands/table.ts';
+import { NO_LIMITS } from '../../src/core/datatypes/limits.ts';
+import { applyOperations } from '../../src/core/datatypes/operation.ts';
+import { isError } from '../../src/core/datatypes/results.ts';
+import { EMPTY_STATE } from '../../src/core/datatypes/state.ts';
 import { FAULT_NAMES } from '../../src/sim/world/faults.ts';
 import { PATHS } from '../../src/sim/checkers/paths.ts';
-import { hasRows } from '../../src/sim/runner/row-workload.ts';
 import { runSeed } from '../../src/sim/runner/run.ts';
-import { hasStrongKeys } from '../../src/sim/runner/strong-workload.ts';
-import { hasTypedKeys } from '../../src/sim/runner/typed-workload.ts';
+import { lineOf } from '../../src/sim/runner/table-commands.ts';
+import { commandIn } from '../../src/sim/runner/typed-requests.ts';
+import { randomStream } from '../../src/sim/runtime/random.ts';
 import { scenarioOf } from '../../src/sim/world/scenario.ts';
 import { suite } from '../suite.ts';
 
@@ -28,12 +33,12 @@ const RARE: readonly string[] = [
   'segments not at their source',
 ];
 
-/** Few seeds have strong or typed keys, so the batch goes on with those while paths are missed. */
+/** Each seed has few kinds of fault and of key, so the batch goes on with those that are missed. */
 const mayVisit = (seed, missed) => {
-  const scenario = scenarioOf(seed, {});
-  if (hasStrongKeys(scenario)) return missed.some((path) => path.includes('strong'));
-  const isTyped = !hasRows(scenario) && hasTypedKeys(scenario);
-  return isTyped && missed.some((path) => !path.includes('strong'));
+  const { side, strikes } = scenarioOf(seed, {});
+  const paths = missed.filter((path) => !FAULT_NAMES.includes(path));
+  const isWanted = (path) => path.includes('strong') === (side === 'strong');
+  return strikes.some(({ kind }) => missed.includes(kind)) || paths.some(isWanted);
 };
 
 swarm('a batch of clusters under faults keeps every promise and visits every path', () => {
@@ -80,6 +85,18 @@ swarm('without faults every operation is applied, if its condition lets it', () 
   assert.equal(broken, undefined, broken?.message);
   assert.equal(counters.get('unknown') ?? 0, 0);
   assert.ok((counters.get('refused') ?? 0) <= counters.get('condition not met')!);
+});
+
+swarm('clients can draw every command of the table, with arguments that it accepts', () => {
+  const random = randomStream(1, 'arguments');
+  const write = { nowMs: 0, id: '00', writer: '00', mark: '00', limits: NO_LIMITS };
+  const scripts = { check: () => undefined, run: () => null };
+  const refused = [...COMMANDS.keys()].filter((name) => {
+    const operation = { commands: [commandIn(lineOf(name, random, 5000))], stopsAtError: true };
+    const environment = { key: 'key', random, scripts };
+    return isError(applyOperations(EMPTY_STATE, [operation], write, environment).results[0][0]);
+  });
+  assert.deepEqual(refused, []);
 });
 
 swarm.run();

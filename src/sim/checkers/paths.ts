@@ -67,6 +67,8 @@ export const PATHS = [
   'typed key only read',
   ...SEGMENT_PATHS,
   'stamped SET',
+  "client's set repeated",
+  'command of the table',
   'keys taken back',
   'strong read',
   'strong write',

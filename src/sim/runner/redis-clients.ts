@@ -15,7 +15,6 @@ import { RedisPort, factsOf } from '../../redis/redis-port.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { Host } from '../world/world.ts';
 import type { SideDependencies } from './side-workload.ts';
-import { TRY_TIMEOUT_MS } from './tries.ts';
 
 type Connection = {
   readonly events: ByteStreamEvents;
@@ -66,7 +65,7 @@ export class RedisClients {
     const port = new RedisPort({
       handler: node.handler,
       node: { ...factsOf(node, { self: id, clock, digest }), memory: notSimulated },
-      config: { ...scenario.config, requestTimeoutMs: TRY_TIMEOUT_MS },
+      config: { ...scenario.config, requestTimeoutMs: scenario.timeoutMs },
       clock,
       trace: { log: (level, event) => world.say(`${id} ${level} ${event}`) },
       admit: undefined,
@@ -75,12 +74,16 @@ export class RedisClients {
     });
     node.extend({ on: { stopping: () => port.stop() }, drain: port.drain });
     const waiting: Connection['waiting'] = [];
+    let received = '';
     const close = (): void => void this.#connections.delete(node);
     const events = port.accept({
       remote: 'client:1',
       write: (bytes) => {
-        const lines = byteString(bytes).split('\r\n').slice(0, -1);
-        while (lines.length > 0) waiting.shift()!(takeResult(lines));
+        received += byteString(bytes);
+        for (let reply = firstReply(received); reply !== undefined; reply = firstReply(received)) {
+          received = received.slice(reply.end);
+          waiting.shift()!(reply.result);
+        }
       },
       bufferedBytes: () => 0,
       setReading: ignore,
@@ -104,15 +107,31 @@ const encoded = (command: string): string => {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 };
 
-/** Reads one reply in RESP2. Simulated values are short, and hold no line breaks. */
-const takeResult = (lines: string[]): Result => {
-  const line = lines.shift()!;
-  const [sign, text] = [line[0], line.slice(1)];
-  if (sign === '+' || sign === '-') return { type: sign === '+' ? 'status' : 'error', text };
-  if (sign === ':') return BigInt(text);
-  if (text === '-1') return null;
-  if (sign === '$') return bytesOfString(lines.shift()!);
-  return { type: 'array', items: Array.from({ length: Number(text) }, () => takeResult(lines)) };
+type Parsed = { readonly result: Result; readonly end: number };
+
+/** The reply in RESP2 that begins at `from`; undefined until all of it has come. */
+const firstReply = (text: string, from = 0): Parsed | undefined => {
+  let end = text.indexOf('\r\n', from) + 2;
+  if (end < 2) return undefined;
+  const [sign, line] = [text[from], text.slice(from + 1, end - 2)];
+  if (sign === ':') return { result: BigInt(line), end };
+  if (sign === '+' || sign === '-') {
+    return { result: { type: sign === '+' ? 'status' : 'error', text: line }, end };
+  }
+  const length = Number(line);
+  if (length < 0) return { result: null, end };
+  if (sign === '$') {
+    const result = bytesOfString(text.slice(end, end + length));
+    return end + length + 2 > text.length ? undefined : { result, end: end + length + 2 };
+  }
+  const items: Result[] = [];
+  while (items.length < length) {
+    const item = firstReply(text, end);
+    if (item === undefined) return undefined;
+    items.push(item.result);
+    end = item.end;
+  }
+  return { result: { type: 'array', items }, end };
 };
 
 /** The outcome of a transaction is that of its last command. */

@@ -12,10 +12,8 @@ import { livingOwners, servingHosts } from '../checkers/checks.ts';
 import { RangeModel, rowText } from '../checkers/ranges.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
-import { randomStream } from '../runtime/random.ts';
 import type { WriteFate } from '../world/history.ts';
 import { TRIES_MAX } from '../world/scenario.ts';
-import type { Scenario } from '../world/scenario.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
@@ -29,12 +27,7 @@ export const SORTS: readonly string[] = ['', 'a', 'aa', 'ab', 'b', 'c', 'd', 'e'
 const CLIENTS = 5;
 const PAUSE_MS_MAX = 150;
 const PAGE_ROWS_MAX = 3;
-const SEEDS_WITH_ROWS = 0.4;
 const EVERYTHING: SortRange = { from: '', reverse: false };
-
-/** Whether the run of this scenario has rows, which need their cluster feature. */
-export const hasRows = ({ seed, holdsFeatures }: Scenario): boolean =>
-  !holdsFeatures && randomStream(seed, 'has rows').fraction() < SEEDS_WITH_ROWS;
 
 export class RowWorkload implements SideWorkload {
   readonly #dependencies: SideDependencies;

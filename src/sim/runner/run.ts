@@ -16,18 +16,19 @@ import { InvariantBroken } from '../runtime/invariants.ts';
 import { OnlineJudge } from '../checkers/judge.ts';
 import type { Observer } from '../world/events.ts';
 import { Paths } from '../checkers/paths.ts';
-import { FAULTS_MS, scenarioOf } from '../world/scenario.ts';
+import { scenarioOf } from '../world/scenario.ts';
 import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
+import { FAULTS_MS } from '../world/swarm.ts';
 import { withoutRealTime } from '../runtime/sandbox.ts';
 import { PubsubWorkload } from './pubsub-workload.ts';
 import { Stepper } from './stepper.ts';
 import { Watchers } from './watchers.ts';
 import { Workload } from './workload.ts';
-import { RowWorkload, hasRows } from './row-workload.ts';
+import { RowWorkload } from './row-workload.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideWorkload } from './side-workload.ts';
-import { StrongWorkload, hasStrongKeys } from './strong-workload.ts';
-import { TypedWorkload, hasTypedKeys, withEagerSweeps } from './typed-workload.ts';
+import { StrongWorkload } from './strong-workload.ts';
+import { TypedWorkload, withEagerSweeps } from './typed-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
 
@@ -61,12 +62,7 @@ export type RunResult = {
 /** How long the founders get to find each other before the faults, at least, virtual ms. */
 const WARM_UP_MS = 3000;
 
-/** Each `SideWorkload`, and which seeds may have it. A seed has only the first of them. */
-const SIDE_WORKLOADS = [
-  [hasStrongKeys, StrongWorkload],
-  [hasRows, RowWorkload],
-  [hasTypedKeys, TypedWorkload],
-] as const;
+const SIDE_WORKLOADS = { strong: StrongWorkload, rows: RowWorkload, typed: TypedWorkload } as const;
 
 export const runSeed = (options: RunOptions): RunResult => withoutRealTime(() => run(options));
 
@@ -76,7 +72,7 @@ const run = (options: RunOptions): RunResult => {
   const { founders, spares, zones, layout, n, config, network } = scenario;
   const nodes = founders + spares;
   const prefix = { prefix: keyOfText(STRONG_PREFIX), home: layout?.sites[0] ?? DEFAULT_SITE };
-  const Side = SIDE_WORKLOADS.find(([isIn]) => basket === undefined && isIn(scenario))?.[1];
+  const Side = scenario.side && SIDE_WORKLOADS[scenario.side];
   const world = new World({
     ...layout,
     seed,

@@ -17,7 +17,6 @@ import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { TRIES_MAX, hasTrueClocks } from '../world/scenario.ts';
-import type { Scenario } from '../world/scenario.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -47,8 +46,6 @@ const OPEN_MAX = 16;
 const PAUSE_MS_MAX = 80;
 const TTL_MS_MAX = 1000;
 const FINAL_TRIES = 20;
-
-export const hasStrongKeys = ({ strong }: Scenario): boolean => strong !== undefined;
 
 export class StrongWorkload implements SideWorkload {
   readonly #dependencies: SideDependencies;

@@ -9,10 +9,10 @@ import { TRIES_MAX } from '../world/scenario.ts';
 import type { OperationPlan } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
 
-/** The timeout sent with each request, ms. */
+/** The timeout of the requests for which a seed draws none, ms. */
 export const TRY_TIMEOUT_MS = 1500;
-/** How long a client waits for an answer: a little longer. */
-const SILENCE_MS = TRY_TIMEOUT_MS + 200;
+/** A client waits so much longer for an answer than the timeout that it sent. */
+export const SILENCE_MS = 200;
 
 export type Request = {
   readonly plan: Pick<OperationPlan, 'via' | 'deaf' | 'twice'>;
@@ -31,6 +31,7 @@ export type TriesParts = {
   readonly world: World;
   readonly random: Random;
   readonly count: (name: string) => void;
+  readonly timeoutMs?: number;
 };
 
 export class Tries {
@@ -69,8 +70,8 @@ export class Tries {
   /** One try, at one node or at two at once; the first answer that is no failure counts. */
   #send(request: Request, attempt: number, ended: Request['done']): void {
     const { plan, from, build, answered } = request;
-    const { clock } = this.#parts.world;
-    const hosts = this.#parts.world.hosts.filter(({ gone }) => !gone);
+    const { world, timeoutMs = TRY_TIMEOUT_MS } = this.#parts;
+    const hosts = world.hosts.filter(({ gone }) => !gone);
     const nth = (attempt - 1) % TRIES_MAX;
     const first = Math.floor(plan.via[from + nth]! * hosts.length);
     const targets = [hosts[first]!];
@@ -87,10 +88,13 @@ export class Tries {
       silence.cancel();
       ended(reply, host, mayBeWritten || awaited > 0);
     };
-    const silence = clock.schedule(() => finish(undefined, targets[0]!), SILENCE_MS);
+    const silence = world.clock.schedule(
+      () => finish(undefined, targets[0]!),
+      timeoutMs + SILENCE_MS,
+    );
     targets.forEach((host, i) => {
       request.asked?.();
-      this.#parts.world.ask(
+      world.ask(
         host,
         build(attempt + i),
         (reply) => {

@@ -1,16 +1,19 @@
 /** For each type of key: the commands of its changes, and how its value tells which it holds. */
 import type { ArrayResult } from '../../core/datatypes/commands/spec.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { ValueType } from '../checkers/command-results.ts';
 import type { Change, View } from '../checkers/typed-keys.ts';
 
 export type Dialect = {
   /** The kinds of change to draw from, besides deletes and expiries. */
   readonly kinds: readonly Change['kind'][];
   readonly read: string;
-  /** Without the key. */
+  /** Without the key. A `~` stands for the padding of the seed. */
   readonly commandOf: (change: Change) => string;
-  /** Undefined for a key whose changes give it different types. */
+  /** Undefined if the value does not tell the changes. */
   readonly viewOf?: (result: Result) => View;
+  /** Set if a model of this type judges each command. */
+  readonly modelledAs?: ValueType;
 };
 
 /** An increment is a power of four, so that the digits of a sum count each, and 64 bits hold them. */
@@ -42,7 +45,7 @@ const counterView = (result: Result): View => {
 };
 
 const idsIn = (names: readonly string[]): readonly number[] =>
-  names.filter((name) => name !== SHARED).map(Number);
+  names.filter((name) => name !== SHARED).map((name) => Number.parseInt(name, 10));
 
 const anyType = ({ kind, id, expiresAt }: Change): string => {
   if (kind === 'set') return `set ${stringOf(id)}`;
@@ -60,7 +63,7 @@ const SET: Dialect = {
   kinds: ['add', 'add', 'remove'],
   read: 'smembers',
   commandOf: (it) => {
-    if (it.kind === 'add') return `sadd ${it.id} ${SHARED}`;
+    if (it.kind === 'add') return `sadd ${it.id}~ ${SHARED}`;
     return it.kind === 'remove' ? `srem ${SHARED}` : anyType(it);
   },
   viewOf: (result) => ({ added: idsIn(textsOf(result)), shared: textsOf(result).includes(SHARED) }),
@@ -70,7 +73,7 @@ const MAP: Dialect = {
   kinds: SET.kinds,
   read: 'hgetall',
   commandOf: (it) => {
-    if (it.kind === 'add') return `hset ${it.id} 1 ${SHARED} ${it.id}`;
+    if (it.kind === 'add') return `hset ${it.id} 1~ ${SHARED} ${it.id}`;
     return it.kind === 'remove' ? `hdel ${SHARED}` : anyType(it);
   },
   viewOf: (result) => {
@@ -86,7 +89,7 @@ const SORTED_SET: Dialect = {
   ...MAP,
   read: 'zrange 0 -1 withscores',
   commandOf: (it) => {
-    if (it.kind === 'add') return `zadd ${it.id % 5} ${it.id} ${it.id} ${SHARED}`;
+    if (it.kind === 'add') return `zadd ${it.id % 5} ${it.id}~ ${it.id} ${SHARED}`;
     return it.kind === 'remove' ? `zrem ${SHARED}` : anyType(it);
   },
 };
@@ -108,7 +111,7 @@ const LIST: Dialect = {
   kinds: SET.kinds,
   read: 'lrange 0 -1',
   commandOf: (it) => {
-    if (it.kind === 'add') return `${it.id % 2 === 0 ? 'lpush' : 'rpush'} ${it.id} ${SHARED}`;
+    if (it.kind === 'add') return `${it.id % 2 === 0 ? 'lpush' : 'rpush'} ${it.id}~ ${SHARED}`;
     if (it.kind === 'remove') return `lrem 0 ${SHARED}`;
     return it.kind === 'delete' && it.id % 2 === 0 ? `lpop ${2 * CHANGES_MAX}` : anyType(it);
   },

@@ -24,7 +24,7 @@ import { nameIn, shownIn } from '../world/history.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
-import { GROUP_NAMES, SORTS, hasRows } from './row-workload.ts';
+import { GROUP_NAMES, SORTS } from './row-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS } from './tries.ts';
 
@@ -73,7 +73,7 @@ const targetsOfGroup = (group: string): readonly Target[] =>
 
 const targetsOf = (scenario: Scenario): readonly Target[] => [
   ...scenario.keys.slice(0, KEYS_WATCHED_MAX).map(targetOfKey),
-  ...(hasRows(scenario) ? GROUP_NAMES.flatMap(targetsOfGroup) : []),
+  ...(scenario.side === 'rows' ? GROUP_NAMES.flatMap(targetsOfGroup) : []),
 ];
 
 /** What the owners hold of each row, once they are equal. */

@@ -18,7 +18,7 @@ import type { OperationPlan, Scenario } from '../world/scenario.ts';
 import { stepsOf } from './bursts.ts';
 import type { Step } from './bursts.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
-import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
+import { Tries } from './tries.ts';
 import type { Request } from './tries.ts';
 import type { World } from '../world/world.ts';
 
@@ -53,6 +53,7 @@ export class Workload {
   readonly #fresh: string[];
   /** The puts of a batch are answered in a row, with the very same list. */
   #lastAcks: object | undefined;
+  #startedMs = 0;
   #running = 0;
   #done = 0;
   /** How many operations each client may still begin. */
@@ -73,7 +74,7 @@ export class Workload {
     this.#judge = judge;
     this.#random = world.random('workload');
     const count = (name: string): void => this.#count(name);
-    this.#tries = new Tries({ world, random: this.#random, count });
+    this.#tries = new Tries({ world, random: this.#random, count, timeoutMs: scenario.timeoutMs });
     this.#n = Math.min(scenario.n, scenario.founders);
     this.#fresh = [...scenario.freshKeys];
     this.#keys = scenario.keys.filter((key) => !scenario.freshKeys.includes(key));
@@ -120,6 +121,7 @@ export class Workload {
   }
 
   start(): void {
+    this.#startedMs = this.#world.clock.nowMs;
     this.#left = Array.from({ length: this.#scenario.clients }, () => Infinity);
     for (let client = 0; client < this.#scenario.clients; client++) {
       this.#running += 1;
@@ -139,9 +141,11 @@ export class Workload {
       this.#done += 1;
       if (--open === 0) this.#next(client, steps, at + 1);
     };
-    this.#world.clock.schedule(() => {
+    const { clock } = this.#world;
+    const restMs = Math.max(0, this.#startedMs + step[0].notBeforeMs - clock.nowMs);
+    clock.schedule(() => {
       for (const plan of step) this.#perform(plan, ended);
-    }, step[0].pauseMs);
+    }, restMs + step[0].pauseMs);
   }
 
   #perform(plan: OperationPlan, ended: () => void): void {
@@ -173,7 +177,8 @@ export class Workload {
     const { r, strict } = plan;
     const wanted = this.#clamped(r ?? this.#scenario.config.defaultR);
     const startedMs = this.#world.clock.nowMs;
-    const get = { type: 'get', key: keyOfText(key), strict, timeoutMs: TRY_TIMEOUT_MS } as const;
+    const { timeoutMs } = this.#scenario;
+    const get = { type: 'get', key: keyOfText(key), strict, timeoutMs } as const;
     const scope = this.#scopeOf(plan);
     const request = {
       ...get,
@@ -266,7 +271,7 @@ export class Workload {
       scope: fate.scope,
       ...(onlyIf === undefined ? {} : { onlyIf }),
       ...(isMortal ? { expiresAt: fate.expiresAt } : {}),
-      timeoutMs: TRY_TIMEOUT_MS,
+      timeoutMs: this.#scenario.timeoutMs,
     } as const;
     const word = kind === 'delete' ? 'deletes' : contexts.length > 0 ? 'updates' : 'puts';
     const over = saw.length === 0 ? '' : ` over ${saw.join(' and ')}`;
@@ -318,7 +323,8 @@ export class Workload {
     values: readonly Uint8Array[],
   ): readonly [Uint8Array | 'tombstone', string] {
     if (kind === 'delete') return ['tombstone', ''];
-    if (this.#baskets === undefined) return [new TextEncoder().encode(name), ''];
+    if (this.#baskets === undefined)
+      return [valueWith(name, new Uint8Array(this.#scenario.paddingBytes)), ''];
     const siblings = values.map(basketIn);
     const wish = plan.kind === 'delete' ? 'remove' : 'add';
     const change = { key, write: name, siblings, wish } as const;
@@ -337,7 +343,7 @@ export class Workload {
         plan,
         from: TRIES_MAX,
         build: () => ({
-          ...{ type: 'scan', partition, limit, timeoutMs: TRY_TIMEOUT_MS },
+          ...{ type: 'scan', partition, limit, timeoutMs: this.#scenario.timeoutMs },
           ...(after === undefined ? {} : { after }),
         }),
         done: (reply) => {

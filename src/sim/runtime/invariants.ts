@@ -52,6 +52,8 @@ export const INVARIANTS = {
     'a write whose outcome stayed unknown undoes nothing that began after its begin-by time',
   'segments follow their record': 'a disk holds exactly the segments that its records name',
   'a list has one order': 'all readers see any two elements of a list in the same order',
+  'commands agree with the value':
+    'a command answers, and changes its key, as it would a new key with the same value',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
   'strong keys are linearizable':
     'the operations on a strong key have one order, and its records show only states of that order',

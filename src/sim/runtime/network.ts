@@ -63,6 +63,8 @@ export class SimNetwork {
   readonly faults: NetworkFaults = { ...CALM_NETWORK };
   /** Hears of every frame; the bytes are lent for the call. */
   observe: ((from: string, to: string, frame: Uint8Array, fate: FrameFate) => void) | undefined;
+  /** The size by which a frame is delayed on a narrow link. */
+  bytesOf: (frame: Uint8Array) => number = ({ length }) => length;
   /** Hears when a frame is lost, late or overtaken, and when a dial fails or a connection breaks. */
   troubled: (from: string, to: string) => void = () => undefined;
   /** How much longer the process of a host stands still, while its frames wait, ms. */
@@ -228,7 +230,7 @@ export class SimNetwork {
     const bottleneck = this.#bottlenecks.get(peer.host);
     if (bottleneck !== undefined) {
       const { bytesPerMs, delayMs, backlogMsMax = Infinity, freeAtMs } = bottleneck;
-      const passedMs = Math.max(freeAtMs, due) + frame.length / bytesPerMs;
+      const passedMs = Math.max(freeAtMs, due) + this.bytesOf(frame) / bytesPerMs;
       peer.tricklesUntilMs = bottleneck.freeAtMs = Math.min(passedMs, due + backlogMsMax);
       due = bottleneck.freeAtMs + delayMs;
     }

@@ -21,3 +21,6 @@ export const randomStream = (seed: number, name: string): Random => {
     bytes: (length) => Uint8Array.from({ length }, () => next() & 0xff),
   };
 };
+
+export const pick = <T>(random: Random, choices: readonly T[]): T =>
+  choices[random.integer(choices.length)]!;

@@ -5,13 +5,13 @@
 import type { FaultName } from './fault-names.ts';
 import { CALM_NETWORK } from '../runtime/network.ts';
 import { MOVES } from './moves.ts';
-import type { Strike } from './scenario.ts';
+import type { Strike } from './swarm.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
 import type { Host, World } from './world.ts';
 
 export type Fault = {
-  /** Each seed draws a rate of strikes up to this; two seeds in five draw none. */
+  /** The rate of strikes in the seeds that switch this kind on. */
   readonly perSecondMax: number;
   strike(world: World, strike: Strike): void;
 };

@@ -7,7 +7,7 @@ import type { MembershipChange } from '../../core/ring/members.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { GoneResult } from '../../node/membership/gone-command.ts';
 import type { Fault } from './faults.ts';
-import type { Strike } from './scenario.ts';
+import type { Strike } from './swarm.ts';
 import type { Host, World } from './world.ts';
 
 /** Operators leave at least this many members in a site. */

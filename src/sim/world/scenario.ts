@@ -5,27 +5,17 @@
  */
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import type { Config } from '../../node/config/config.ts';
-import type { Random } from '../../ports/random.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
-import { DRIFT_MAX, FAULTS, FAULT_NAMES } from './faults.ts';
-import { MOVES } from './moves.ts';
+import { DRIFT_MAX, FAULT_NAMES } from './faults.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
-import { randomStream } from '../runtime/random.ts';
+import { pick, randomStream } from '../runtime/random.ts';
 import { siteLayoutOf } from './site-layout.ts';
 import type { SiteLayout } from './site-layout.ts';
+import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
-
-/** One strike of a fault. Places and sizes are fractions, so that they fit any number of nodes. */
-export type Strike = {
-  readonly index: number;
-  readonly kind: FaultName;
-  readonly atMs: number;
-  readonly where: number;
-  readonly other: number;
-  readonly size: number;
-  readonly chance: number;
-};
+import { fullOrNone, networkOf, someOf, strikesOf } from './swarm.ts';
+import type { Strike } from './swarm.ts';
 
 /** One operation of a client. */
 export type OperationPlan = {
@@ -33,6 +23,8 @@ export type OperationPlan = {
   readonly client: number;
   /** Pause after the client's previous operation, ms. */
   readonly pauseMs: number;
+  /** When its wave begins, counted from the start of the faults, ms. */
+  readonly notBeforeMs: number;
   readonly key: number;
   /**
    * `update`: get, then put with its context; `blind`: put without one; `follow`: put with the
@@ -84,7 +76,17 @@ export type Scenario = {
   readonly holdsFeatures: boolean;
   /** Whether a prefix is strong from the founding, or an operator adds one while faults strike. */
   readonly strong: 'founded' | 'added' | undefined;
+  /** The other kind of key, whose clients work beside those of plain keys. */
+  readonly side: 'strong' | 'rows' | 'typed' | undefined;
   readonly network: NetworkFaults;
+  /** Of requests for plain and typed keys. It is shorter or longer than it takes to call a node down. */
+  readonly timeoutMs: number;
+  /** The chance that an answer is lost on its way to a client that repeats requests. */
+  readonly deafness: number;
+  /** The longest lifetime. It is shorter or longer than most absences of a node. */
+  readonly ttlMsMax: number;
+  /** Added to values, so that they exceed pages and buffers, and take long on a narrow link. */
+  readonly paddingBytes: number;
   /** How far each client's clock is off, ms. */
   readonly clientSkewMs: readonly number[];
   readonly strikes: readonly Strike[];
@@ -135,17 +137,14 @@ export const checkWishes = (wishes: ScenarioOptions): void => {
   if (unknown !== undefined) throw new RangeError(`no fault is called ${JSON.stringify(unknown)}`);
 };
 
-/** How long faults strike at most, ms; they end early when the clients are done. */
-export const FAULTS_MS = 20_000;
-const TICK_MS = 100;
 const OPERATIONS = 720;
-const OPERATIONS_BESIDE_STRONG = 60;
+const OPERATIONS_BESIDE_OTHERS = 60;
+/** Operations come in waves, so that even fast clients meet many strikes. */
+const [WAVES, WAVE_MS] = [12, 970];
 /** Extra keys for runs with scans: a scan that overlooks memory is caught best on a new key. */
 const SCANNED_KEYS = 6;
 /** Put only once, since an owner that lacks the newest write of a key lists it for an older one. */
 const FRESH_KEYS = 16;
-/** The longest time to live, ms. */
-const TTL_MS_MAX = 6000;
 export const TRIES_MAX = 4;
 /** Beyond any N: clients ask for N at most. */
 const ALL = 16;
@@ -167,6 +166,9 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     spares: pick(random, [0, 1, 1, 2, 3]),
     removesDead: random.fraction() < 0.5,
     hintsOnly: random.fraction() < 0.12,
+    timeoutMs: pick(random, [500, 1500, 1500, 4000]),
+    ttlMsMax: pick(random, [600, 2000, 6000]),
+    paddingBytes: pick(random, [0, 0, 30, 400]),
   };
   const hasSites =
     options.sites ?? (isOpen(options) && randomStream(seed, 'sites').fraction() < 0.2);
@@ -179,18 +181,26 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   const limits = hintsOnly || options.baskets ? 'roomy' : (options.limits ?? drawn.limits);
   const calm = options.faults === 'none';
   const clients = options.clients ?? drawn.clients;
-  const usual = { ...configOf(seed, limits, calm, forgets), ...quorums };
+  const { ttlMsMax, paddingBytes } = drawn;
+  const streams = streamsOf(seed, paddingBytes);
+  const usual = { ...configOf(seed, limits, calm, forgets), ...quorums, streams };
   const config = forgets ? { ...usual, ...FORGETFUL } : usual;
-  const strikes = strikesOf(seed).filter(
-    ({ kind }) =>
-      (strong === undefined
-        ? !(kind in STRONG_FAULTS)
-        : Array.isArray(options.faults) || strikesStrongKeys(seed, kind)) &&
+  const possible = FAULT_NAMES.filter(
+    (kind) =>
       mayStrike(options, kind) &&
+      (strong !== undefined || !(kind in STRONG_FAULTS)) &&
+      (hasSites || !(kind in SITE_FAULTS)) &&
       (!hintsOnly || LOSES_NOTHING.includes(kind)) &&
       !(forgets && UNFORGETTING.has(kind)),
   );
-  const operations = strong === undefined ? OPERATIONS : OPERATIONS_BESIDE_STRONG;
+  const holdsFeatures = isPlain && randomStream(seed, 'features').fraction() < 0.15;
+  const drawnSide = pick(random, ['rows', 'typed', 'typed'] as const);
+  const side = strong ? 'strong' : holdsFeatures || options.baskets ? undefined : drawnSide;
+  const isFew = side === 'strong' || (side === 'typed' && random.fraction() < 0.5);
+  const operations = isFew ? OPERATIONS_BESIDE_OTHERS : OPERATIONS;
+  const perWave = Math.max(operations, options.operations ?? 0) / WAVES;
+  const deafness = calm ? 0 : fullOrNone(random, 0.15);
+  const networkShare = Array.isArray(options.faults) ? 2 / 3 : 1 / 3;
   const hasScans = scanChanceOf(seed) > 0;
   const freshKeys = hasScans && !options.baskets ? freshKeysOf(FRESH_KEYS) : [];
   const keys = options.baskets
@@ -212,16 +222,26 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     freshKeys,
     config: hintsOnly ? withHintsOnly(config) : config,
     strong,
-    holdsFeatures: isPlain && randomStream(seed, 'features').fraction() < 0.15,
-    network: networkOf(seed, mayStrike(options, 'network')),
+    side,
+    holdsFeatures,
+    network: networkOf(seed, mayStrike(options, 'network') ? networkShare : 0),
+    timeoutMs: calm ? 1500 : drawn.timeoutMs,
+    deafness,
+    ttlMsMax,
+    paddingBytes,
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
     ),
-    strikes: strikes.filter(({ index }) => options.onlyStrikes?.includes(index) ?? true),
-    hintsOnly,
-    operations: operationsOf(seed, clients, options.operations ?? operations).filter(
-      ({ index }) => options.onlyOperations?.includes(index) ?? true,
+    strikes: strikesOf(seed, possible).filter(
+      ({ index }) => options.onlyStrikes?.includes(index) ?? true,
     ),
+    hintsOnly,
+    operations: operationsOf(seed, options.operations ?? operations, {
+      clients,
+      perWave,
+      deafness,
+      ttlMsMax,
+    }).filter(({ index }) => options.onlyOperations?.includes(index) ?? true),
     leftDead:
       mayStrike(options, 'power-loss') && !hintsOnly
         ? Math.min(drawn.leftDead, founders - 2, n - 1)
@@ -235,16 +255,6 @@ const strongOf = (seed: number, options: ScenarioOptions): Scenario['strong'] =>
   const isDrawn = random.fraction() < 0.2 && isOpen(options);
   if (options.baskets === true || !(options.strong ?? isDrawn)) return undefined;
   return random.fraction() < 0.85 ? 'founded' : 'added';
-};
-
-/**
- * Under all frequent faults at once a majority is seldom up, so most seeds of strong keys leave out
- * some kinds. Changes of membership and lost disks are rare, and always stay.
- */
-const strikesStrongKeys = (seed: number, kind: FaultName): boolean => {
-  if (kind in MOVES || kind === 'site-add' || FAULTS[kind].perSecondMax < 0.2) return true;
-  const share = pick(randomStream(seed, 'share of faults'), [0.15, 0.3, 0.3, 0.5, 1]);
-  return randomStream(seed, `has ${kind}`).fraction() < share;
 };
 
 export const hasTrueClocks = ({ strikes }: Scenario): boolean =>
@@ -339,19 +349,18 @@ const configOf = (
     ...linksOf(seed, calm),
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
-    streams: streamsOf(seed),
     collections: collectionsOf(seed),
   };
 };
 
 /** Mostly a page holds one row or two. A low rate keeps streams open while faults strike. */
-const streamsOf = (seed: number): Config['streams'] => {
+const streamsOf = (seed: number, paddingBytes: number): Config['streams'] => {
   const random = randomStream(seed, 'streams');
   return {
     ...DEFAULT_CONFIG.streams,
     pageBytes: pick(random, [1, 1, 1000, 8000]),
     windowPages: pick(random, [1, 2, 4]),
-    bytesPerSecondMax: pick(random, [0, 0, 4000]),
+    bytesPerSecondMax: pick(random, [0, 0, 4000 + 200 * paddingBytes]),
   };
 };
 
@@ -387,49 +396,27 @@ const withHintsOnly = (config: Config): Config => ({
   replica: { ...config.replica, hintsMax: DEFAULT_CONFIG.replica.hintsMax },
 });
 
-const networkOf = (seed: number, mayFail: boolean): NetworkFaults => {
-  const random = randomStream(seed, 'network faults');
-  const chance = (most: number): number => chanceOf(random, most);
-  const faults = { loss: chance(0.1), duplication: chance(0.1), reordering: chance(0.2) };
-  const delayMs = pick(random, [
-    [0.1, 1],
-    [0.1, 1],
-    [0.1, 40],
-  ] as const);
-  return mayFail ? { delayMs, ...faults } : { delayMs, loss: 0, duplication: 0, reordering: 0 };
-};
+const KINDS = ['update', 'update', 'update', 'blind', 'follow', 'delete', 'read'] as const;
 
-/** Each kind has its own chance per tick and random stream, so that a new kind changes no other. */
-const strikesOf = (seed: number): readonly Strike[] => {
-  const strikes = FAULT_NAMES.flatMap((kind) => {
-    const random = randomStream(seed, `fault ${kind}`);
-    const perTick = chanceOf(random, (FAULTS[kind].perSecondMax * TICK_MS) / 1000);
-    return Array.from({ length: FAULTS_MS / TICK_MS }, (_, tick) => ({
-      kind,
-      strikes: random.fraction() < perTick,
-      atMs: tick * TICK_MS + random.fraction() * TICK_MS,
-      where: random.fraction(),
-      other: random.fraction(),
-      size: random.fraction(),
-      chance: random.fraction(),
-    })).filter((each) => each.strikes);
-  });
-  return strikes
-    .sort((a, b) => a.atMs - b.atMs)
-    .map(({ strikes: _, ...strike }, index) => ({ index, ...strike }));
-};
-
-const operationsOf = (seed: number, clients: number, count: number): readonly OperationPlan[] => {
+const operationsOf = (
+  seed: number,
+  count: number,
+  {
+    clients,
+    perWave,
+    deafness,
+    ttlMsMax,
+  }: Pick<Scenario, 'clients' | 'deafness' | 'ttlMsMax'> & { readonly perWave: number },
+): readonly OperationPlan[] => {
   const mix = randomStream(seed, 'mix');
   const hot = mix.fraction() * 0.7;
-  const kinds = weighted(mix, { update: 6, blind: 2, follow: 2, delete: 1.5, read: 2 });
-  const strict = chanceOf(mix, 0.4);
-  const hedged = chanceOf(mix, 0.1);
-  const again = chanceOf(mix, 0.1);
-  const deaf = chanceOf(mix, 0.15);
+  const kinds = someOf(mix, KINDS);
+  const strict = fullOrNone(mix, 0.4);
+  const hedged = fullOrNone(mix, 0.1);
+  const again = fullOrNone(mix, 0.1);
   const paceMs = pick(mix, [20, 60, 200]);
-  const conditional = chanceOf(mix, 0.4);
-  const mortal = chanceOf(mix, 0.4);
+  const conditional = fullOrNone(mix, 0.4);
+  const mortal = fullOrNone(mix, 0.4);
   const scanned = scanChanceOf(seed);
   return Array.from({ length: count }, (_, index) => {
     const random = randomStream(seed, `operation ${index}`);
@@ -439,21 +426,23 @@ const operationsOf = (seed: number, clients: number, count: number): readonly Op
       index,
       client: index % clients,
       pauseMs: random.fraction() * paceMs,
+      notBeforeMs: Math.floor(index / perWave) * WAVE_MS,
       key: random.fraction() < hot ? 0 : random.fraction(),
-      kind: kinds(random),
+      // Some operations write, whatever kinds are on.
+      kind: index % 8 === 0 ? 'update' : pick(random, kinds),
       mode: random.fraction() < 0.3 ? 'last-write-wins' : 'causal',
       r: quorum(),
       w: quorum(),
       dw: pick(random, [undefined, 0, 0, 1, 1, 2, ALL]),
       strict: random.fraction() < strict,
       via: Array.from({ length: 2 * TRIES_MAX }, () => random.fraction()),
-      deaf: Array.from({ length: 2 * TRIES_MAX }, () => random.fraction() < deaf),
+      deaf: Array.from({ length: 2 * TRIES_MAX }, () => random.fraction() < deafness),
       twice: twice < hedged ? 'hedged' : twice < hedged + again ? 'again' : 'no',
     };
     const isConditional = random.fraction() < conditional;
     const onlyIf = pick(random, ['absent', 'seen'] as const);
     const isMortal = random.fraction() < mortal;
-    const ttlMs = 200 + Math.floor(random.fraction() * (TTL_MS_MAX - 200));
+    const ttlMs = 200 + Math.floor(random.fraction() * (ttlMsMax - 200));
     return {
       ...plan,
       kind: random.fraction() < scanned ? 'scan' : plan.kind,
@@ -463,27 +452,4 @@ const operationsOf = (seed: number, clients: number, count: number): readonly Op
   });
 };
 
-const scanChanceOf = (seed: number): number => chanceOf(randomStream(seed, 'scans'), 0.2);
-
-/** Exactly zero for two seeds in five, else anything up to `most`. */
-const chanceOf = (random: Random, most: number): number => {
-  const [isZero, share] = [random.fraction() < 0.4, random.fraction()];
-  return isZero ? 0 : share * most;
-};
-
-/** Draws names by weight, after drawing each weight itself, from 0 to twice the given one. */
-const weighted = <Name extends string>(
-  random: Random,
-  weights: Readonly<Record<Name, number>>,
-): ((random: Random) => Name) => {
-  const names = Object.keys(weights) as Name[];
-  const shares = names.map((name) => weights[name] * random.fraction() * 2);
-  const total = shares.reduce((sum, share) => sum + share, 0);
-  return (each) => {
-    let left = each.fraction() * total;
-    return names.find((_, i) => (left -= shares[i]!) < 0) ?? names[0]!;
-  };
-};
-
-const pick = <T>(random: Random, choices: readonly T[]): T =>
-  choices[random.integer(choices.length)]!;
+const scanChanceOf = (seed: number): number => fullOrNone(randomStream(seed, 'scans'), 0.15);

@@ -3,7 +3,7 @@ import { sameBytes } from '../../core/base/bytes.ts';
 import { byteString } from '../../core/base/ids.ts';
 import type { Fault } from './faults.ts';
 import { MOVES } from './moves.ts';
-import type { Strike } from './scenario.ts';
+import type { Strike } from './swarm.ts';
 import type { Host, World } from './world.ts';
 
 export const STRONG_FAULTS = {

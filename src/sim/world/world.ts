@@ -30,6 +30,8 @@ import type { Loss } from './history.ts';
 import { CALM_NETWORK, SimNetwork } from '../runtime/network.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
+import { decodePeerFrame, encodePeerFrame } from '../../wire/peer-codec.ts';
+import type { PeerMessage } from '../../wire/peer-messages.ts';
 
 /** Makes the observer of one life of a node. */
 export type WatchOf = (node: NodeId, nowMs: () => number) => NonNullable<NodeParts['watch']>;
@@ -156,6 +158,7 @@ export class World {
       this.network.fartherMs = (from, to) =>
         named(from)?.site === named(to)?.site ? 0 : siteDelayMs;
     }
+    if (options.watch !== undefined) this.network.bytesOf = bytesWithoutCauses;
     this.network.observe = (from, to, frame, fate) => {
       const [sender, receiver] = [named(from), named(to)];
       if (sender === undefined || receiver === undefined) return;
@@ -455,3 +458,11 @@ export class World {
     for (const observer of this.#observers) observer(event, this.clock.nowMs);
   }
 }
+
+/** A recorded run must take the same course, although its messages also name their requests. */
+const bytesWithoutCauses = (frame: Uint8Array): number =>
+  encodePeerFrame(
+    decodePeerFrame(frame).map(
+      (it) => ('cause' in it ? { ...it, cause: undefined } : it) as PeerMessage,
+    ),
+  ).reduce((sum, { length }) => sum + length, 0);

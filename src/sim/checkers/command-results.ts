@@ -1,0 +1,73 @@
+/**
+ * Judges any command by a model: a new key with the same value, which has neither segments nor a
+ * history of merges. What the commands do to such a key is tested against Redis elsewhere.
+ */
+import { byteString, keyOfText } from '../../core/base/ids.ts';
+import type { Datatype } from '../../core/datatypes/content.ts';
+import { EXPIRY_COMMANDS } from '../../core/datatypes/commands/expiries.ts';
+import { RANDOM_COMMANDS } from '../../core/datatypes/commands/random-picks.ts';
+import { NO_LIMITS } from '../../core/datatypes/limits.ts';
+import { applyOperations } from '../../core/datatypes/operation.ts';
+import type { Command } from '../../core/datatypes/operation.ts';
+import type { Result } from '../../core/datatypes/results.ts';
+import { EMPTY_STATE } from '../../core/datatypes/state.ts';
+import { demand } from '../runtime/invariants.ts';
+
+export type ValueType = Exclude<Datatype, 'none'>;
+
+const ID = '0'.repeat(16);
+const WRITE = { nowMs: 0, id: ID, writer: ID, mark: ID, limits: NO_LIMITS };
+const ENVIRONMENT = { key: keyOfText('model'), random: { integer: (): number => 0 } };
+
+/** What these do depends on the clock, on chance or on the form in which the key is stored. */
+const UNJUDGED: ReadonlySet<string> = new Set([
+  ...Object.keys({ ...EXPIRY_COMMANDS, ...RANDOM_COMMANDS }),
+  'memory',
+]);
+
+const FILLED_BY: Readonly<Record<ValueType, string>> = {
+  string: 'set',
+  map: 'hset',
+  set: 'sadd',
+  'sorted-set': 'zadd',
+  list: 'rpush',
+};
+
+/**
+ * `value` is the whole value that the key `name` had when `commands` gave `results`.
+ * Throws InvariantBroken.
+ */
+export const checkResults = (
+  name: string,
+  type: ValueType,
+  value: Result,
+  commands: readonly Command[],
+  results: readonly Result[],
+): void => {
+  if (commands.some((command) => UNJUDGED.has(command.name))) return;
+  const items = leavesOf(value).filter((leaf) => leaf instanceof Uint8Array);
+  // A reply has each member before its score, and ZADD has them the other way round.
+  const fill = { name: FILLED_BY[type], args: type === 'sorted-set' ? items.toReversed() : items };
+  const operations = [[fill], commands].map((each) => ({ commands: each, stopsAtError: false }));
+  const expected = applyOperations(EMPTY_STATE, operations, WRITE, ENVIRONMENT).results[1]!;
+  for (const [at, { name: command }] of commands.entries()) {
+    const isOrdered = (type === 'list' || type === 'sorted-set') && command !== 'zscan';
+    const [got, wanted] = [results[at]!, expected[at]!].map((it) => textOf(it, isOrdered));
+    demand(got === wanted, 'commands agree with the value', name, () =>
+      `${command} gave ${got}, not ${wanted}`.replaceAll(/_{4,}/g, '~'),
+    );
+  }
+};
+
+type Leaf = Exclude<Result, { readonly items: unknown }>;
+
+const leavesOf = (result: Result): readonly Leaf[] =>
+  result instanceof Object && 'items' in result ? result.items.flatMap(leavesOf) : [result];
+
+const textOf = (result: Result, isOrdered: boolean): string => {
+  const texts = leavesOf(result).map((leaf) => {
+    if (leaf instanceof Uint8Array) return byteString(leaf);
+    return leaf instanceof Object ? leaf.text : `${leaf}`;
+  });
+  return `[${(isOrdered ? texts : texts.toSorted()).join()}]`;
+};

@@ -1,0 +1,73 @@
+/**
+ * Swarm testing (Groce and others, 2012): a seed switches a few kinds of fault and of command fully
+ * on, and the others off. Under all faults at once most requests fail, and so show nothing.
+ */
+import type { Random } from '../../ports/random.ts';
+import type { NetworkFaults } from '../runtime/network.ts';
+import { pick, randomStream } from '../runtime/random.ts';
+import type { FaultName } from './fault-names.ts';
+import { FAULTS } from './faults.ts';
+import { SITE_FAULTS } from './sites.ts';
+import { STRONG_FAULTS } from './strong-faults.ts';
+
+/** One strike of a fault. Places and sizes are fractions, so that they fit any number of nodes. */
+export type Strike = {
+  readonly index: number;
+  readonly kind: FaultName;
+  readonly atMs: number;
+  readonly where: number;
+  readonly other: number;
+  readonly size: number;
+  readonly chance: number;
+};
+
+/** How long faults strike at most, ms; they end early when the clients are done. */
+export const FAULTS_MS = 20_000;
+/** A kind that is on strikes for the first time within this time, however rare it is. */
+const FIRST_STRIKE_MS_MAX = 8000;
+/** About so many kinds of fault are on in a seed. */
+const KINDS_ON = [2, 3, 4, 4, 5, 6, 8, 12];
+
+/** The chance of something that is off in half of the seeds, and else fully on. */
+export const fullOrNone = (random: Random, full: number): number =>
+  random.fraction() < 0.5 ? full : 0;
+
+/** About half of `kinds`, and at least one. */
+export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly Kind[] => {
+  const on = new Set([...new Set(kinds)].filter(() => random.fraction() < 0.5));
+  on.add(pick(random, kinds));
+  return kinds.filter((kind) => on.has(kind));
+};
+
+/** Each kind has a random stream of its own, so that a new kind moves no strike of another. */
+export const strikesOf = (seed: number, possible: readonly FaultName[]): readonly Strike[] => {
+  const share = pick(randomStream(seed, 'kinds of fault'), KINDS_ON) / possible.length;
+  return possible
+    .flatMap((kind) => {
+      const random = randomStream(seed, `fault ${kind}`);
+      // Few seeds have sites or strong keys, so the faults that aim at those are on more often.
+      const isAimed = kind in SITE_FAULTS || kind in STRONG_FAULTS;
+      return random.fraction() < Math.max(share, isAimed ? 0.5 : 0) ? atFullRate(kind, random) : [];
+    })
+    .toSorted((a, b) => a.atMs - b.atMs)
+    .map((strike, index) => ({ index, ...strike }));
+};
+
+const atFullRate = (kind: FaultName, random: Random): readonly Omit<Strike, 'index'>[] => {
+  const pauseMs = (): number =>
+    (-1000 * Math.log(1 - random.fraction())) / FAULTS[kind].perSecondMax;
+  const strikes: Omit<Strike, 'index'>[] = [];
+  for (let atMs = pauseMs() % FIRST_STRIKE_MS_MAX; atMs < FAULTS_MS; atMs += pauseMs()) {
+    const [where, other] = [random.fraction(), random.fraction()];
+    strikes.push({ kind, atMs, where, other, size: random.fraction(), chance: random.fraction() });
+  }
+  return strikes;
+};
+
+/** Loss, duplication and reordering of frames are each on in this `share` of the seeds. */
+export const networkOf = (seed: number, share: number): NetworkFaults => {
+  const random = randomStream(seed, 'network faults');
+  const chance = (full: number): number => (random.fraction() < share ? full : 0);
+  const delayMs = [0.1, pick(random, [1, 1, 40])] as const;
+  return { delayMs, loss: chance(0.05), duplication: chance(0.1), reordering: chance(0.2) };
+};
