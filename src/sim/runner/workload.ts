@@ -107,7 +107,7 @@ export class Workload {
     const next = (at: number): void => {
       const [key, first] = [going[at], operations[0]];
       if (key === undefined || first === undefined) return deleted(done);
-      const plain = { ...first, strict: false, twice: 'no', onlyIf: undefined } as const;
+      const plain = { ...first, strict: false, twice: 'no', onlyIf: undefined, deaf: [] } as const;
       const plan = { ...plain, index: FAREWELL + at, kind: 'delete' } as const;
       this.#read(plan, key, (seen) => {
         if (seen === undefined) return next(at + 1);
