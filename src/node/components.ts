@@ -52,6 +52,7 @@ import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
 import { StrongKeys } from './ring/strong-keys.ts';
 import { segmentsAhead } from './segments/carried-records.ts';
 import { SegmentFetches } from './segments/segment-fetches.ts';
+import { Turns } from './turns/turns.ts';
 
 /** What only the node itself can do or tell. */
 export type NodeHooks = Pick<
@@ -310,6 +311,7 @@ export const composeComponents = (
     self,
     config,
     clock,
+    turns: new Turns(clock, config),
     clocks,
     deadlines,
     trace,

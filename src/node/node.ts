@@ -37,6 +37,7 @@ import type { RecordStore } from './storage/record-store.ts';
 import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
 import type { Reply } from './peers/peers-parts.ts';
+import type { Turns } from './turns/turns.ts';
 import type { TopicTable } from './pubsub/topic-table.ts';
 import { markAsCopy } from './replica/completeness.ts';
 import type { RingView } from './ring/ring-view.ts';
@@ -217,6 +218,11 @@ export class Node {
     return this.#components.topics;
   }
 
+  /** The budget of a turn, which the node shares with its ports. */
+  get turns(): Turns {
+    return this.#components.turns;
+  }
+
   /** Whether `key` is under a strong prefix (RULES S1). */
   isStrong(key: Key): boolean {
     return this.#components.strongKeys.shardOf(key) !== undefined;
@@ -379,6 +385,7 @@ export class Node {
     const { clock, links, storage } = this.#parts;
     this.#state = 'stopped';
     this.#components.nursery.stop();
+    this.#components.turns.stop();
     this.#components.admission.close();
     this.#components.peers.close();
     // The supervisor calls this within its own transition, and cannot be stopped there.
@@ -423,6 +430,7 @@ export class Node {
     this.#parts.trace.log('error', 'node.failed', { reason });
     // No more acks: this node could not keep its word.
     this.#components.nursery.stop();
+    this.#components.turns.stop();
     this.#components.peers.close();
     this.#parts.links.close(() => undefined);
     this.#capabilities.events.stopping();

@@ -50,6 +50,7 @@ export const factsOf = (
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
   topics: node.topics,
+  turns: node.turns,
   state: () => node.state,
   isWritable: () => node.takesOperations,
   partitions: () => node.ringView.inForce.partitions,

@@ -119,6 +119,11 @@ export const LIMITS = {
     [1, 1_000_000],
     'Most requests that this node coordinates at once. Further ones fail with `OVERLOADED`.',
   ),
+  turnStepsMax: live.count(
+    500_000,
+    [1, 1e9],
+    'Work that large requests may do before the node serves others; a member or field is about 100 steps. Lower values shorten the waits of small requests, and slow large ones.',
+  ),
   throttle: {
     waitingMin: live.count(
       32,

@@ -9,6 +9,7 @@ import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
+import type { Turns } from '../../node/turns/turns.ts';
 import type { KeyCommands } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
@@ -104,6 +105,7 @@ export type RedisConnection = {
 export type NodeFacts = {
   readonly id: string;
   readonly topics: Pick<TopicTable, 'refusalOf' | 'add' | 'delete' | 'countInSite' | 'namesInSite'>;
+  readonly turns: Turns;
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */
   isWritable(): boolean;
