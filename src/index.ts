@@ -105,14 +105,14 @@ export const startNode = async (
     throw new RangeError(`partitions must be a power of two up to 65536, found ${partitions}`);
   }
   const claim = claimOf(options);
-  const config = configWith(options.config ?? {});
+  const config = configWith(options.config ?? {}, options.memory);
   const prefixDefaults = parsePrefixDefaults(options.defaults ?? []);
   const unlock = lockDataDirectory(options.dataDir);
   let storage: Storage | undefined;
   let links: WsLinks | undefined;
   let redis: RedisListener | undefined;
   try {
-    storage = openStorage(options.dataDir);
+    storage = openStorage(options.dataDir, config.replica.logBytes);
     const { id, founders } = claimDataDirectory(storage, claim);
     const strong = founders && withHomeSite(claim.strong, options.strongSite, founders);
     const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>

@@ -22,6 +22,11 @@ export type NodeOptions = {
   readonly admin?: string | undefined;
   /** `host:port` for Redis clients (src/docs/redis.md); none if absent or `off`. */
   readonly redis?: string | undefined;
+  /**
+   * The memory that the node may use, in bytes or as text such as `'512MiB'`. It sizes the caches
+   * and buffers that `config` does not set. A container's limit is not looked at.
+   */
+  readonly memory?: number | string | undefined;
   /** Lets the inspector show value bytes. */
   readonly showValues?: boolean | undefined;
   /**
@@ -119,6 +124,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   listen: 'text',
   admin: 'text',
   redis: 'text',
+  memory: 'any',
   temporary: 'any',
   showValues: 'any',
   faults: 'any',

@@ -12,6 +12,7 @@ const SETTING_OF = {
   listen: 'listen',
   admin: 'admin',
   redis: 'redis',
+  memory: 'memory',
   advertise: 'advertise',
   bootstrap: 'bootstrap',
   seeds: 'seed',

@@ -3,17 +3,17 @@ import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
 import { openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
-import { withWriteLog } from '../node/storage/write-log.ts';
+import { withWriteLog, writeLogLimitsOf } from '../node/storage/write-log.ts';
 import type { Storage } from '../ports/storage.ts';
 
 /** Throws DataDirectoryError if the data in `dataDir` is damaged, and leaves it untouched. */
-export const openStorage = (dataDir: string): Storage =>
-  underLog(dataDir, openLmdbStorage(dataDir));
+export const openStorage = (dataDir: string, logBytes?: number): Storage =>
+  underLog(dataDir, openLmdbStorage(dataDir), logBytes);
 
 /** The storage `base` with its write log. Throws DataDirectoryError if the log is damaged. */
-export const underLog = (dataDir: string, base: Storage): Storage => {
+export const underLog = (dataDir: string, base: Storage, logBytes?: number): Storage => {
   try {
-    return readStored(dataDir, () => withWriteLog(base, nodeDigest));
+    return readStored(dataDir, () => withWriteLog(base, nodeDigest, writeLogLimitsOf(logBytes)));
   } catch (error) {
     base.close(() => undefined);
     throw error;

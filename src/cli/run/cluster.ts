@@ -6,9 +6,10 @@ import { DroppedLines, standardOutput } from '../../adapters/log-output.ts';
 import { connect } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
 import { LOG_LEVELS } from '../../node/config/options.ts';
+import { SETTINGS, parsed } from '../../node/config/settings.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn, oneOf } from '../shared/flag-values.ts';
-import { collect } from '../shared/settings.ts';
+import { asUsage, collect } from '../shared/settings.ts';
 import { LocalCluster } from './local-cluster.ts';
 import type { Seat } from './local-cluster.ts';
 import { siteOfEachNode } from './site-sizes.ts';
@@ -24,6 +25,7 @@ type ClusterFlags = {
   readonly strongSite?: string;
   readonly data: string;
   readonly port: number;
+  readonly memory?: string;
   readonly json?: boolean;
   readonly allowFaults?: boolean;
   readonly showValues?: boolean;
@@ -50,6 +52,7 @@ export const addClusterCommand = (program: Command): void => {
     .option('--strong-site <site>', 'their home site (default: the first of --sites)')
     .option('--data <dir>', 'data directory; each node gets a folder in it', 'data')
     .option('--port <port>', 'client port of the first node; 0 picks free ones', integer, 7400)
+    .option('--memory <bytes>', 'memory that each node may use, such as 512MiB')
     .option('--log-level <level>', 'debug, info, warn, error, silent', oneOf(LOG_LEVELS), 'info')
     .option(
       '--allow-faults',
@@ -75,6 +78,9 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   if (flags.port < 0 || flags.port + flags.nodes > 65536) {
     throw usage(`--port is 0-65535 with room for ${flags.nodes} nodes, found ${flags.port}`);
   }
+  const { memory } = flags;
+  const setting = SETTINGS.find(({ name }) => name === 'memory')!;
+  if (memory !== undefined) asUsage(() => parsed(setting, memory, '--memory'));
   const log = standardOutput('stderr');
   const dropped = new DroppedLines((lines) =>
     log.write(`coterie: ${lines} lines of this log were dropped, since it was not read\n`),
@@ -87,6 +93,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
     strongSite: flags.strongSite ?? (flags.strong && sites[0]),
     data: flags.data,
     port: flags.port,
+    memory,
     logLevel: flags.logLevel,
     faults: flags.allowFaults === true ? 'allowed' : 'refused',
     values: flags.showValues === true ? 'shown' : 'hidden',

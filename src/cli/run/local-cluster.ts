@@ -27,6 +27,8 @@ export type LocalClusterOptions = {
   readonly data: string;
   /** Client port of the first node; 0 picks free ones. Admin ports are 100 higher, Redis ports 200. */
   readonly port: number;
+  /** Of each node, as `coterie start` takes it. */
+  readonly memory?: string | undefined;
   readonly logLevel: string;
   readonly faults: 'allowed' | 'refused';
   readonly values: 'shown' | 'hidden';
@@ -150,7 +152,8 @@ export class LocalCluster {
     const ids = this.#seats.slice(0, founders).map((each) => each.id);
     const listed = ids.map((each, i) => (sites.length === 0 ? each : `${sites[i]}/${each}`));
     if (ids.includes(id)) args.push('--bootstrap', listed.join(','));
-    const { strong, strongSite } = this.#options;
+    const { strong, strongSite, memory } = this.#options;
+    if (memory !== undefined) args.push('--memory', memory);
     for (const prefixes of strong) args.push('--strong', prefixes);
     if (strongSite !== undefined) args.push('--strong-site', strongSite);
     if (siteDelayMs > 0) args.push('--links-site-delay-ms', String(siteDelayMs));

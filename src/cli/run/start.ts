@@ -77,6 +77,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     },
     ...{ id, listen, admin, advertise, bootstrap, site, zone, weight },
     redis: texts['redis'],
+    memory: numbers['memory'],
     clusterName: texts['cluster'],
     n: numbers['n'],
     siteN: parseSiteN(texts['siteN']),

@@ -1,6 +1,7 @@
 /** Settings on the command line: every one is a flag, a variable and a key of the JSON file. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
+import { containerBytes } from '../../adapters/process-memory.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { userPath } from '../../adapters/user-path.ts';
 import { parseJson } from '../../core/input/json.ts';
@@ -40,6 +41,7 @@ export const settingsOf = (command: Command): readonly Effective[] => {
     effectiveSettings({
       flags,
       environment: process.env,
+      containerBytes: containerBytes(),
       ...(path === undefined ? {} : { file: { path, content: jsonOf(path) } }),
     }).map(withUserPath),
   );

@@ -23,6 +23,11 @@ export const LIMITS = {
       [MiB, 64 * GiB],
       'Size of the write buffer, including data being flushed. When it is full, writes fail with `OVERLOADED`.',
     ),
+    logBytes: bytes(
+      40 * MiB,
+      [MiB, GiB],
+      'Size of the write log at which its records are moved to their places. They take up to twice as much memory. Lower values cost more CPU for each write.',
+    ),
     hintsMax: count(
       1_000_000,
       [0, 1e9],
@@ -177,7 +182,12 @@ export const LIMITS = {
   clientBufferBytesMax: live.bytes(
     32 * MiB,
     [MiB, 4 * GiB],
-    'Size of unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together have 16 times as much unread.',
+    'Size of unread replies at which a client is disconnected. At half of this its requests fail with `OVERLOADED`, or sooner if all clients together near `allClientsBytesMax`.',
+  ),
+  allClientsBytesMax: live.bytes(
+    0,
+    [0, 256 * GiB],
+    'Memory for the requests, unread replies and messages of all clients, on both ports. Beyond it, the client that holds most is disconnected. It is at least 3 times `clientBufferBytesMax`, and 0 means 16 times.',
   ),
   watches: {
     perConnectionMax: live.count(
@@ -200,6 +210,11 @@ export const LIMITS = {
     32 * MiB,
     [MiB, 4 * GiB],
     'Most bytes queued for another node. Further messages to that node are dropped. Pub/sub may use an eighth of it.',
+  ),
+  allPeersBytesMax: live.bytes(
+    0,
+    [0, 64 * GiB],
+    'Most bytes queued for all other nodes together: at least twice `peerBufferBytesMax`, and 0 means no limit. Beyond it, messages are dropped for the nodes that have more than an equal share queued.',
   ),
   defaultR: live.count(
     2,

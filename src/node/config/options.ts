@@ -12,7 +12,7 @@ export type Option = Common &
     | { readonly kind: 'list'; readonly value: readonly string[] }
     | { readonly kind: 'choice'; readonly value: string; readonly choices: readonly string[] }
     | {
-        readonly kind: 'count';
+        readonly kind: 'count' | 'bytes';
         readonly value?: number;
         readonly min: number;
         readonly max: number;
@@ -49,6 +49,14 @@ export const OPTIONS = {
     'host:port for Redis clients, such as `127.0.0.1:6379`, or `off`. Port 0 picks a free one.',
     'off',
   ),
+  memory: {
+    kind: 'bytes',
+    min: 0,
+    max: 2 ** 40,
+    change: 'restart',
+    about:
+      'Memory that the node may use, such as `512MiB`; at least 384 MiB. It sizes the caches and buffers that are not set themselves. Default: the limit of the container. With 0, or without a container, they keep their defaults.',
+  },
   allowFaults: flag(
     'Allow `coterie fault`, and let the inspector inject faults and write keys. For test clusters.',
   ),

@@ -9,6 +9,7 @@ const COMMON: ReadonlySet<string> = new Set([
   'listen',
   'admin',
   'redis',
+  'memory',
   'bootstrap',
   'seed',
   'strong',
@@ -87,7 +88,7 @@ ${tableOf(others.filter((setting) => !isLimitSetting(setting)))}
 
 ## Limits
 
-Leave these limits and intervals alone unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms.
+Leave these limits and intervals alone unless an error or a measurement points to one. The [glossary](glossary.md) explains their terms. With \`memory\`, [some have other defaults](operations.md#memory).
 
 ${tableOf(others.filter(isLimitSetting))}
 `;

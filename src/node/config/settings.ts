@@ -23,13 +23,14 @@ import { LIMITS } from './config.ts';
 import type { Config } from './config.ts';
 import { namedLimits, valuesOf } from './limits.ts';
 import type { Limit, LimitKind } from './limits.ts';
+import { MEMORY_BYTES_MIN, shareOf } from './memory.ts';
 import { OPTIONS } from './options.ts';
 import type { Option } from './options.ts';
 
 export type Setting = (Limit | Option) & { readonly name: string };
 export type SettingValue = number | string | boolean | readonly string[];
 
-export type Origin = 'flag' | 'environment' | 'file' | 'default';
+export type Origin = 'flag' | 'environment' | 'file' | 'container' | 'memory' | 'default';
 
 /** What a setting is, and who said so. */
 export type Effective = {
@@ -46,6 +47,8 @@ export type Sources = {
   readonly flags: ReadonlyMap<string, unknown>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: { readonly path: string; readonly content: unknown };
+  /** The memory limit of the container that the process runs in. */
+  readonly containerBytes?: number | undefined;
 };
 
 export const SETTINGS: readonly Setting[] = [
@@ -80,7 +83,7 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
     sources.environment['COTERIE_TLS_CERT'] !== undefined ||
     fromFile?.has('tls.cert') === true;
   const scheme = hasCertificate ? 'wss' : 'ws';
-  return SETTINGS.map((setting): Effective => {
+  const settings = SETTINGS.map((setting): Effective => {
     const { name } = setting;
     const [flag, variable] = [flagOf(setting), variableOf(setting)];
     const said = (origin: Origin, source: string, raw: unknown, where = source): Effective => {
@@ -94,6 +97,34 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
       return said('file', path, fromFile.get(name), `${name} in ${path}`);
     }
     return { setting, value: setting.value, origin: 'default', source: '' };
+  });
+  return sizedByMemory(settings, sources.containerBytes);
+};
+
+/** Gives the limits that nobody has set their share of `memory`, or else of the container's limit. */
+const sizedByMemory = (
+  settings: readonly Effective[],
+  containerBytes: number | undefined,
+): readonly Effective[] => {
+  const given = settings.find(({ setting }) => setting.name === 'memory')!;
+  // A container that is too small is no reason to refuse a start: the node may have little to do.
+  const memory: Effective =
+    given.value !== undefined || containerBytes === undefined
+      ? given
+      : {
+          setting: given.setting,
+          value: Math.min(Math.max(containerBytes, MEMORY_BYTES_MIN), OPTIONS.memory.max),
+          origin: 'container',
+          source: readable('bytes', containerBytes),
+        };
+  const bytes = (memory.value ?? 0) as number;
+  return settings.map((each) => {
+    if (each === given) return memory;
+    const share = each.origin === 'default' ? shareOf(each.setting.name, bytes) : undefined;
+    if (share === undefined) return each;
+    const { min, max } = each.setting as Limit;
+    const value = Math.min(Math.max(share, min), max);
+    return { setting: each.setting, value, origin: 'memory', source: readable('bytes', bytes) };
   });
 };
 
@@ -110,13 +141,14 @@ export const configFrom = (settings: readonly Effective[]): Config => {
  * The default limits with those of `given` in their place, as a program hands them over: by name,
  * groups within groups. Throws RangeError.
  */
-export const configWith = (given: DeepPartial<Config>): Config => {
+export const configWith = (given: DeepPartial<Config>, memory: number | string = 0): Config => {
   const file = { path: 'config', content: given };
-  const settings = effectiveSettings({ flags: new Map(), environment: {}, file });
-  const stray = settings.find((each) => each.origin === 'file' && !isLimitSetting(each.setting));
-  if (stray === undefined) return configFrom(settings);
+  const names = settingsOfFile(file);
+  const stray = SETTINGS.find((each) => !isLimitSetting(each) && names.has(each.name));
+  const flags = new Map([['memory', memory]]);
+  if (stray === undefined) return configFrom(effectiveSettings({ flags, environment: {}, file }));
   throw new RangeError(
-    `${stray.setting.name} does not belong in config: it is an option of startNode itself`,
+    `${stray.name} does not belong in config: it is an option of startNode itself`,
   );
 };
 
@@ -156,6 +188,8 @@ export const parsed = (
     default: {
       const { kind, min, max } = setting;
       const value = PARSERS[kind](raw);
+      if (setting.name === 'memory' && value !== undefined && value > 0 && value < MEMORY_BYTES_MIN)
+        return refuse(`at least ${readable(kind, MEMORY_BYTES_MIN)}, or 0 for no budget`);
       if (value !== undefined && value >= min && value <= max) return value;
       const range = `${readable(kind, min)} to ${readable(kind, max)}${HINTS[kind]}`;
       return refuse(range, raw, ambiguityIn(raw, kind));

@@ -22,6 +22,7 @@ import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
 import { Dialler } from './dialler.ts';
+import { bufferLimitOf, bufferedBytesOf } from './link-buffers.ts';
 import { Greeting, certificateFault } from './peer-greeting.ts';
 import { PeerLink, say, timed, unlinked } from './peer-link.ts';
 import { dialFailed, dialLed, dialOpened } from './peer-route.ts';
@@ -53,6 +54,7 @@ const WAITING_MAX = 8192;
 export class Peers {
   readonly #parts: PeersParts;
   readonly #links = new Map<NodeId, PeerLink>();
+  readonly bufferedBytes = (): number => bufferedBytesOf(this.#links);
   /** The last link to each node that is in reach without one. Its outbox waits for the next. */
   readonly #idle = new Map<NodeId, PeerLink>();
   readonly #dialler: Dialler;
@@ -244,7 +246,7 @@ export class Peers {
     if (this.#idle.get(link.node) === link) return;
     const besides = this.#parts.besides(link.node, link.outbox);
     if (besides.length > 0) link.outbox.unshift(...besides);
-    const { dropped, bytes } = link.flush(this.#parts.config.peerBufferBytesMax);
+    const { dropped, bytes } = link.flush(bufferLimitOf(link, this.#links, this.#parts.config));
     this.#dropped += dropped;
     this.#sentBytes.set(link.node, (this.#sentBytes.get(link.node) ?? 0) + bytes);
   }

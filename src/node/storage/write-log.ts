@@ -30,6 +30,7 @@ import type {
   StorageRange,
   StorageTable,
 } from '../../ports/storage.ts';
+import { DEFAULT_CONFIG } from '../config/config.ts';
 import { HeldRows } from './held-rows.ts';
 import type { HeldRow } from './held-rows.ts';
 import { LogMemory } from './log-memory.ts';
@@ -59,14 +60,16 @@ export type WriteLogLimits = {
   readonly blockBytes: number;
 };
 
-const WRITE_LOG_LIMITS: WriteLogLimits = {
-  logBytes: 40 * 2 ** 20,
-  heldRows: 65_536,
+export const writeLogLimitsOf = (
+  logBytes: number = DEFAULT_CONFIG.replica.logBytes,
+): WriteLogLimits => ({
+  logBytes,
+  heldRows: Math.ceil(logBytes / 640),
   logRows: 32_768,
   sliceRows: 512,
   rowBytesMax: 1800,
   blockBytes: 65_536,
-};
+});
 
 /** Held records that a pass writes for each new one; above 1, so that it ends. */
 const PASS_PACE = 2;
@@ -95,7 +98,7 @@ export type StorageReader = Pick<Storage, 'get' | 'range'>;
 export const withWriteLog = (
   base: Storage,
   digest: Digest,
-  limits: WriteLogLimits = WRITE_LOG_LIMITS,
+  limits: WriteLogLimits = writeLogLimitsOf(),
 ): Storage => {
   const log = new WriteLog(base, digest, limits);
   return {
