@@ -37,6 +37,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'latency and deliveries of messages, beside Valkey',
     run: () => import('./pubsub/main.ts'),
   },
+  heavy: {
+    measures: 'what one heavy request does to the nodes and their other clients',
+    run: () => import('./heavy/main.ts'),
+  },
   scale: {
     measures: 'restarts with many keys, and hundreds of nodes',
     run: () => import('./scale/main.ts'),

@@ -12,10 +12,10 @@ const BATCH = 100;
 const BATCHES_AHEAD = 4;
 const SILENCE_MS_MAX = 10_000;
 
-const encoded = (...words: readonly string[]): string =>
+export const encoded = (...words: readonly string[]): string =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 
-const socketTo = (url: string): Socket => {
+export const socketTo = (url: string): Socket => {
   const { hostname: host, port } = new URL(url);
   // A lost connection shows as missing deliveries.
   return connect({ host, port: Number(port), noDelay: true }).on('error', () => undefined);

@@ -1,10 +1,10 @@
 /** Builds releases from the git history, and runs clusters whose nodes are of different builds. */
 import * as assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { buildCommit } from '../../bench/support/commit.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { eventually } from '../eventually.ts';
 import { ROOT, buildAt, isSettled } from '../release/build.ts';
@@ -13,23 +13,10 @@ export const today = buildAt(ROOT);
 export const scratch = mkdtempSync(join(tmpdir(), 'coterie-upgrade-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
 
-const lockedIn = (root) => JSON.parse(readFileSync(join(root, 'package-lock.json'))).packages;
-
-/** A release runs with the packages of its own lock file. They are installed only if ours differ. */
 export const buildRelease = (commit) => {
   const cwd = join(scratch, commit);
   mkdirSync(cwd);
-  const input = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 2 ** 28 });
-  execFileSync('tar', ['-x', '--exclude=test', '--exclude=bench'], { cwd, input });
-  const ours = lockedIn(ROOT);
-  const hasOurPackages = Object.entries(lockedIn(cwd)).every(
-    ([path, { dev, version }]) => path === '' || dev || version === ours[path]?.version,
-  );
-  if (hasOurPackages) symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
-  else execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd });
-  execFileSync(join(cwd, 'node_modules/.bin/tsc'), ['--noCheck', '--declaration', 'false'], {
-    cwd,
-  });
+  buildCommit(commit, cwd);
   return buildAt(cwd);
 };
 
