@@ -1,8 +1,9 @@
 /**
- * The coordinators of pub/sub (RULES P). A message waits only while a link has yet to open, or its
- * budget is used up. A subscription waits until the other nodes of the site know of it.
+ * The coordinators of pub/sub (RULES P). A message waits while a link has yet to open or its budget
+ * is used up, and for the node's work on earlier ones. A subscription waits until the other nodes
+ * of the site know of it.
  *
- *   publish     routing ──the links have room: send──▶ done
+ *   publish     routing ──there is room: send──▶ done
  *                  └──▶ queued ──budget freed: send / timeout──▶ done
  *
  *   subscribe   announcing ──the site has acknowledged / timeout──▶ done
@@ -24,11 +25,8 @@ type Input<Port extends string> = {
   };
 };
 
-export type PublishInput = Input<'send'> & {
-  readonly hasRoom: boolean;
-  /** The reply once the message is sent. */
-  readonly receipt: FinalReply;
-};
+/** The port `send` also answers the request. */
+export type PublishInput = Input<'send'> & { readonly hasRoom: boolean };
 export type SubscribeInput = Input<'announce'>;
 
 const timeout = (message: string): FailedReply => ({
@@ -37,7 +35,9 @@ const timeout = (message: string): FailedReply => ({
   message,
   details: { outcome: 'refused' },
 });
-const NO_ROOM = timeout('another node is not linked yet, or reads messages too slowly');
+const NO_ROOM = timeout(
+  'another node is not linked yet, or a node is behind with earlier messages',
+);
 const NO_ACK = timeout('another node has not acknowledged the subscription');
 
 export const publishMachine = setup({
@@ -45,10 +45,7 @@ export const publishMachine = setup({
   delays: { timeout: ({ context }) => context.timeoutMs },
   guards: { hasRoom: ({ context }) => context.hasRoom },
   actions: {
-    send: ({ context }) => {
-      context.ports.send(context.request);
-      context.ports.reply(context.request, context.receipt);
-    },
+    send: ({ context }) => context.ports.send(context.request),
     refuse: ({ context }) => context.ports.reply(context.request, NO_ROOM),
   },
 }).createMachine({

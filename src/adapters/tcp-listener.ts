@@ -38,6 +38,8 @@ export type TcpListener = {
 
 /** Connections beyond the limit that are told so. Further ones are dropped without a word. */
 const REFUSED_MAX = 16;
+/** Parts below this mean size cost less to copy than to keep apart, in time and in memory. */
+const COPIED_BYTES = 256;
 /** Time for all connections to close when the node stops. */
 const LEAVE_TIMEOUT_MS = 500;
 
@@ -101,6 +103,14 @@ const serve = (
   const events = accept({
     remote: `${socket.remoteAddress}:${socket.remotePort}`,
     write: (bytes) => void socket.write(Buffer.from(bytes), sent),
+    writeShared: (parts) => {
+      const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+      if (bytes < parts.length * COPIED_BYTES) return void socket.write(Buffer.concat(parts), sent);
+      socket.cork();
+      for (const part of parts.slice(0, -1)) socket.write(part);
+      socket.write(parts.at(-1)!, sent);
+      socket.uncork();
+    },
     bufferedBytes: () => socket.writableLength,
     setReading: (isReading) => void (isReading ? socket.resume() : socket.pause()),
     end: () => {

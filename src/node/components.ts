@@ -32,6 +32,7 @@ import { PeerClocks } from './peers/peer-clocks.ts';
 import { TRUSTING } from './peers/peer-greeting.ts';
 import { PEER_PROTOCOL, Peers } from './peers/peers.ts';
 import { Recipients } from './pubsub/recipients.ts';
+import { Mailboxes } from './pubsub/mailboxes.ts';
 import { TopicTable } from './pubsub/topic-table.ts';
 import { Phases } from './ring/phases.ts';
 import { Completeness } from './replica/completeness.ts';
@@ -104,6 +105,7 @@ export type Components = NodeBasics &
     readonly ranges: Ranges;
     readonly recipients: Recipients;
     readonly topics: TopicTable;
+    readonly mailboxes: Mailboxes;
     readonly start: StartId;
     readonly strongKeys: StrongKeys;
     readonly prefixDefaults: PrefixDefaults;
@@ -380,6 +382,7 @@ export const composeComponents = (
     ranges,
     recipients,
     topics: new TopicTable({ config, ring, recipients }),
+    mailboxes: new Mailboxes(shared),
     nextNumber,
     takesPart: () => hooks.state() !== 'joining' && !hooks.isSilent(),
   };

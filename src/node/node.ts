@@ -38,6 +38,7 @@ import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
 import type { Reply } from './peers/peers-parts.ts';
 import type { Turns } from './turns/turns.ts';
+import type { Mailboxes } from './pubsub/mailboxes.ts';
 import type { TopicTable } from './pubsub/topic-table.ts';
 import { markAsCopy } from './replica/completeness.ts';
 import type { RingView } from './ring/ring-view.ts';
@@ -216,6 +217,10 @@ export class Node {
   /** Who subscribes to what, as this node sees it. */
   get topics(): TopicTable {
     return this.#components.topics;
+  }
+
+  get mailboxes(): Mailboxes {
+    return this.#components.mailboxes;
   }
 
   /** The budget of a turn, which the node shares with its ports. */

@@ -4,6 +4,8 @@ export type ByteStream = {
   readonly remote: string;
   /** The caller may change `bytes` as soon as the call returns. */
   write(bytes: Uint8Array): void;
+  /** Writes `parts` in one go. They must never change, since it need not copy them. */
+  writeShared(parts: readonly Uint8Array[]): void;
   /** Written, but not yet taken by the system. */
   bufferedBytes(): number;
   /** Whether to read. While it does not, the sender is slowed down. */

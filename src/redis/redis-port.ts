@@ -50,6 +50,7 @@ export const factsOf = (
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
   topics: node.topics,
+  mailboxes: node.mailboxes,
   turns: node.turns,
   state: () => node.state,
   isWritable: () => node.takesOperations,

@@ -98,11 +98,10 @@ export class Session implements ByteStreamEvents, RedisConnection {
       allowance: () => this.#allowance(),
     });
     this.subscriptions = new Subscriptions(server, {
-      writer: this.#writer,
-      protocol: () => this.protocol,
-      received: () => this.#stepSoon(),
+      stream,
+      step: () => this.#step(),
       quit: () => this.quit(),
-      unserved: (why) => this.cut('unserved', why),
+      cut: (reason, why) => this.cut(reason, why),
     });
     this.#rate = new Rate(server.config.requestsPerSecondMax, server.clock.monotonicMs());
     this.reset();
@@ -239,10 +238,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #recordUsage(): void {
     const held = this.isClosed
       ? 0
-      : this.#owedBytes +
-        this.#input.bytes +
-        this.subscriptions.bytes +
-        (this.transaction?.bytes ?? 0);
+      : this.#owedBytes + this.#input.bytes + (this.transaction?.bytes ?? 0);
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }
 
@@ -254,14 +250,16 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   readonly #step = (): void => {
     this.#isStepDue = false;
-    if (this.subscriptions.bytes > 0) this.#checkToken();
-    this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
-    if (this.subscriptions.bytes > 0) this.#writeMessages();
+    if (this.subscriptions.hasMessages) this.#checkToken();
+    if (this.subscriptions.finishMessage()) {
+      this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
+      this.subscriptions.write(this.protocol);
+    }
     this.#takeCommands();
     if (this.#state !== 'serving' && this.#pipeline.isIdle) {
       if (this.#state === 'finishing') {
         this.#state = 'ended';
-        this.subscriptions.close();
+        this.subscriptions.writeLast(this.protocol);
         this.#stream.end();
       }
       this.server.finished(this);
@@ -269,13 +267,6 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.server.budget.connectionToCut()?.cut('unread');
     if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
   };
-
-  /** The limit comes first, since a message is encoded once for each pattern that matches it. */
-  #writeMessages(): void {
-    const unread = this.#stream.bufferedBytes() + this.subscriptions.bytes;
-    if (unread > this.server.config.clientBufferBytesMax) this.cut('unread');
-    else this.subscriptions.flush();
-  }
 
   /** It parses one chunk at most, so that a long queue of input does not hold up the node. */
   #takeCommands(): void {

@@ -49,10 +49,21 @@ const setUp = (options = {}) => {
       dropped: () => port.metrics().find(({ name }) => name.includes('dropped')).values[0].value,
     };
     const close = () => (client.isOpen = false);
+    const parse = replyParser((reply) => replies.push(reply));
+    /** What a client that does not read has been written. */
+    let unread;
+    const write = (bytes) => (unread === undefined ? parse(bytes) : unread.push(bytes));
+    client.stopReading = () => (unread = []);
+    client.read = () => {
+      for (const bytes of unread) parse(bytes);
+      unread = undefined;
+      events.sent();
+    };
     const events = port.accept({
       remote: 'client:1',
-      write: replyParser((reply) => replies.push(reply)),
-      bufferedBytes: () => 0,
+      write: (bytes) => write(bytes.slice()),
+      writeShared: (parts) => parts.forEach(write),
+      bufferedBytes: () => (unread ?? []).reduce((sum, { length }) => sum + length, 0),
       setReading: () => undefined,
       end: close,
       terminate: close,
@@ -216,6 +227,129 @@ pubsub('a subscriber gets no message once its token has expired', async () => {
   }
   await pass(10);
   assert.deepEqual([client.heard().slice(2), client.isOpen], [[message('c', 'early')], false]);
+});
+
+const MiB = 2 ** 20;
+const STEPS_MAX = 60_000;
+const SHORT_TURNS = { config: { turnStepsMax: STEPS_MAX } };
+const namesOf = (length, prefix) => Array.from({ length }, (_, at) => `${prefix}${at}`);
+
+/** Returns a check that the node works for `steps` at least, and little beyond a turn's budget at once. */
+const metered = ({ node: { turns } }) => {
+  const [spend, before] = [turns.spend.bind(turns), turns.counts.steps];
+  let [beyond, most] = [0, 0];
+  turns.spend = (steps) => {
+    beyond = (turns.isSpent ? beyond : 0) + steps;
+    most = Math.max(most, beyond);
+    spend(steps);
+  };
+  return (steps) => {
+    assert.ok(turns.counts.steps - before >= steps, `${turns.counts.steps - before} steps in all`);
+    assert.ok(most < 2 * STEPS_MAX, `${most} steps at once`);
+  };
+};
+
+const crowdAt = async ({ connect, pass }, at, length) => {
+  const crowd = Array.from({ length }, () => connect(at));
+  for (const client of crowd) client.send('SUBSCRIBE c');
+  await pass(50);
+  for (const client of crowd) assert.equal(client.heard().length, 1);
+  return crowd;
+};
+
+pubsub('subscribers that do not read share one copy of a message, and hold up nobody', async () => {
+  const cluster = setUp(SHORT_TURNS);
+  const { world, pass, connect } = cluster;
+  const crowd = await crowdAt(cluster, 0, 600);
+  const unread = crowd.map((client) => client.stopReading());
+  const check = metered(world.hosts[0]);
+  const [publisher, texts] = [connect(0), ['a', 'b'].map((letter) => letter.repeat(MiB))];
+  publisher.send(...texts.map((text) => ['PUBLISH', 'c', text]));
+  await pass(300, 50);
+  assert.deepEqual(publisher.heard(), [':600', ':600']);
+  const buffers = new Set(unread.flat().map(({ buffer }) => buffer));
+  const held = [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  assert.ok(held + world.hosts[0].node.mailboxes.bytes < 4 * MiB);
+  assert.ok(crowd.every(({ isOpen }) => isOpen));
+  check(600 * 1000);
+
+  crowd[0].send('PING');
+  await pass(10);
+  crowd[0].read();
+  await pass(100);
+  assert.deepEqual(crowd[0].heard(), [
+    message('c', texts[0]),
+    ['*', '$pong', '$'],
+    message('c', texts[1]),
+  ]);
+});
+
+for (const [from, where] of ['the same', 'another'].entries()) {
+  pubsub(`a publisher at ${where} node waits for the work on its messages`, async () => {
+    const config = { ...SHORT_TURNS.config, clientBufferBytesMax: MiB, peerBufferBytesMax: MiB };
+    const cluster = setUp({ config });
+    const crowd = await crowdAt(cluster, 0, 10);
+    const check = metered(cluster.world.hosts[0]);
+    const texts = namesOf(300, 'x'.repeat(5000));
+    const publisher = cluster.connect(from);
+    publisher.send(...texts.map((text) => `PUBLISH c ${text}`));
+    await cluster.pass(400, 2);
+    assert.deepEqual(publisher.heard(), Array(300).fill(':10'));
+    const messages = texts.map((text) => message('c', text));
+    for (const client of crowd) assert.deepEqual(client.heard(), messages);
+    assert.equal(cluster.world.hosts[0].node.mailboxes.bytes, 0);
+    check(300 * 10 * 300);
+  });
+
+  pubsub(`messages from ${where} node meet many patterns in slices, and in order`, async () => {
+    const { world, pass, connect } = setUp(SHORT_TURNS);
+    const [listener, publisher] = [connect(0), connect(from)];
+    listener.send(['PSUBSCRIBE', ...namesOf(1000, '*y').map((name) => `${name}*`), 'x*']);
+    await pass(200);
+    assert.equal(listener.heard().length, 1001);
+    const check = metered(world.hosts[0]);
+    const channels = namesOf(10, 'x'.repeat(200)).flatMap((name) => [name, 'x']);
+    publisher.send(...channels.map((channel) => `PUBLISH ${channel} m`));
+    await pass(300, 2);
+    assert.deepEqual(
+      listener.heard().map((words) => words[3].slice(1)),
+      channels,
+    );
+    check(10 * 1000 * 200);
+  });
+}
+
+pubsub('a subscriber that is too far behind is cut off, and its messages are freed', async () => {
+  const { world, pass, connect, subscriber } = setUp({ config: { clientBufferBytesMax: MiB } });
+  const [slow, fast] = [await subscriber(0), await subscriber(0)];
+  slow.stopReading();
+  connect(0).send(...Array(15).fill(`PUBLISH c ${'x'.repeat(100_000)}`));
+  await pass(100);
+  assert.deepEqual([slow.isOpen, slow.logged[0].reason], [false, 'unread']);
+  assert.deepEqual([fast.heard().length, world.hosts[0].node.mailboxes.bytes], [15, 0]);
+});
+
+pubsub('many names are subscribed and unsubscribed in slices, within the limits', async () => {
+  const watches = { ...DEFAULT_CONFIG.watches, perNodeMax: 5000 };
+  const { world, pass, connect } = setUp({ config: { ...SHORT_TURNS.config, watches } });
+  const [client, rival, names] = [connect(0), connect(0), namesOf(3000, 'c')];
+  const check = metered(world.hosts[0]);
+  client.send(['SUBSCRIBE', ...names]);
+  rival.send(['SUBSCRIBE', ...names]);
+  await pass(500);
+  const confirmed = names.map((name, at) => confirmation('subscribe', name, at + 1));
+  assert.deepEqual([client.heard(), rival.heard()], [confirmed, ['-REFUSED']]);
+  client.send('UNSUBSCRIBE', 'PUBLISH c0 m', ['SUBSCRIBE', ...names], 'RESET', 'SUBSCRIBE c2999');
+  await pass(1000);
+  assert.deepEqual(client.heard(), [
+    ...names.map((name, at) => confirmation('unsubscribe', name, 2999 - at)),
+    ':0',
+    ...confirmed,
+    '+RESET',
+    confirmation('subscribe', 'c2999', 1),
+  ]);
+  assert.equal(world.hosts[0].node.topics.subscriptions, 1);
+  check(4 * 3000 * 100);
 });
 
 pubsub.run();

@@ -1,5 +1,6 @@
 /** Pub/sub at simulated nodes (RULES P): who gets a message, what it costs, and who waits for whom. */
 import * as assert from 'node:assert/strict';
+import { whole } from '../../src/core/base/slices.ts';
 import { byteString, bytesOfString } from '../../src/core/base/ids.ts';
 import { Recorder } from '../../src/inspector/recorder/recorder.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
@@ -207,7 +208,7 @@ stories('subscriptions that came and went do not delay the news of a later one',
   publish(4, 'one');
   pass(100);
   assert.deepEqual(heard, ['one']);
-  assert.equal(world.hosts[1].node.topics.namesInSite('channel').length, 1);
+  assert.equal(whole(world.hosts[1].node.topics.namesInSite('channel', '*')).length, 1);
 });
 
 stories('a node drops a repeated message, and forgets its number after twenty minutes', () => {
@@ -270,10 +271,12 @@ stories('a slow subscriber is cut off, and others are not', () => {
 });
 
 stories('the fullest inbox is ended when all together hold too much', () => {
-  const { publish, open, read } = setUp({ config: { clientBufferBytesMax: MiB } });
+  const { publish, open, read, pass } = setUp({ config: { clientBufferBytesMax: MiB } });
   const all = numbers(19).map((name) => open(0, [name]));
   for (const name of numbers(19)) publish(0, name.padEnd(name === '3' ? 950_000 : 900_000), name);
-  assert.deepEqual(all.flatMap(read), numbers(19).with(3, 'WATCH_LOST'));
+  const heard = all.map(read);
+  pass(10);
+  assert.deepEqual(heard.flat(), numbers(19).with(3, 'WATCH_LOST'));
 });
 
 stories('requests beyond a limit, or before the feature, are refused', () => {

@@ -18,7 +18,9 @@ export type Delivery = {
   readonly topic: Topic;
   readonly message: Message;
   /** By the version of their protocol, where subscribers share what they have encoded. */
-  readonly encoded: (Uint8Array | undefined)[];
+  readonly encoded: (readonly Uint8Array[] | undefined)[];
+  /** In how many mailboxes it lies. */
+  mailboxes: number;
 };
 
 export type Subscriber = {

@@ -1,5 +1,6 @@
 /** Tells the other nodes how many subscribers this one has for each topic (RULES P2). */
 import type { NodeId, StartId } from '../../core/base/ids.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Topic } from '../../core/base/topics.ts';
 import type { TopicCount, TopicsAck, TopicsAnnouncement } from '../../wire/pubsub-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -7,7 +8,10 @@ import type { RingView } from '../ring/ring-view.ts';
 import type { Recipients } from './recipients.ts';
 import type { TopicTable } from './topic-table.ts';
 
-export type AnnouncerDependencies = Pick<NodeBasics, 'clock' | 'config' | 'send' | 'nextNumber'> & {
+export type AnnouncerDependencies = Pick<
+  NodeBasics,
+  'clock' | 'config' | 'send' | 'nextNumber' | 'turns'
+> & {
   readonly start: StartId;
   readonly ring: RingView;
   readonly recipients: Recipients;
@@ -20,6 +24,8 @@ type Change = { readonly topic: Topic; readonly version: number; readonly told: 
 type Session = {
   readonly id: number;
   pages: number;
+  /** The topics that this node had when the session began, and that are still to be sent. */
+  readonly initial: Topic[];
   /** The topics whose counts are still to be sent, by `idOf`; oldest first. */
   readonly changed: Map<string, Change>;
   /** `version` is that of its oldest change. */
@@ -28,6 +34,14 @@ type Session = {
 };
 
 const PAGE_TOPICS_MAX = 512;
+/** A page passes over at most so many topics of `initial`, which may have lost their subscribers. */
+const PAGE_LOOKS_MAX = 4 * PAGE_TOPICS_MAX;
+/** So many topics are announced even in a turn that is spent. */
+const FEW_TOPICS_MAX = 16;
+
+/** The version of the oldest change that is in no page yet. */
+const unsentVersionOf = ({ pages, initial, changed }: Session): number =>
+  pages === 0 || initial.length > 0 ? 0 : (changed.values().next().value?.version ?? Infinity);
 
 const idOf = ({ kind, name }: Topic): string => `${kind} ${name}`;
 
@@ -65,10 +79,9 @@ export class Announcer {
     if (this.#version === 0) return 0;
     if (recipients.inSite().some((peer) => recipients.isExpected(peer))) return -1;
     let acked = this.#version;
-    for (const [peer, { unacked }] of this.#sessions) {
-      if (unacked === undefined || this.#dependencies.ring.otherSiteOf(peer) !== undefined)
-        continue;
-      acked = Math.min(acked, unacked.version - 1);
+    for (const [peer, session] of this.#sessions) {
+      if (this.#dependencies.ring.otherSiteOf(peer) !== undefined) continue;
+      acked = Math.min(acked, (session.unacked?.version ?? unsentVersionOf(session)) - 1);
     }
     return acked;
   }
@@ -92,10 +105,10 @@ export class Announcer {
   }
 
   /** Call when the ring or the health of the peers may have changed. */
-  review(): void {
+  readonly review = (): void => {
     this.announce();
     this.#progressed();
-  }
+  };
 
   acked(peer: NodeId, ack: TopicsAck): void {
     const session = this.#sessions.get(peer);
@@ -112,10 +125,8 @@ export class Announcer {
 
   #open(peer: NodeId): Session {
     const { topics, nextNumber } = this.#dependencies;
-    const changed = new Map(
-      topics.own().map((topic) => [idOf(topic), { topic, version: 0, told: 0 }]),
-    );
-    const session = { id: nextNumber(), pages: 0, changed, unacked: undefined };
+    const initial = topics.own();
+    const session = { id: nextNumber(), pages: 0, initial, changed: new Map(), unacked: undefined };
     this.#sessions.set(peer, session);
     return session;
   }
@@ -129,17 +140,29 @@ export class Announcer {
   }
 
   #nextPage(session: Session): Session['unacked'] {
-    const { start, topics } = this.#dependencies;
-    const { id, changed } = session;
-    if (changed.size === 0 && session.pages > 0) return undefined;
-    const [oldest] = changed.values();
-    const counts: TopicCount[] = [];
-    for (const [topicId, { topic }] of changed) {
-      const { kind, name } = topic;
-      changed.delete(topicId);
-      if (counts.push({ kind, name, count: topics.countHere(kind, name) }) === PAGE_TOPICS_MAX)
-        break;
+    const { start, topics, turns } = this.#dependencies;
+    const { id, initial, changed } = session;
+    const version = unsentVersionOf(session);
+    if (version === Infinity) return undefined;
+    if (turns.isSpent && initial.length + changed.size > FEW_TOPICS_MAX) {
+      turns.later(this.review);
+      return undefined;
     }
+    const counts: TopicCount[] = [];
+    const take = ({ kind, name }: Topic): TopicCount => {
+      changed.delete(idOf({ kind, name }));
+      return { kind, name, count: topics.countHere(kind, name) };
+    };
+    let looks = 0;
+    while (initial.length > 0 && counts.length < PAGE_TOPICS_MAX && looks++ < PAGE_LOOKS_MAX) {
+      const count = take(initial.pop()!);
+      if (count.count > 0) counts.push(count);
+    }
+    for (const { topic } of initial.length > 0 ? [] : changed.values()) {
+      if (counts.length === PAGE_TOPICS_MAX) break;
+      counts.push(take(topic));
+    }
+    turns.spend(Math.max(looks, counts.length) * ENTRY_STEPS);
     const page = {
       type: 'pubsub.topics',
       session: id,
@@ -147,6 +170,6 @@ export class Announcer {
       start,
       counts,
     } as const;
-    return { page, version: oldest?.version ?? 0, sentAtMs: -Infinity };
+    return { page, version, sentAtMs: -Infinity };
   }
 }

@@ -1,12 +1,13 @@
 /** Enters the announcements of other nodes into the topic table, and removes outdated ones (RULES P2). */
 import type { NodeId } from '../../core/base/ids.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { TopicsAnnouncement } from '../../wire/pubsub-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { TopicTable } from './topic-table.ts';
 
-export type PeerTopicsDependencies = Pick<NodeBasics, 'send'> & {
+export type PeerTopicsDependencies = Pick<NodeBasics, 'send' | 'turns'> & {
   readonly peers: Pick<Peers, 'startOf'>;
   readonly ring: RingView;
   readonly topics: TopicTable;
@@ -21,13 +22,14 @@ export class PeerTopics {
   }
 
   take(peer: NodeId, { start, session, page, counts }: TopicsAnnouncement): void {
-    const { peers, topics, send } = this.#dependencies;
+    const { peers, topics, send, turns } = this.#dependencies;
     const last = this.#lastPages.get(peer);
     if (start !== peers.startOf(peer) || (last?.start === start && session < last.session)) return;
     const expected = last?.session === session ? last.page + 1 : 0;
     if (page === expected) {
       if (page === 0) this.#forget(peer);
       for (const count of counts) topics.setCount(peer, count);
+      turns.spend(counts.length * ENTRY_STEPS);
       this.#lastPages.set(peer, { start, session, page });
     }
     send(peer, { type: 'pubsub.ack', session, page, isLost: page > expected });

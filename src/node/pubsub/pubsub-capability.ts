@@ -2,7 +2,7 @@
  * Lets clients publish messages and subscribe to channels (RULES P).
  *
  *   subscribe ──▶ TopicTable ──▶ Announcer ──topics──▶ PeerTopics ──▶ TopicTable   (at every node)
- *   subscriber ◀── MessageRouter ◀──message── LinkBudgets ◀── MessageRouter ◀── publish
+ *   Mailboxes ◀── MessageRouter ◀──message── LinkBudgets ◀── MessageRouter ◀── publish
  */
 import { prefixOf } from '../../core/base/topics.ts';
 import { PUBSUB } from '../../core/ring/features.ts';
@@ -12,7 +12,7 @@ import { roleOn } from '../capability/client-requests.ts';
 import type { Answer } from '../capability/client-requests.ts';
 import type { Peers } from '../peers/peers.ts';
 import { counter, one, total } from '../telemetry/metric-kinds.ts';
-import { Inbox, Inboxes } from './inboxes.ts';
+import { Inbox } from './inbox.ts';
 import { LinkBudgets } from './link-budgets.ts';
 import { MessageRouter } from './message-router.ts';
 import type { MessageRouterDependencies } from './message-router.ts';
@@ -28,20 +28,20 @@ type Dependencies = SubscribeRequestsDependencies &
   Pick<NodeBasics, 'isSilent'> & { readonly peers: Pick<Peers, 'keepOpen'> };
 
 export const pubsub = (dependencies: Dependencies): Capability => {
-  const { topics, peers, recipients, ring, isSilent } = dependencies;
+  const { topics, mailboxes, peers, recipients, ring, isSilent } = dependencies;
   const budgets = new LinkBudgets(dependencies);
   const router = new MessageRouter(dependencies, budgets);
   const publishes = new PublishRequests(dependencies, router);
   const subscribes = new SubscribeRequests(dependencies);
   const peerTopics = new PeerTopics(dependencies);
-  const inboxes = new Inboxes(dependencies);
   const { announcer } = subscribes;
+  let slowSubscribers = 0;
 
   const subscribe = (request: SubscribeRequest, answer: Answer): void => {
     if (request.subscriber !== undefined)
       return subscribes.start(request, request.subscriber, answer);
-    const inbox = new Inbox(inboxes, request);
-    subscribes.start(request, inbox, (reply) => {
+    const inbox = new Inbox(dependencies, request, () => (slowSubscribers += 1));
+    subscribes.start(request, inbox.mailbox, (reply) => {
       if (reply.type === 'failed') inbox.cancel();
       answer(reply.type === 'failed' ? reply : inbox.confirmation);
     });
@@ -67,7 +67,8 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       'pubsub.topics': (from, page) => peerTopics.take(from, page),
       'pubsub.ack': (from, ack) => announcer.acked(from, ack),
       'pubsub.message': (_, published) => router.receive(published),
-      'budget.used': (_, { bytes }, reply) => reply({ type: 'budget.freed', bytes }),
+      'budget.used': (_, { bytes }, reply) =>
+        router.afterArrivals(() => reply({ type: 'budget.freed', bytes })),
       'budget.freed': (from, { bytes }) => {
         budgets.free(from, bytes);
         publishes.resume();
@@ -99,6 +100,11 @@ export const pubsub = (dependencies: Dependencies): Capability => {
         'Subscriptions to channels and patterns at this node.',
         topics.subscriptions,
       ),
+      one(
+        'coterie_pubsub_unread_bytes',
+        'Memory of the messages that wait for subscribers at this node, each counted once.',
+        mailboxes.bytes,
+      ),
       total(
         'coterie_pubsub_deliveries_total',
         'Messages given to subscribers at this node.',
@@ -112,7 +118,7 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       total(
         'coterie_pubsub_slow_subscribers_total',
         'Subscriptions ended for too many unread messages, apart from those of the Redis port.',
-        inboxes.cut,
+        slowSubscribers,
       ),
     ],
   };

@@ -1,5 +1,7 @@
 /** Who subscribes to what: the subscribers at this node, and how many each other node has announced. */
 import type { NodeId } from '../../core/base/ids.ts';
+import { ENTRY_STEPS, eachOf } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { byKind } from '../../core/base/topics.ts';
 import type { Message, Subscriber, Topic, TopicKind } from '../../core/base/topics.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
@@ -27,6 +29,11 @@ type Observer = (topic: Topic, countBefore: number) => void;
 
 /** Every message is compared with every pattern. */
 const PATTERNS_MAX = 1024;
+/** What it costs to try a pattern, besides the steps of its match. */
+const PATTERN_STEPS = 10;
+const SLICE_STEPS = 100 * ENTRY_STEPS;
+/** What it costs to add or delete a subscription, and to note that for the peers. */
+export const CHANGE_STEPS: number = 3 * ENTRY_STEPS;
 
 export class TopicTable {
   readonly #dependencies: TopicTableDependencies;
@@ -34,6 +41,8 @@ export class TopicTable {
   /** The entries that have subscribers at this node. */
   readonly #own = byKind(() => new Set<TopicEntry>());
   #subscriptions = 0;
+  /** The subscriptions that `addAll` has yet to add. */
+  #reserved = 0;
   #changed: Observer = () => undefined;
 
   constructor(dependencies: TopicTableDependencies) {
@@ -50,8 +59,8 @@ export class TopicTable {
     return Object.values(this.#entries).every(({ size }) => size === 0);
   }
 
-  own(): readonly TopicEntry[] {
-    return Object.values(this.#own).flatMap((entries) => [...entries]);
+  own(): TopicEntry[] {
+    return [...this.#own.channel, ...this.#own.shard, ...this.#own.pattern];
   }
 
   observe(changed: Observer): void {
@@ -61,7 +70,7 @@ export class TopicTable {
   /** Why this node has no room for more subscriptions to `names`, if so. */
   refusalOf(kind: TopicKind, names: readonly string[]): FailedReply | undefined {
     const { perNodeMax } = this.#dependencies.config.watches;
-    if (this.#subscriptions + names.length > perNodeMax) {
+    if (this.#subscriptions + this.#reserved + names.length > perNodeMax) {
       return failed('TOO_MANY_WATCHES', `a node has at most ${perNodeMax} subscriptions`, {
         perNodeMax,
       });
@@ -79,6 +88,16 @@ export class TopicTable {
     this.#own[kind].add(entry);
     this.#subscriptions += 1;
     this.#changed(entry, entry.subscribers.size - 1);
+  }
+
+  /** Keeps the room that `refusalOf` has just found. Patterns are few, and are added at once. */
+  *addAll(subscriber: Subscriber, kind: TopicKind, names: readonly string[]): Slices<void> {
+    this.#reserved += names.length;
+    const add = (name: string): void => {
+      this.#reserved -= 1;
+      this.add(subscriber, kind, name);
+    };
+    yield* eachOf(names, add, kind === 'pattern' ? 0 : CHANGE_STEPS);
   }
 
   delete(subscriber: Subscriber, kind: TopicKind, name: string): void {
@@ -104,13 +123,21 @@ export class TopicTable {
   }
 
   /** The topics that `message` belongs to: its channel first, then patterns. */
-  matching({ kind, channel }: Message): readonly TopicEntry[] {
+  *matching({ kind, channel }: Message): Slices<readonly TopicEntry[]> {
     const exact = this.#entries[kind].get(channel);
     const found = exact === undefined ? [] : [exact];
     if (kind === 'shard') return found;
+    let steps = 0;
     for (const entry of this.#entries.pattern.values()) {
-      if ((entry.glob ??= new Glob(entry.name)).matches(channel)) found.push(entry);
+      if (entry.glob === undefined) steps += PATTERN_STEPS * entry.name.length;
+      const glob = (entry.glob ??= new Glob(entry.name));
+      glob.steps = PATTERN_STEPS;
+      if (glob.matches(channel)) found.push(entry);
+      if ((steps += glob.steps) < SLICE_STEPS) continue;
+      yield steps;
+      steps = 0;
     }
+    if (steps > 0) yield steps;
     return found;
   }
 
@@ -128,8 +155,20 @@ export class TopicTable {
     return sum;
   }
 
-  namesInSite(kind: TopicKind): readonly string[] {
-    return [...this.#entries[kind].keys()].filter((name) => this.countInSite(kind, name) > 0);
+  /** The topics that match `pattern`, and have subscribers in this site. */
+  *namesInSite(kind: TopicKind, pattern: string): Slices<readonly string[]> {
+    const glob = new Glob(pattern);
+    const found: string[] = [];
+    // The map itself would list a name again that is dropped and added between two slices.
+    const names = [...this.#entries[kind].keys()];
+    glob.steps = names.length;
+    for (const name of names) {
+      if (glob.matches(name) && this.countInSite(kind, name) > 0) found.push(name);
+      if ((glob.steps += ENTRY_STEPS / 2) < SLICE_STEPS) continue;
+      yield glob.steps;
+      glob.steps = 0;
+    }
+    return found;
   }
 
   #entryOf(kind: TopicKind, name: string): TopicEntry {

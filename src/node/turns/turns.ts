@@ -11,6 +11,10 @@ const SHARE_MIN = 1 / 16;
 /** Work beyond so many turns may hold much memory, so only one such goes on at a time. */
 const LONG_TURNS = 4;
 
+function* ending<T>(slices: Slices<T>, done: (result: T) => void): Slices<void> {
+  done(yield* slices);
+}
+
 export class Turns {
   /** All steps so far, and how often work has had to wait. */
   readonly counts = { steps: 0, waits: 0 };
@@ -74,6 +78,11 @@ export class Turns {
       if (isLong) this.#endLong();
     };
     advance();
+  }
+
+  /** Like `run`, for a caller that needs the result. */
+  promised<T>(slices: Slices<T>): Promise<T> {
+    return new Promise((resolve, reject) => this.run(ending(slices, resolve), reject));
   }
 
   /** What waits is never run. */

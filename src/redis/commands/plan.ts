@@ -7,6 +7,7 @@ import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
+import type { Mailboxes } from '../../node/pubsub/mailboxes.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
 import type { Turns } from '../../node/turns/turns.ts';
@@ -104,7 +105,11 @@ export type RedisConnection = {
 /** What the port asks its node besides requests. */
 export type NodeFacts = {
   readonly id: string;
-  readonly topics: Pick<TopicTable, 'refusalOf' | 'add' | 'delete' | 'countInSite' | 'namesInSite'>;
+  readonly topics: Pick<
+    TopicTable,
+    'refusalOf' | 'addAll' | 'delete' | 'countInSite' | 'namesInSite'
+  >;
+  readonly mailboxes: Pick<Mailboxes, 'open'>;
   readonly turns: Turns;
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */

@@ -1,17 +1,19 @@
 /** PUBLISH, SUBSCRIBE and their relatives (RULES P). */
 import { KEY_BYTES_MAX, byteString, bytesOfString } from '../../core/base/ids.ts';
+import { eachOf, mapped, whole } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { TOPIC_KINDS, prefixOf } from '../../core/base/topics.ts';
 import type { Message, TopicKind } from '../../core/base/topics.ts';
-import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import { failureOf } from '../requests/failures.ts';
+import { LETTERS } from './message-writer.ts';
 import { arrayOf, failing, shown, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
-import { LETTERS, needsOfTopics } from './subscriptions.ts';
+import { FEW_NAMES_MAX, needsOfTopics } from './subscriptions.ts';
 
 const flags = ['pubsub'];
 
@@ -55,6 +57,9 @@ const publish = (kind: Message['kind']): PortCommand => ({
   },
 });
 
+const typeOfChange = (names: number): 'subscribing' | 'barrier' =>
+  names <= FEW_NAMES_MAX ? 'subscribing' : 'barrier';
+
 const subscribe = (kind: TopicKind): PortCommand => ({
   argsMin: 1,
   argsMax: Infinity,
@@ -62,7 +67,7 @@ const subscribe = (kind: TopicKind): PortCommand => ({
   plan: (args, { subscriptions }) => {
     const names = args.map(nameOf);
     return {
-      type: 'subscribing',
+      type: typeOfChange(names.length),
       needs: needsOfTopics(kind, names),
       run: () => subscriptions.subscribe(kind, names),
     };
@@ -74,7 +79,7 @@ const unsubscribe = (kind: TopicKind): PortCommand => ({
   argsMax: Infinity,
   flags,
   plan: (args, { subscriptions }) => ({
-    type: 'subscribing',
+    type: typeOfChange(args.length || subscriptions.size),
     run: () => subscriptions.unsubscribe(kind, args.map(nameOf)),
   }),
 });
@@ -93,22 +98,29 @@ const pubsub = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
         );
       }
       const [pattern = '*'] = names;
-      const run = (): Result =>
-        arrayOf(
-          new Glob(pattern).filter(topics.namesInSite(kind)).map((each) => bytesOfString(each)),
-        );
-      return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run };
+      const run = function* (): Slices<Result> {
+        const found = yield* topics.namesInSite(kind, pattern);
+        return arrayOf(yield* mapped(found, (each) => bytesOfString(each)));
+      };
+      return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run: () => whole(run()) };
     }
     case 'numsub':
     case 'shardnumsub': {
-      const run = (): Result =>
-        arrayOf(names.flatMap((each, at) => [args[at]!, BigInt(topics.countInSite(kind, each))]));
-      return { type: 'local', needs: needsOfTopics(kind, names), run };
+      const run = function* (): Slices<Result> {
+        const items: Result[] = [];
+        yield* eachOf(names, (each, at) =>
+          items.push(args[at]!, BigInt(topics.countInSite(kind, each))),
+        );
+        return arrayOf(items);
+      };
+      return { type: 'local', needs: needsOfTopics(kind, names), run: () => whole(run()) };
     }
     case 'numpat': {
       if (names.length > 0) throw new CommandError(wrongArity('pubsub|numpat'));
-      const run = (): Result => BigInt(topics.namesInSite('pattern').length);
-      return { type: 'local', needs: needsOfTopics('pattern', ['*']), run };
+      const run = function* (): Slices<Result> {
+        return BigInt((yield* topics.namesInSite('pattern', '*')).length);
+      };
+      return { type: 'local', needs: needsOfTopics('pattern', ['*']), run: () => whole(run()) };
     }
     default:
       throw unknownSubcommand('pubsub', subcommand!);

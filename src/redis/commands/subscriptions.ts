@@ -1,45 +1,50 @@
 /** The subscriptions of one Redis connection, and the messages that wait to be written to it. */
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
-import { TOPIC_KINDS, byKind, costOf, prefixOf } from '../../core/base/topics.ts';
-import type { Delivery, Subscriber, TopicKind } from '../../core/base/topics.ts';
+import { eachOf, mapped, whole } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { TOPIC_KINDS, byKind, prefixOf } from '../../core/base/topics.ts';
+import type { Delivery, TopicKind } from '../../core/base/topics.ts';
 import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { Mailbox, MailboxReader } from '../../node/pubsub/mailboxes.ts';
+import { CHANGE_STEPS } from '../../node/pubsub/topic-table.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
 import { errorOf, failureOf } from '../requests/failures.ts';
-import { Pushes, encodedPush } from '../resp/reply-writer.ts';
-import type { Protocol, ReplyWriter } from '../resp/reply-writer.ts';
+import { Pushes } from '../resp/reply-writer.ts';
+import type { Protocol } from '../resp/reply-writer.ts';
+import { LETTERS, MessageWriter, wordsOf } from './message-writer.ts';
+import type { MessageStream } from './message-writer.ts';
 import type { RedisServer } from './plan.ts';
 
 export type SubscriptionsOwner = {
-  readonly writer: ReplyWriter;
-  protocol(): Protocol;
-  /** Messages wait. The owner has to call `flush` once it has written the replies that are due. */
-  received(): void;
+  readonly stream: MessageStream;
+  /** Messages wait, and the turn has room. The owner has to call `write` after the replies that are due. */
+  step(): void;
   quit(): void;
   /** Closes the connection without another reply. */
-  unserved(why: string): void;
+  cut(reason: 'unread' | 'unserved', why?: string): void;
 };
 
-/** What the names of commands and pushes begin with, as in `psubscribe` and `pmessage`. */
-export const LETTERS: Readonly<Record<TopicKind, string>> = {
-  channel: '',
-  pattern: 'p',
-  shard: 's',
-};
+type Verb = 'subscribe' | 'unsubscribe';
+
+/** The confirmations of a command, which follow the first `given` messages of the mailbox. */
+type Change = { readonly confirmations: readonly (readonly Result[])[]; readonly given: number };
+
+/** A command of so many names runs at once. */
+export const FEW_NAMES_MAX = 64;
 
 export const needsOfTopics = (kind: TopicKind, names: readonly string[]): readonly Need[] =>
   names.map((name) => ({ type: 'role', role: 'read', key: prefixOf(kind, name) }));
 
-export class Subscriptions implements Subscriber {
-  /** The cost of the messages that wait. */
-  bytes = 0;
+export class Subscriptions implements MailboxReader {
   readonly #server: RedisServer;
   readonly #owner: SubscriptionsOwner;
-  readonly #names = byKind(() => new Set<string>());
-  /** The messages that have come since the last command that subscribed or unsubscribed. */
-  #waiting: Delivery[] = [];
-  /** Such commands without a reply. No message may come before its subscription is confirmed. */
+  readonly #writer: MessageWriter;
+  #names = byKind(() => new Set<string>());
+  /** Most connections never need one. */
+  #opened: Mailbox | undefined;
+  /** The commands without a reply. No message may come before its subscription is confirmed. */
   #unanswered = 0;
   /** The request that tells when the site knows of the earlier changes, and the one for later ones. */
   #round: Promise<unknown> = Promise.resolve();
@@ -49,10 +54,15 @@ export class Subscriptions implements Subscriber {
   constructor(server: RedisServer, owner: SubscriptionsOwner) {
     this.#server = server;
     this.#owner = owner;
+    this.#writer = new MessageWriter(server, owner.stream);
   }
 
   get size(): number {
     return this.#countOf('channel') + this.#countOf('shard');
+  }
+
+  get hasMessages(): boolean {
+    return this.#writer.isWithinMessage || (this.#opened?.bytes ?? 0) > 0;
   }
 
   /** What the connection's token has to keep granting. */
@@ -60,101 +70,128 @@ export class Subscriptions implements Subscriber {
     return TOPIC_KINDS.flatMap((kind) => needsOfTopics(kind, [...this.#names[kind]]));
   }
 
-  subscribe(kind: TopicKind, names: readonly string[]): Result | Promise<Result> {
-    const { config, node } = this.#server;
-    const { perConnectionMax } = config.watches;
-    const added = [...new Set(names)].filter((name) => !this.#names[kind].has(name));
-    if (this.size + added.length > perConnectionMax) {
-      return errorOf(`${TOO_LARGE} a connection has at most ${perConnectionMax} subscriptions`);
-    }
-    const refusal = node.topics.refusalOf(kind, added);
-    if (refusal !== undefined) return failureOf(refusal, 'read');
-    const confirmations = names.map((name) => {
-      this.#names[kind].add(name);
-      node.topics.add(this, kind, name);
-      return this.#confirmation('subscribe', kind, name);
-    });
-    return this.#confirm('subscribe', confirmations);
+  /** With more than FEW_NAMES_MAX, no other command may run until it is answered. */
+  subscribe(kind: TopicKind, names: readonly string[]): Promise<Result> {
+    return this.#confirm('subscribe', names.length, this.#add(kind, names));
   }
 
-  /** Without names, from all topics of the kind. */
+  /** Like `subscribe`. Without names, it ends all subscriptions of the kind. */
   unsubscribe(kind: TopicKind, given: readonly string[]): Result | Promise<Result> {
     const names = given.length > 0 ? given : [...this.#names[kind]];
     if (names.length === 0) return new Pushes([this.#confirmation('unsubscribe', kind)]);
-    const confirmations = names.map((name) => {
-      this.#delete(kind, name);
-      return this.#confirmation('unsubscribe', kind, name);
-    });
-    return this.#confirm('unsubscribe', confirmations);
+    return this.#confirm('unsubscribe', names.length, this.#delete(kind, names));
   }
 
   /** Ends all subscriptions without a reply, and drops the messages that wait. */
   clear(): void {
-    for (const kind of TOPIC_KINDS) for (const name of this.#names[kind]) this.#delete(kind, name);
-    this.#waiting = [];
-    this.bytes = 0;
+    const [mailbox, names] = [this.#opened, this.#names];
+    if (mailbox === undefined) return;
+    mailbox.close();
+    this.#names = byKind(() => new Set<string>());
+    if (!this.#isClosed) this.#opened = undefined;
+    const { topics, turns } = this.#server.node;
+    for (const kind of TOPIC_KINDS) {
+      const end = (name: string): void => topics.delete(mailbox, kind, name);
+      turns.run(eachOf(names[kind], end, CHANGE_STEPS), () => undefined);
+    }
   }
 
   close(): void {
     this.#isClosed = true;
+    this.#writer.drop();
     this.clear();
   }
 
-  deliver(delivery: Delivery): void {
-    if (this.#isClosed) return;
-    this.#waiting.push(delivery);
-    this.bytes += costOf(delivery.message);
-    this.#owner.received();
+  read(): void {
+    if (this.#mailbox.hasOverflowed) this.#owner.cut('unread');
+    else this.#owner.step();
   }
 
   end(): void {
     this.#owner.quit();
   }
 
-  flush(): void {
-    if (this.bytes === 0 || this.#unanswered > 0) return;
-    const { writer } = this.#owner;
-    const protocol = this.#owner.protocol();
-    for (const delivery of this.#waiting) {
-      writer.writeEncoded(
-        (delivery.encoded[protocol] ??= encodedPush(
-          wordsOf(delivery),
-          delivery.message.payload,
-          protocol,
-        )),
-      );
+  /** Goes on with a message that is written in part. Returns whether a reply may be written now. */
+  finishMessage(): boolean {
+    return !this.#writer.isWithinMessage || this.#writer.finish(this.#mailbox);
+  }
+
+  write(protocol: Protocol): void {
+    if (this.hasMessages && this.#unanswered === 0) this.#writer.write(this.#mailbox, protocol);
+  }
+
+  /** Writes all messages, however many the client has yet to read, and closes. */
+  writeLast(protocol: Protocol): void {
+    if (this.hasMessages) this.#writer.writeAll(this.#mailbox, protocol);
+    this.close();
+  }
+
+  get #mailbox(): Mailbox {
+    return (this.#opened ??= this.#server.node.mailboxes.open(this));
+  }
+
+  *#add(kind: TopicKind, names: readonly string[]): Slices<Change | { readonly error: Result }> {
+    const { config, node } = this.#server;
+    const { perConnectionMax } = config.watches;
+    const { given } = this.#mailbox;
+    const added = new Set<string>();
+    yield* eachOf(names, (name) => this.#names[kind].has(name) || added.add(name));
+    if (this.size + added.size > perConnectionMax) {
+      const text = `${TOO_LARGE} a connection has at most ${perConnectionMax} subscriptions`;
+      return { error: errorOf(text) };
     }
-    writer.flush();
-    this.#waiting = [];
-    this.bytes = 0;
+    const refusal = node.topics.refusalOf(kind, [...added]);
+    if (refusal !== undefined) return { error: failureOf(refusal, 'read') };
+    yield* node.topics.addAll(this.#mailbox, kind, [...added]);
+    const confirmations = yield* mapped(names, (name) => {
+      this.#names[kind].add(name);
+      return this.#confirmation('subscribe', kind, name);
+    });
+    return { confirmations, given };
+  }
+
+  *#delete(kind: TopicKind, names: readonly string[]): Slices<Change> {
+    const mailbox = this.#mailbox;
+    const end = (name: string): readonly Result[] => {
+      this.#names[kind].delete(name);
+      this.#server.node.topics.delete(mailbox, kind, name);
+      return this.#confirmation('unsubscribe', kind, name);
+    };
+    const confirmations = yield* mapped(names, end, CHANGE_STEPS);
+    return { confirmations, given: mailbox.given };
   }
 
   /** Answers a command once the site knows of its change, behind the messages that came before it. */
   async #confirm(
-    verb: 'subscribe' | 'unsubscribe',
-    confirmations: readonly (readonly Result[])[],
+    verb: Verb,
+    count: number,
+    slices: Slices<Change | { readonly error: Result }>,
   ): Promise<Result> {
-    const earlier = this.#waiting.splice(0);
+    const { turns } = this.#server.node;
+    const isFew = count <= FEW_NAMES_MAX;
+    if (isFew) turns.spend(count * CHANGE_STEPS);
     this.#unanswered += 1;
-    const reply = await (this.#nextRound ??= this.#round.then(() => this.#beginRound()));
-    this.#unanswered -= 1;
-    // After an error clients forget the channel, but after a close they subscribe again.
-    // UNSUBSCRIBE only waits until the other nodes count right, so its failure does not matter.
-    if (reply.type === 'failed' && verb === 'subscribe') this.#owner.unserved(reply.message);
-    if (this.#isClosed) return new Pushes([]);
-    for (const { message } of earlier) this.bytes -= costOf(message);
-    return new Pushes([...earlier.map(pushOf), ...confirmations]);
+    try {
+      const change = isFew ? whole(slices) : await turns.promised(slices);
+      if ('error' in change) return change.error;
+      const reply = await (this.#nextRound ??= this.#round.then(() => this.#beginRound()));
+      // After an error clients forget the channel, but after a close they subscribe again.
+      // UNSUBSCRIBE only waits until the other nodes count right, so its failure does not matter.
+      if (reply.type === 'failed' && verb === 'subscribe')
+        this.#owner.cut('unserved', reply.message);
+      if (this.#isClosed) return new Pushes([]);
+      const earlier = this.#mailbox.take(Infinity, change.given);
+      return new Pushes([...earlier.map(pushOf), ...change.confirmations]);
+    } finally {
+      this.#unanswered -= 1;
+      if (this.#isClosed) this.clear();
+    }
   }
 
   #beginRound(): Promise<HandledReply> {
     this.#nextRound = undefined;
-    const request = { kind: 'channel', names: [], subscriber: this } as const;
+    const request = { kind: 'channel', names: [], subscriber: this.#mailbox } as const;
     return (this.#round = this.#server.requests.subscribe(request));
-  }
-
-  #delete(kind: TopicKind, name: string): void {
-    this.#names[kind].delete(name);
-    this.#server.node.topics.delete(this, kind, name);
   }
 
   /** Redis counts channels and patterns together, and shard channels apart. */
@@ -163,17 +200,11 @@ export class Subscriptions implements Subscriber {
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 
-  #confirmation(verb: string, kind: TopicKind, name?: string): readonly Result[] {
+  #confirmation(verb: Verb, kind: TopicKind, name?: string): readonly Result[] {
     const topic = name === undefined ? null : bytesOfString(name);
     return [bytesOfString(LETTERS[kind] + verb), topic, BigInt(this.#countOf(kind))];
   }
 }
-
-const wordsOf = ({ topic: { kind, name }, message }: Delivery): readonly string[] => [
-  `${LETTERS[kind]}message`,
-  ...(kind === 'pattern' ? [name] : []),
-  message.channel,
-];
 
 const pushOf = (delivery: Delivery): readonly Result[] => [
   ...wordsOf(delivery).map((word) => bytesOfString(word)),

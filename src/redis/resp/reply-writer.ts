@@ -10,6 +10,9 @@ const PUSH_SIGNS = { 2: '*', 3: '>' } as const;
 /** What a small reply costs to keep, roughly. */
 const REPLY_BYTES = 16;
 const utf8 = new TextEncoder();
+const LINE_END = utf8.encode('\r\n');
+/** A longer payload is not copied into its push, since each pattern has a push of its own. */
+const COPIED_BYTES_MAX = 256;
 
 /** All writers share it, so each must `flush` before another one writes. */
 const gathered = new Uint8Array(GATHERED_BYTES_MAX);
@@ -36,18 +39,19 @@ export class Pushes {
   }
 }
 
-/** A push of byte strings and then `payload`, to be written to many connections. */
+/** The parts of a push of byte strings and then `payload`, to be written to many connections. */
 export const encodedPush = (
   words: readonly string[],
   payload: Uint8Array,
   protocol: Protocol,
-): Uint8Array => {
+): readonly Uint8Array[] => {
   const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`).join('');
   const writer = new ByteWriter();
   writer.byteString(`${PUSH_SIGNS[protocol]}${words.length + 1}\r\n${bulks}$${payload.length}\r\n`);
+  if (payload.length > COPIED_BYTES_MAX) return [writer.take(), payload, LINE_END];
   writer.raw(payload);
-  writer.byteString('\r\n');
-  return writer.take();
+  writer.raw(LINE_END);
+  return [writer.take()];
 };
 
 export class ReplyWriter {

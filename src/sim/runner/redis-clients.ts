@@ -76,15 +76,17 @@ export class RedisClients {
     const waiting: Connection['waiting'] = [];
     let received = '';
     const close = (): void => void this.#connections.delete(node);
+    const write = (bytes: Uint8Array): void => {
+      received += byteString(bytes);
+      for (let reply = firstReply(received); reply !== undefined; reply = firstReply(received)) {
+        received = received.slice(reply.end);
+        waiting.shift()!(reply.result);
+      }
+    };
     const events = port.accept({
       remote: 'client:1',
-      write: (bytes) => {
-        received += byteString(bytes);
-        for (let reply = firstReply(received); reply !== undefined; reply = firstReply(received)) {
-          received = received.slice(reply.end);
-          waiting.shift()!(reply.result);
-        }
-      },
+      write,
+      writeShared: (parts) => parts.forEach(write),
       bufferedBytes: () => 0,
       setReading: ignore,
       end: close,

@@ -1,0 +1,106 @@
+/**
+ * A subscription of one of coterie's own clients. It is served like a watch: its messages wait
+ * until the client asks for the next batch.
+ */
+import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
+import type { Delivery } from '../../core/base/topics.ts';
+import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import type { SubscribeRequest } from '../../wire/pubsub-messages.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { failed } from '../coordinator/refusals.ts';
+import type { Mailbox, MailboxReader, Mailboxes } from './mailboxes.ts';
+import type { TopicTable } from './topic-table.ts';
+
+export type InboxDependencies = Pick<NodeBasics, 'self' | 'turns'> & {
+  readonly topics: TopicTable;
+  readonly mailboxes: Mailboxes;
+};
+
+type Hear = (reply: ChangesReply | FailedReply) => void;
+
+/** A batch ends with the message that brings it to this cost. */
+const BATCH_BYTES = 512 * 1024;
+/** What it costs to frame a batch and hand it to the system. */
+const BATCH_STEPS = 1500;
+const NO_CONTEXT = new Uint8Array(0);
+const TOO_SLOW = failed('WATCH_LOST', 'too many messages waited for this subscriber');
+
+export class Inbox implements MailboxReader, OpenWatch {
+  readonly mailbox: Mailbox;
+  readonly #dependencies: InboxDependencies;
+  readonly #request: SubscribeRequest;
+  readonly #overflowed: () => void;
+  /** Set while the client waits for a batch. */
+  #hear: Hear | undefined;
+  #holdBack: HoldBack | undefined;
+  #failure: FailedReply | undefined;
+
+  constructor(dependencies: InboxDependencies, request: SubscribeRequest, overflowed: () => void) {
+    this.#dependencies = dependencies;
+    this.#request = request;
+    this.#overflowed = overflowed;
+    this.mailbox = dependencies.mailboxes.open(this);
+  }
+
+  /** The batch that confirms the subscription. */
+  get confirmation(): ChangesReply {
+    return { ...this.#batchOf([]), caughtUp: true, watch: this };
+  }
+
+  next(hear: Hear, holdBack?: HoldBack): void {
+    if (this.#failure !== undefined) return hear(this.#failure);
+    this.#hear = hear;
+    this.#holdBack = holdBack;
+    if (this.#dependencies.turns.isSpent) this.mailbox.schedule();
+    else this.read();
+  }
+
+  cancel(): void {
+    this.#hear = undefined;
+    this.end(failed('CANCELLED', 'cancelled by its client'));
+  }
+
+  end(failure: FailedReply = failed('GOING_AWAY', 'this node does not serve any more')): void {
+    if (this.#failure !== undefined) return;
+    const { kind, names } = this.#request;
+    for (const name of names) this.#dependencies.topics.delete(this.mailbox, kind, name);
+    this.mailbox.close();
+    this.#failure = failure;
+    this.#reply(failure);
+  }
+
+  read(): void {
+    const { mailbox } = this;
+    const { bytes } = mailbox;
+    if (mailbox.hasOverflowed) {
+      this.#overflowed();
+      return this.end(TOO_SLOW);
+    }
+    if (this.#hear === undefined || bytes === 0) return;
+    if (this.#holdBack?.(() => mailbox.schedule()) === true) return;
+    const deliveries = mailbox.take(BATCH_BYTES);
+    this.#dependencies.turns.spend(
+      BATCH_STEPS + deliveries.length * ENTRY_STEPS + (bytes - mailbox.bytes) / BYTES_PER_STEP,
+    );
+    this.#reply(this.#batchOf(deliveries));
+  }
+
+  #batchOf(deliveries: readonly Delivery[]): ChangesReply {
+    const node = this.#dependencies.self;
+    return { type: 'changes', rows: deliveries.map(rowOf), node, caughtUp: false, degraded: false };
+  }
+
+  #reply(reply: ChangesReply | FailedReply): void {
+    const hear = this.#hear;
+    this.#hear = undefined;
+    hear?.(reply);
+  }
+}
+
+const rowOf = ({ message }: Delivery): ChangedRow => ({
+  sort: message.channel,
+  state: 'found',
+  values: [message.payload],
+  context: NO_CONTEXT,
+});

@@ -1,0 +1,99 @@
+/** Writes the messages of one Redis connection, as fast as its client reads and the turn allows. */
+import { BYTES_PER_STEP } from '../../core/base/slices.ts';
+import type { Delivery, TopicKind } from '../../core/base/topics.ts';
+import type { Mailbox } from '../../node/pubsub/mailboxes.ts';
+import type { ByteStream } from '../../ports/byte-stream.ts';
+import { encodedPush } from '../resp/reply-writer.ts';
+import type { Protocol } from '../resp/reply-writer.ts';
+import type { RedisServer } from './plan.ts';
+
+export type MessageStream = Pick<ByteStream, 'writeShared' | 'bufferedBytes'>;
+
+/** What the names of commands and pushes begin with, as in `psubscribe` and `pmessage`. */
+export const LETTERS: Readonly<Record<TopicKind, string>> = {
+  channel: '',
+  pattern: 'p',
+  shard: 's',
+};
+
+/** The most in one write. TLS keeps a copy of that much for each connection. */
+const WRITE_BYTES = 128 * 1024;
+/** What a write costs besides its bytes, and each of its parts. */
+const [WRITE_STEPS, PART_STEPS] = [1000, 10];
+
+export class MessageWriter {
+  readonly #server: RedisServer;
+  readonly #stream: MessageStream;
+  /** What is left of the messages that it has begun, last part first. */
+  #parts: Uint8Array[] = [];
+
+  constructor(server: RedisServer, stream: MessageStream) {
+    this.#server = server;
+    this.#stream = stream;
+  }
+
+  /** Whether nothing else may be written. */
+  get isWithinMessage(): boolean {
+    return this.#parts.length > 0;
+  }
+
+  /** Goes on with the messages that it has begun. Returns whether they are written. */
+  finish(mailbox: Mailbox): boolean {
+    while (this.isWithinMessage && this.#mayWrite(mailbox)) this.#writeParts();
+    return !this.isWithinMessage;
+  }
+
+  write(mailbox: Mailbox, protocol: Protocol): void {
+    while (this.finish(mailbox) && mailbox.bytes > 0 && this.#mayWrite(mailbox)) {
+      this.#parts = partsOf(mailbox.take(WRITE_BYTES / 2), protocol).toReversed();
+    }
+  }
+
+  /** Does not wait, since the connection is about to end. */
+  writeAll(mailbox: Mailbox, protocol: Protocol): void {
+    this.#parts = [...partsOf(mailbox.take(Infinity), protocol).toReversed(), ...this.#parts];
+    while (this.isWithinMessage) this.#writeParts();
+  }
+
+  drop(): void {
+    this.#parts = [];
+  }
+
+  #mayWrite(mailbox: Mailbox): boolean {
+    if (this.#stream.bufferedBytes() > 0) return false;
+    if (!this.#server.node.turns.isSpent) return true;
+    mailbox.schedule();
+    return false;
+  }
+
+  #writeParts(): void {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    while (this.isWithinMessage && bytes < WRITE_BYTES) {
+      const part = this.#parts.pop()!;
+      const length = Math.min(part.length, WRITE_BYTES - bytes);
+      if (length < part.length) this.#parts.push(part.subarray(length));
+      parts.push(length < part.length ? part.subarray(0, length) : part);
+      bytes += length;
+    }
+    this.#server.statistics.outputBytes += bytes;
+    this.#server.node.turns.spend(WRITE_STEPS + parts.length * PART_STEPS + bytes / BYTES_PER_STEP);
+    this.#stream.writeShared(parts);
+  }
+}
+
+export const wordsOf = ({ topic: { kind, name }, message }: Delivery): readonly string[] => [
+  `${LETTERS[kind]}message`,
+  ...(kind === 'pattern' ? [name] : []),
+  message.channel,
+];
+
+const partsOf = (deliveries: readonly Delivery[], protocol: Protocol): readonly Uint8Array[] => {
+  const parts: Uint8Array[] = [];
+  for (const delivery of deliveries) {
+    const { encoded, message } = delivery;
+    encoded[protocol] ??= encodedPush(wordsOf(delivery), message.payload, protocol);
+    for (const part of encoded[protocol]) parts.push(part);
+  }
+  return parts;
+};
