@@ -7,6 +7,7 @@ import { lockDataDirectory } from './adapters/data-lock.ts';
 import { standardOutput } from './adapters/log-output.ts';
 import { luaEngine } from './adapters/lua/lua-engine.ts';
 import { pinoTrace } from './adapters/pino-trace.ts';
+import { containerBytes, heapLimitBytes, residentBytes } from './adapters/process-memory.ts';
 import { nodeDigest } from './adapters/node-digest.ts';
 import { once } from './adapters/once.ts';
 import { isWildcard } from './adapters/strangers.ts';
@@ -31,6 +32,7 @@ import type { Inspector } from './inspector/inspector.ts';
 import { pipedLinks } from './inspector/peer-pipes.ts';
 import { RECORDER_LIMITS } from './inspector/recorder/recorder.ts';
 import { hostsOf, isLoopback, parseListen } from './server/listen.ts';
+import { logMemory } from './server/memory.ts';
 import { accessBy } from './node/client-api/client-access.ts';
 import type { Config } from './node/config/config.ts';
 import type { NodeOptions } from './server/node-options.ts';
@@ -105,7 +107,8 @@ export const startNode = async (
     throw new RangeError(`partitions must be a power of two up to 65536, found ${partitions}`);
   }
   const claim = claimOf(options);
-  const config = configWith(options.config ?? {}, options.memory);
+  const budgetBytes = Number(options.memory ?? 0);
+  const config = configWith(options.config ?? {}, budgetBytes);
   const prefixDefaults = parsePrefixDefaults(options.defaults ?? []);
   const unlock = lockDataDirectory(options.dataDir);
   let storage: Storage | undefined;
@@ -160,6 +163,7 @@ export const startNode = async (
       config,
       clock: faults?.clock() ?? systemClock,
       busyMs: loopBusyMs,
+      memory: { budgetBytes, residentBytes },
       random: systemRandom,
       digest: nodeDigest,
       scripts: luaEngine(),
@@ -201,6 +205,8 @@ export const startNode = async (
     const strongStart = planStrongStart(node, id, claim.strong, options);
     warnOfSettled(node.ringView.inForce, id, options, trace);
     if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
+    const limits = { heapBytes: heapLimitBytes(), containerBytes: containerBytes() };
+    logMemory(budgetBytes, config, limits, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
     const warnOf = (doubts: readonly string[]): void => {
       for (const why of doubts) trace.log('warn', 'node.ambiguous-setting', { why });

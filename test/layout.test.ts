@@ -40,7 +40,7 @@ const EXCEPTIONS = {
  */
 const ORDER = {
   core: 'base input access collections record datatypes ring strong quorum merkle load backup',
-  node: 'config turns telemetry capability peers ring storage membership replica background coordinator streaming segments anti-entropy sites * .',
+  node: 'config turns telemetry capability peers ring storage membership replica background coordinator streaming segments anti-entropy sites memory * .',
   adapters: '* .',
   client: 'datatypes transport calls handles api .',
   redis: 'resp requests commands .',

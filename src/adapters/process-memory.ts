@@ -1,9 +1,24 @@
 /** What the system and V8 say about the memory of this process. */
+import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 
 /** The memory limit of the container or control group; undefined if there is none. */
 export const containerBytes = (): number | undefined => {
   // Without a limit, versions of Node.js say undefined, 0, or more than the machine has.
   const bytes = process.constrainedMemory();
   return bytes > 0 && bytes < totalmem() ? bytes : undefined;
+};
+
+export const heapLimitBytes = (): number => getHeapStatistics().heap_size_limit;
+
+/** On Linux it leaves out the pages of files, such as the data file, which the system can drop. */
+export const residentBytes = (): number => {
+  try {
+    const kib = /^RssAnon:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1];
+    return kib === undefined ? process.memoryUsage.rss() : 1024 * Number(kib);
+  } catch {
+    // Even `rss` needs a file descriptor on Linux, and there may be none left.
+    return process.platform === 'linux' ? 0 : process.memoryUsage.rss();
+  }
 };

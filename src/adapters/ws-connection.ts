@@ -35,6 +35,7 @@ export class WsConnection implements Connection {
   readonly #ws: WebSocket;
   readonly #pingsPerSecondMax: number;
   #outlet: Outlet | undefined;
+  #buffersChanged: (() => void) | undefined;
   /** Written at the end of this turn of the event loop. */
   readonly #gathered: Uint8Array[] = [];
   #gatheredBytes = 0;
@@ -104,7 +105,7 @@ export class WsConnection implements Connection {
     this.#gatheredBytes = 0;
     if (frames.length === 0 || this.#ws.readyState !== WebSocket.OPEN) return;
     if (this.#outlet?.pace === 'by-turn') for (const { length } of frames) this.#sent += length;
-    this.#outlet?.socket.write(framesOf(frames, this.#outlet.end));
+    this.#outlet?.socket.write(framesOf(frames, this.#outlet.end), this.#buffersChanged);
   }
 
   bufferedBytes(): number {
@@ -115,8 +116,15 @@ export class WsConnection implements Connection {
     return this.#bytesRead - this.#readWhole;
   }
 
+  setReading(isReading: boolean): void {
+    if (isReading) this.#ws.resume();
+    else this.#ws.pause();
+  }
+
   close(code: number, reason: string): void {
     this.#flush();
+    // The other side's close frame has to be read.
+    this.#ws.resume();
     if (this.#ws.readyState === WebSocket.CONNECTING || !maySend(code)) this.#ws.terminate();
     else this.#ws.close(code, shortened(reason));
   }
@@ -126,6 +134,10 @@ export class WsConnection implements Connection {
   }
 
   deliverTo(events: ConnectionEvents): void {
+    if (events.buffersChanged !== undefined) {
+      this.#buffersChanged = () => events.buffersChanged!();
+      this.#outlet?.socket.on('data', this.#buffersChanged);
+    }
     this.#ws.on('message', (data: Buffer, isBinary: boolean) => {
       this.#heardFrame();
       // Messages that arrive after our close frame are dropped.
@@ -147,7 +159,9 @@ export class WsConnection implements Connection {
   beat(): void {
     if (this.#ws.readyState !== WebSocket.OPEN) return;
     const read = this.#bytesRead;
-    this.#silentBeats = this.#heard || read !== this.#readBefore ? 0 : this.#silentBeats + 1;
+    // A connection that is not being read cannot be heard.
+    const isAlive = this.#heard || read !== this.#readBefore || this.#ws.isPaused;
+    this.#silentBeats = isAlive ? 0 : this.#silentBeats + 1;
     const more = Math.min(BEATS_MAX, (this.#sent - this.#arrived) / BEAT_BYTES);
     if (this.#silentBeats > more) return this.terminate();
     this.#heard = false;

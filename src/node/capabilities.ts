@@ -11,6 +11,7 @@ import { coordinator } from './coordinator/coordinator-capability.ts';
 import { failureDetector } from './failure-detector/failure-detector-capability.ts';
 import { handoff } from './handoff/handoff-capability.ts';
 import { membership } from './membership/membership-capability.ts';
+import { memoryUse } from './memory/memory-capability.ts';
 import type { NodeParts } from './node-parts.ts';
 import { operating } from './operations/operations-capability.ts';
 import { peerLinks } from './peers/peers-capability.ts';
@@ -45,6 +46,7 @@ export const CAPABILITIES: readonly ((dependencies: Dependencies) => Capability)
   clientApi,
   watching,
   pubsub,
+  memoryUse,
   background,
   readiness,
   handoff,

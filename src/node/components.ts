@@ -50,6 +50,7 @@ import { Incidents } from './telemetry/incidents.ts';
 import { Meters } from './telemetry/meters.ts';
 import { showingKeys } from './telemetry/shown-keys.ts';
 import type { PrefixDefaults } from './coordinator/prefix-defaults.ts';
+import { MemoryBudget } from './memory/memory-budget.ts';
 import { StrongKeys } from './ring/strong-keys.ts';
 import { segmentsAhead } from './segments/carried-records.ts';
 import { SegmentFetches } from './segments/segment-fetches.ts';
@@ -86,6 +87,7 @@ export type Components = NodeBasics &
     readonly clocks: PeerClocks;
     readonly deadlines: Deadlines;
     readonly stalls: Stalls;
+    readonly budget: MemoryBudget;
     readonly phases: Phases;
     readonly witness: Witness;
     readonly store: RecordStore;
@@ -314,6 +316,7 @@ export const composeComponents = (
     config,
     clock,
     turns: new Turns(clock, config),
+    budget: new MemoryBudget(clock, config),
     clocks,
     deadlines,
     trace,

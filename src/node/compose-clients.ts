@@ -29,7 +29,7 @@ export const composeClients = (
   capabilities: CapabilitySet,
 ): Clients => {
   const { self, config, clock, digest, trace, admit, watch, logKeys = 'escaped' } = parts;
-  const { nursery, meters, strongKeys, stalls } = components;
+  const { nursery, meters, strongKeys, stalls, turns, budget } = components;
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
   const inner = { welcome: () => welcomeOf(parts, components), handle };
   const handler: ClientHandler = {
@@ -47,7 +47,17 @@ export const composeClients = (
     stalls,
   };
   const turnedAway = meters.turnedAway.bind(meters);
-  const clientPort = new ClientPort({ clock, config, handler, trace, admit, needs, turnedAway });
+  const clientPort = new ClientPort({
+    clock,
+    config,
+    handler,
+    trace,
+    admit,
+    needs,
+    turnedAway,
+    turns,
+    budget,
+  });
   return { handler, requestPart: { needs, handle }, clientPort };
 };
 

@@ -11,6 +11,7 @@ import type { LogLevels, Trace } from '../ports/trace.ts';
 import type { Watch } from '../ports/watch.ts';
 import type { AdminCommands } from './capability/admin-commands.ts';
 import type { Incidents } from './telemetry/incidents.ts';
+import type { ProcessMemory } from './memory/memory-capability.ts';
 import type { Place } from './membership/join-command.ts';
 import type { Founding } from './storage/book-store.ts';
 import type { Admit } from './client-api/client-access.ts';
@@ -27,6 +28,7 @@ export type NodeParts = {
   readonly clock: Clock;
   /** How long this process's event loop has been at work, ms, from an arbitrary start. */
   readonly busyMs?: (() => number) | undefined;
+  readonly memory?: ProcessMemory | undefined;
   readonly random: Random;
   readonly digest: Digest;
   /** Runs the scripts of operations; without it they fail. */

@@ -36,6 +36,7 @@ import type { NodeParts } from './node-parts.ts';
 import type { RecordStore } from './storage/record-store.ts';
 import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
+import type { MemoryBudget } from './memory/memory-budget.ts';
 import type { Reply } from './peers/peers-parts.ts';
 import type { Turns } from './turns/turns.ts';
 import type { Mailboxes } from './pubsub/mailboxes.ts';
@@ -226,6 +227,11 @@ export class Node {
   /** The budget of a turn, which the node shares with its ports. */
   get turns(): Turns {
     return this.#components.turns;
+  }
+
+  /** The memory of the clients of all ports. */
+  get budget(): MemoryBudget {
+    return this.#components.budget;
   }
 
   /** Whether `key` is under a strong prefix (RULES S1). */

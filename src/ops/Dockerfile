@@ -4,6 +4,7 @@
 #   docker run --rm -v coterie:/data -p 127.0.0.1:7400:7400 -e COTERIE_LISTEN=0.0.0.0:7400 -e COTERIE_INSECURE=true coterie
 #
 # For Redis clients, add: -p 127.0.0.1:6379:6379 -e COTERIE_REDIS=0.0.0.0:6379
+# With docker's --memory 1g, the node sizes its caches and buffers by that limit.
 
 FROM node:24-bookworm-slim AS build
 WORKDIR /src

@@ -197,6 +197,21 @@ groups:
         annotations:
           summary: 'the clock of {{ $labels.peer }} is off'
           description: 'Under last-write-wins the clock that is ahead wins, and it makes values with a time-to-live expire early and permanently.'
+      - alert: CoterieClientsCutOff
+        expr: increase(coterie_memory_cuts_total[10m]) > 0
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} has cut off clients, because all of them together held too much memory'
+          description: 'Look for clients that do not read their replies or messages, or raise memory.'
+      - alert: CoterieMemoryHigh
+        expr: coterie_memory_resident_bytes > 0.9 * (coterie_memory_budget_bytes > 0)
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} uses over 90 % of its memory'
+          description: 'coterie status shows what uses it. Raise memory, or lower the caches that are set explicitly.'
       - alert: CoterieDeadKeysGrow
         # A node counts its dead keys only while reaping is blocked, and with much data once an hour.
         expr: deriv(coterie_dead_keys[2h]) * 3600 > 1000 and coterie_dead_keys

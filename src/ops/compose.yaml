@@ -22,6 +22,8 @@ x-node: &node
   # Not on-failure: that leaves nodes down after an orderly reboot of the machine.
   restart: unless-stopped
   stop_grace_period: 30s
+  # The node sizes its caches and buffers by this limit.
+  mem_limit: 1g
   secrets: [secret, tokens]
   read_only: true
   cap_drop: [ALL]

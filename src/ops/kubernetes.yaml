@@ -124,7 +124,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+            # The node sizes its caches and buffers by the limit, and may use all of it.
+            requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 1Gi }
           securityContext:
             allowPrivilegeEscalation: false

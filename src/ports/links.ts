@@ -37,6 +37,8 @@ export type Connection = {
   bufferedBytes(): number;
   /** About how many bytes have arrived of a frame that is not whole yet. */
   partBytes?(): number;
+  /** Whether to read. Frames that have been read already may still arrive. */
+  setReading?(isReading: boolean): void;
   /** Closes after the frames sent before, if they can still arrive. `code`: a WebSocket close code. */
   close(code: number, reason: string): void;
   /** Closes at once, without a close frame. */
@@ -48,6 +50,8 @@ export type ConnectionEvents = {
   opened(): void;
   /** `frame` is valid only during the call: copy what you keep. */
   received(frame: Uint8Array): void;
+  /** `partBytes` has grown, or `bufferedBytes` has shrunk. Only accepted connections of clients tell. */
+  buffersChanged?(): void;
   /** Called exactly once, last; also when a dial fails (code 1006, or `TLS_REFUSED`). */
   closed(code: number, reason: string): void;
 };

@@ -112,6 +112,8 @@ export type Storage = {
   usage(): { readonly fileBytes: number; readonly freeBytes: number };
   /** Bytes of the file that are free for later commits; absent where a file has no such bytes. */
   reusableBytes?(): number;
+  /** The size of the records that are kept in memory until they move from the log to their places. */
+  loggedBytes?(): number;
   /**
    * Says that space is short, until it is called with undefined. Meanwhile nothing is held back in
    * the log, and the log empties itself if that takes no more than `spareBytes` on the way. Absent

@@ -100,6 +100,11 @@ export class Pipeline {
     return this.#heldBytes;
   }
 
+  /** Of the commands that are not answered yet. */
+  get queuedBytes(): number {
+    return this.#queues.bytes;
+  }
+
   /** The room that the replies in flight may need. */
   get reservedBytes(): number {
     return this.#queues.reservedBytes;

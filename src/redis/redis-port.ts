@@ -23,7 +23,6 @@ import type { NodeFacts } from './commands/plan.ts';
 import { ScriptCache } from './commands/script-cache.ts';
 import { Statistics } from './commands/statistics.ts';
 import { PORT_COMMANDS } from './commands/table.ts';
-import { MemoryBudget } from './memory-budget.ts';
 import { NodeRequests } from './requests/node-requests.ts';
 import { CUT_REASONS, Session } from './session.ts';
 import type { CutReason, SessionHost } from './session.ts';
@@ -49,6 +48,7 @@ export const factsOf = (
   { self, clock, digest }: Pick<NodeParts, 'self' | 'clock' | 'digest'>,
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
+  budget: node.budget,
   topics: node.topics,
   mailboxes: node.mailboxes,
   turns: node.turns,
@@ -80,7 +80,7 @@ export class RedisPort {
       requests: new NodeRequests(parts),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
-      budget: new MemoryBudget(parts.config),
+      budget: parts.node.budget,
       statistics: this.#statistics,
       uptimeMs: () => clock.monotonicMs() - startedMs,
       connections: () => this.connections,
@@ -151,7 +151,7 @@ export class RedisPort {
       ),
       counter(
         'coterie_redis_connections_closed_total',
-        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, or could not be served a subscription.',
+        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, or could not be served a subscription.',
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];

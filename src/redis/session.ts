@@ -17,7 +17,7 @@ import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
 import { Subscriptions } from './commands/subscriptions.ts';
 import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
-import type { MemoryBudget } from './memory-budget.ts';
+import type { MemoryBudget } from '../node/memory/memory-budget.ts';
 import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
 import { failureOf } from './requests/failures.ts';
@@ -28,13 +28,20 @@ import { RequestParser } from './resp/request-parser.ts';
 import type { Parsed, ParserLimits } from './resp/request-parser.ts';
 
 /** Why the node closes a connection. */
-export const CUT_REASONS = ['http', 'protocol', 'unauthorized', 'unread', 'unserved'] as const;
+export const CUT_REASONS = [
+  'http',
+  'memory',
+  'protocol',
+  'unauthorized',
+  'unread',
+  'unserved',
+] as const;
 export type CutReason = (typeof CUT_REASONS)[number];
 
 /** The port, as its sessions see it. */
 export type SessionHost = PipelineParts &
   RedisServer & {
-    readonly budget: MemoryBudget<Session>;
+    readonly budget: MemoryBudget;
     /** If absent, all clients may do everything. */
     readonly admit: Admit | undefined;
     cut(session: Session, reason: CutReason, why?: string): void;
@@ -120,6 +127,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   received(bytes: Uint8Array): void {
+    this.server.budget.enforce();
     if (this.#state !== 'serving') return;
     this.server.statistics.inputBytes += bytes.length;
     if (this.#isUsedUp && this.#slowed === undefined && !this.#isBehindStall)
@@ -238,7 +246,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #recordUsage(): void {
     const held = this.isClosed
       ? 0
-      : this.#owedBytes + this.#input.bytes + (this.transaction?.bytes ?? 0);
+      : this.#owedBytes +
+        this.#input.bytes +
+        this.#parser.heldBytes +
+        this.#pipeline.queuedBytes +
+        (this.transaction?.bytes ?? 0);
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }
 
@@ -264,7 +276,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       }
       this.server.finished(this);
     }
-    this.server.budget.connectionToCut()?.cut('unread');
+    this.server.budget.enforce();
     if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
   };
 
@@ -292,14 +304,21 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (this.#state !== 'serving') return;
     const isUsedUp = this.#isUsedUp;
     if (isUsedUp && this.#quitsAfterInput && this.#slowed === undefined) return this.quit();
-    const shouldRead = isUsedUp || this.#mayReadAhead;
+    const shouldRead = isUsedUp ? this.#hasMemoryToRead : this.#mayReadAhead;
     if (shouldRead === this.#isReading) return;
-    if (isUsedUp && this.#hasUnreadFromStall) {
+    if (shouldRead && isUsedUp && this.#hasUnreadFromStall) {
       // Messages may be late, so a publisher keeps its connection until it sends a write.
       if (!this.#commandName.endsWith('publish')) return this.quit();
       this.#isBehindStall = true;
     }
     this.#stream.setReading((this.#isReading = shouldRead));
+  }
+
+  /** While memory is short, a connection that holds much waits for its own commands. */
+  get #hasMemoryToRead(): boolean {
+    const { budget } = this.server;
+    if (this.#pipeline.queuedBytes > 0 && budget.holdsTooMuch(this)) return false;
+    return budget.mayRead(this, this.#parser.heldBytes);
   }
 
   get #isUsedUp(): boolean {

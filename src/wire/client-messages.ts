@@ -27,6 +27,8 @@ export const PUSH_ID = 0;
 export const TIMEOUT_MS_MAX = 600_000;
 /** The most gets or puts in one message. */
 export const MANY_MAX = 128;
+/** The largest message of a node. A client may drop the connection at a larger one. */
+export const REPLY_BYTES_MAX: number = 32 * 1024 * 1024;
 /** The most keys in one page of a scan, and the default. */
 export const SCAN_LIMIT_MAX = 1000;
 /** The most rows in one page of a range, and the default. */

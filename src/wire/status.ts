@@ -88,6 +88,8 @@ export type Status = {
   readonly repair: readonly ExchangeReport[];
   /** How often its gets and puts found a stored row in memory. */
   readonly rowCache: RowCacheCounts;
+  /** What uses its memory. Earlier releases do not report it. */
+  readonly memory?: MemoryReport;
   /** Rounds over all rows of the answering node. */
   readonly scrub: ScrubReport;
   /** What its reads found behind. */
@@ -206,6 +208,20 @@ export type RowCacheCounts = {
   readonly misses: number;
   /** Memory that rows have taken. It grows up to `replica.rowCacheBytes`, and never shrinks. */
   readonly bytes: number;
+};
+
+export type MemoryReport = {
+  /** The setting `memory`; 0 if there is none. */
+  readonly budgetBytes: number;
+  /** Of the whole process; on Linux without the pages of files. */
+  readonly residentBytes: number;
+  /** In bytes. `peers` and `clients` are the buffers for other nodes, and for clients of both ports. */
+  readonly uses: Readonly<
+    Record<'rowCache' | 'segmentCache' | 'writeBuffer' | 'writeLog' | 'peers' | 'clients', number>
+  >;
+  readonly clientsBytesMax: number;
+  /** Connections, subscriptions and watches that were ended at that limit since the start. */
+  readonly cuts: number;
 };
 
 export type ScrubReport = {

@@ -8,6 +8,7 @@ import { bytesOfString, showKey } from '../../src/core/base/ids.ts';
 import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
 import { Stalls } from '../../src/node/client-api/stalls.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
 import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
@@ -42,10 +43,12 @@ const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
         reply({ type: 'failed', code, message: 'why', details: { outcome } }),
       ),
     });
+  const whole = { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } };
+  const budget = new MemoryBudget(clock, whole);
   const port = new RedisPort({
     handler: { handle: intercept?.(handle) ?? handle, stalls: stalls?.(clock) },
-    node: { partitions: () => 0, nowMs: () => clock.wallMs() },
-    config: { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } },
+    node: { budget, partitions: () => 0, nowMs: () => clock.wallMs() },
+    config: whole,
     clock,
     trace: { log: (level, event) => assert.notEqual(level, 'error', event) },
     admit: tokens && accessBy(() => tokens, { clock, digest: nodeDigest }),
@@ -75,6 +78,7 @@ const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
   };
   return {
     port,
+    budget,
     time,
     asked,
     connect,
@@ -438,6 +442,44 @@ redis('if all connections together hold too much, the largest is cut off', () =>
     clients.map(({ state }) => state),
     ['cut', ...times(19, 'open')],
   );
+});
+
+redis('many small holders count, too', () => {
+  const { connect, budget } = portWith({ clientBufferBytesMax: 64_000, allClientsBytesMax: 1 });
+  const clients = times(300).map(connect);
+  for (const client of clients) client.send('MULTI', `SET a ${'x'.repeat(1000)}`);
+  const open = clients.filter(({ state }) => state === 'open').length;
+  assert.ok(open > 100 && open <= 192 && budget.heldBytes <= 192_000, `${open} are open`);
+});
+
+redis('large commands of many connections are read a few at a time, and all of them run', () => {
+  const { connect, budget, asked, time } = portWith({
+    clientBufferBytesMax: 2_000_000,
+    allClientsBytesMax: 8_000_000,
+    links: { clientFrameBytesMax: 500_000 },
+  });
+  const command = encoded(['SET', 'k', 'x'.repeat(400_000)]);
+  const writers = times(60).map(() => ({ client: connect(), at: 0 }));
+  let [most, answered] = [0, 0];
+  for (let round = 0; round < 1000 && answered < 60; round++) {
+    for (const writer of writers.filter(({ client, at }) => client.isRead && at < command.length))
+      writer.client.write(command.slice(writer.at, (writer.at += 40_000)));
+    most = Math.max(most, budget.heldBytes);
+    while (answered < asked.length) asked[answered++].answer(null);
+    time.advance(1);
+  }
+  assert.deepEqual([answered, budget.counts.cuts, budget.heldBytes], [60, 0, 0]);
+  assert.ok(most > 2_400_000 && most < 8_000_000, `${most} bytes`);
+});
+
+redis('commands in flight count, and while memory is short their connection is not read', () => {
+  const { client, asked } = portWith({ clientBufferBytesMax: 10_000, allClientsBytesMax: 30_000 });
+  client.send(`SET a ${'x'.repeat(10_000)}`);
+  assert.equal(client.isRead, true);
+  client.send(`SET b ${'x'.repeat(10_000)}`);
+  assert.equal(client.isRead, false);
+  asked[0].answer(null);
+  assert.equal(client.isRead, true);
 });
 
 redis('a client that has ended its input still gets its replies', () => {

@@ -98,6 +98,7 @@ export const tableOf = (status: Status | StatusOfSites): string => {
     ...strongOf(status, isOfSites),
     ...hintsOf(status),
     ...watchesOf(status),
+    ...memoryOf(status),
     ...backgroundOf(status),
     reapingOf(status),
     ...status.notes.map((note) => `note: ${note}`),
@@ -146,6 +147,23 @@ const watchesOf = ({ node, watches }: Partial<Status>): readonly string[] =>
   watches === undefined || watches.open + watches.lost === 0
     ? []
     : [`watches at ${node}: ${watches.open} open; ${watches.lost} had to start over`];
+
+const inMiB = (bytes: number): number => Math.round(bytes / 2 ** 20);
+
+/** An earlier release does not tell of memory. */
+const memoryOf = ({ node, memory }: Status): readonly string[] => {
+  if (memory === undefined) return [];
+  const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = memory;
+  const budget = budgetBytes === 0 ? '' : ` of ${inMiB(budgetBytes)}`;
+  const parts = [
+    `caches ${inMiB(uses.rowCache + uses.segmentCache)}`,
+    `writes ${inMiB(uses.writeBuffer + uses.writeLog)}`,
+    `peers ${inMiB(uses.peers)}`,
+    `clients ${inMiB(uses.clients)} of ${inMiB(clientsBytesMax)}`,
+  ];
+  const cut = cuts === 0 ? '' : `; ${counted(cuts, 'client')} cut off`;
+  return [`memory at ${node}: ${inMiB(residentBytes)}${budget} MiB (${parts.join(', ')})${cut}`];
+};
 
 const PRESSURE_TEXTS = {
   alone: 'no client requests',

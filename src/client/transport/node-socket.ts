@@ -8,11 +8,9 @@ import { WebSocket } from 'ws';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
-import { SUBPROTOCOL } from '../../wire/client-messages.ts';
+import { REPLY_BYTES_MAX, SUBPROTOCOL } from '../../wire/client-messages.ts';
 import type { Sockets } from './node-connection.ts';
 
-/** A record's siblings may total 4 MiB, and more after a merge. */
-const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 const HANDSHAKE_TIMEOUT_MS = 2000;
 /** A node that leaves a ping unanswered for one interval is given up as gone or frozen. */
 const HEARTBEAT_MS = 2000;

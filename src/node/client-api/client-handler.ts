@@ -27,6 +27,16 @@ const shortened = (request: HandledRequest, waitedMs: number): HandledRequest =>
   return { ...request, requests } as HandledRequest;
 };
 
+/** The time that `request` has, or `otherwiseMs` if it names none. */
+const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): number => {
+  const first = 'requests' in request ? request.requests[0]! : request;
+  return 'timeoutMs' in first ? first.timeoutMs : otherwiseMs;
+};
+
+/** `request` as it may begin after a wait; undefined if its time is up. */
+export const afterWait = (request: HandledRequest, ms: number): HandledRequest | undefined =>
+  ms < timeoutMsOf(request, Infinity) ? shortened(request, Math.ceil(ms)) : undefined;
+
 /** The needs and the handler of any request. */
 export const anyRequest = (
   { config, state, deadlines, ring, features, watch }: Dependencies,
@@ -39,8 +49,7 @@ export const anyRequest = (
     answer: Answer,
   ): boolean => {
     if (feature === undefined || features.enabled.includes(feature)) return false;
-    const first = 'requests' in request ? request.requests[0]! : request;
-    const timeoutMs = 'timeoutMs' in first ? first.timeoutMs : config.requestTimeoutMs;
+    const timeoutMs = timeoutMsOf(request, config.requestTimeoutMs);
     const sinceMs = deadlines.nowMs();
     features.whenEnabled(feature, timeoutMs, (error) => {
       const waitedMs = Math.ceil(deadlines.nowMs() - sinceMs);

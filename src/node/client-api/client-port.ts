@@ -11,6 +11,7 @@
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
@@ -31,10 +32,16 @@ import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import type { ServedRequest } from '../capability/client-requests.ts';
 import type { Config } from '../config/config.ts';
-import { ALWAYS_ANSWERED } from '../coordinator/refusals.ts';
+import { ALWAYS_ANSWERED, TOO_LATE } from '../coordinator/refusals.ts';
+import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
+import type { Turns } from '../turns/turns.ts';
 import { tooFast } from './client-access.ts';
 import type { Admit, ClientAccess } from './client-access.ts';
+import { afterWait } from './client-handler.ts';
 import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
+import { FrameQueue, REQUEST_STEPS } from './frame-queue.ts';
+import type { Wait } from './frame-queue.ts';
+import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
 
 export type ClientPortParts = {
   readonly clock: Clock;
@@ -44,6 +51,8 @@ export type ClientPortParts = {
       'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs' | 'watches'
     >;
   readonly handler: ClientHandler;
+  readonly turns: Turns;
+  readonly budget: MemoryBudget;
   /** What the bearer of a token may do; if absent, all clients may do everything. */
   readonly admit?: Admit | undefined;
   readonly needs: ServedRequest['needs'];
@@ -61,10 +70,11 @@ const CLIENT_CLOSE = {
   silent: 4408,
 } as const;
 
-/** Unread answers of all clients together, in units of `clientBufferBytesMax`. */
-const OWED_IN_ALL = 16;
 /** A client with fewer unread answers than this part of `clientBufferBytesMax` is not behind. */
 const BEHIND_FROM = 32;
+
+/** Less than this is part of what any connection costs. */
+const COUNTED_FROM_BYTES = 256;
 
 /** Refusals before HELLO; the next one cuts the connection. */
 const STRANGER_REFUSALS_MAX = 8;
@@ -75,14 +85,9 @@ const LARGE_BYTES = 64 * 1024;
 /** Clients use the nodes' time only if theirs is further off than this, ms. */
 const NEAR_MS = 5000;
 
-/** How long a client should wait before it asks an overloaded connection again, ms. */
-const RETRY_AFTER_MS = 50;
-
 export class ClientPort {
   readonly #parts: ClientPortParts;
   readonly #sessions = new Set<Session>();
-  /** The sessions that have many unread answers. */
-  readonly behind = new Set<Session>();
   #state: 'serving' | 'going-away' = 'serving';
 
   constructor(parts: ClientPortParts) {
@@ -99,10 +104,9 @@ export class ClientPort {
   }
 
   accept(connection: Connection): ConnectionEvents {
-    const session = new Session(connection, this.#parts, this, () => {
-      this.#sessions.delete(session);
-      this.behind.delete(session);
-    });
+    const session = new Session(connection, this.#parts, this, () =>
+      this.#sessions.delete(session),
+    );
     this.#sessions.add(session);
     return session;
   }
@@ -143,13 +147,19 @@ export class ClientPort {
   }
 }
 
-class Session implements ConnectionEvents {
+class Session implements ConnectionEvents, Reader {
   readonly #connection: Connection;
   readonly #parts: ClientPortParts;
-  readonly #port: Pick<ClientPort, 'state' | 'behind'>;
+  readonly #port: Pick<ClientPort, 'state'>;
   readonly #gone: () => void;
   readonly #inFlight = new NumberMap<HandledRequest>();
   readonly #watches: ConnectionWatches;
+  readonly #frames: FrameQueue;
+  /** The frames of the requests that the handler has not answered yet, cancelled or not. */
+  #requestBytes = 0;
+  /** As last recorded in the budget. */
+  #heldBytes = 0;
+  #isReading = true;
   #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
   readonly #silence: Timer;
   readonly #rate: Rate;
@@ -165,7 +175,7 @@ class Session implements ConnectionEvents {
   constructor(
     connection: Connection,
     parts: ClientPortParts,
-    port: Pick<ClientPort, 'state' | 'behind'>,
+    port: Pick<ClientPort, 'state'>,
     gone: () => void,
   ) {
     this.#connection = connection;
@@ -180,6 +190,13 @@ class Session implements ConnectionEvents {
       denialOf: (request) => this.#denialOf(request),
       send: (id, reply) => this.#send(id, reply),
     });
+    this.#frames = new FrameQueue({
+      clock,
+      turns: parts.turns,
+      stalls: parts.handler.stalls,
+      take: (frame, wait) => this.#decode(frame, wait),
+      advanced: () => this.review(),
+    });
     this.#silence = clock.setTimeout(
       () => this.#close(CLIENT_CLOSE.silent, 'HELLO was expected'),
       config.helloTimeoutMs,
@@ -191,12 +208,45 @@ class Session implements ConnectionEvents {
 
   received(frame: Uint8Array): void {
     if (this.#state === 'closing') return;
+    // The reader may have caught up, and a frame that is whole is no part any more.
+    if (this.#heldBytes > 0) this.review();
+    // HELLO never waits, since a stranger may send only a few bytes.
+    if (this.#state === 'awaiting-hello') this.#decode(frame);
+    else this.#frames.add(frame);
+    this.review();
+  }
+
+  buffersChanged(): void {
+    this.review();
+  }
+
+  /** Records what it holds, and reads on if its frames have had their turn and there is memory. */
+  review(): void {
+    const { budget } = this.#parts;
+    const connection = this.#connection;
+    if (this.#state === 'closing') return;
+    const partBytes = connection.partBytes?.() ?? 0;
+    this.#hold(connection.bufferedBytes() + partBytes + this.#frames.bytes + this.#requestBytes);
+    const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
+    if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
+    budget.enforce();
+  }
+
+  #hold(bytes: number): void {
+    const held = bytes < COUNTED_FROM_BYTES ? 0 : bytes;
+    if (held === this.#heldBytes) return;
+    this.#heldBytes = held;
+    this.#parts.budget.record(this, { held, reserved: 0 });
+  }
+
+  #decode(frame: Uint8Array, wait?: Wait): void {
+    if (this.#state === 'closing') return;
     const decoded = decodeClientRequest(frame, this.#parts.config);
     if (decoded.type === 'foreign') {
       this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
     } else if (decoded.type === 'bad') {
       this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
-    } else this.#take(decoded.id, decoded.request);
+    } else this.#take(decoded.id, decoded.request, frame.length, wait);
   }
 
   closed(): void {
@@ -204,6 +254,8 @@ class Session implements ConnectionEvents {
     this.#parts.clock.clearTimeout(this.#silence);
     this.#inFlight.clear();
     this.#watches.close();
+    this.#frames.clear();
+    this.#hold(0);
     this.#gone();
   }
 
@@ -226,7 +278,7 @@ class Session implements ConnectionEvents {
     this.push({ type: 'going-away' });
   }
 
-  #take(id: number, request: ClientRequest): void {
+  #take(id: number, request: ClientRequest, bytes: number, wait: Wait | undefined): void {
     if (this.#state === 'awaiting-hello') {
       if (request.type === 'hello') return this.#greet(id, request);
       const message = `expected HELLO as the first message, found ${request.type}`;
@@ -246,7 +298,17 @@ class Session implements ConnectionEvents {
     const denial = this.#access?.refusalOf(this.#parts.needs(request));
     if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
     else if (denial !== undefined) this.#turnAway(id, request, denial);
-    else this.#handle(id, request);
+    else this.#begin(id, request, bytes, wait);
+  }
+
+  /** A request that has waited for its turn begins only with the time that is left (RULES A17). */
+  #begin(id: number, request: HandledRequest, bytes: number, wait: Wait | undefined): void {
+    const stalled = this.#parts.handler.stalls?.refusalOf(request, wait?.mark);
+    const inTime = wait === undefined ? request : afterWait(request, wait.ms);
+    if (stalled === undefined && inTime !== undefined) return this.#handle(id, inTime, bytes);
+    const refusal = stalled ?? TOO_LATE;
+    this.#parts.turnedAway?.(request.type, refusal.code);
+    this.#send(id, refusal);
   }
 
   /** Counts the request, too, since the handler never sees it. */
@@ -290,6 +352,9 @@ class Session implements ConnectionEvents {
     if (this.#isOwedMuch) {
       return overloaded(READ_FIRST.message);
     }
+    if (this.#requestBytes >= LARGE_BYTES && this.#parts.budget.holdsTooMuch(this)) {
+      return overloaded('this node is short of memory: wait for the requests in flight');
+    }
     if (this.#inFlight.size >= inFlightMax) {
       return overloaded(`at most ${inFlightMax} requests may be in flight on one connection`);
     }
@@ -308,23 +373,24 @@ class Session implements ConnectionEvents {
     return tooFast('a connection', requestsPerSecondMax, retryAfterMs);
   }
 
-  #handle(id: number, request: HandledRequest): void {
-    const stalled = this.#parts.handler.stalls?.refusalOf(request);
-    if (stalled !== undefined) {
-      this.#parts.turnedAway?.(request.type, stalled.code);
-      return this.#send(id, stalled);
-    }
+  #handle(id: number, request: HandledRequest, bytes: number): void {
+    if ('requests' in request) this.#frames.spend(request.requests.length * REQUEST_STEPS);
+    this.#requestBytes += bytes;
     const put = request.type === 'put-many' ? request.requests[0] : request;
     if (put?.type === 'put') {
       this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();
     }
     this.#inFlight.set(id, request);
     const answer = (reply: ServerReply): void => {
+      if (reply.type !== 'part') {
+        this.#requestBytes -= bytes;
+        bytes = 0;
+      }
       // The request may be cancelled, and its id in use again.
       const watch = reply.type === 'changes' ? reply.watch : undefined;
       if (this.#inFlight.get(id) !== request) return watch?.cancel();
       if (reply.type !== 'part') this.#inFlight.delete(id);
-      if (watch === undefined) this.#send(id, this.#paced(reply));
+      if (watch === undefined) this.#send(id, this.#paced(request, reply));
       else this.#keep(id, request, watch, reply as ChangesReply);
     };
     try {
@@ -361,25 +427,21 @@ class Session implements ConnectionEvents {
    * Large values may be ready faster than a client can read them. One that is behind is told to ask
    * again, rather than cut off for answers that it had no time to read.
    */
-  #paced(reply: ServerReply): ServerReply {
+  #paced(request: HandledRequest, reply: ServerReply): ServerReply {
+    if (!this.#isOwedMuch) return reply;
     const { type } = reply.type === 'part' ? reply.answer : reply;
-    if (!this.#isOwedMuch || (type !== 'value' && type !== 'replica-is' && type !== 'rows'))
-      return reply;
-    return reply.type === 'part' ? { ...reply, answer: READ_FIRST } : READ_FIRST;
+    const isRead =
+      type === 'operated'
+        ? request.type === 'operate' && isReadOnly(request)
+        : type === 'value' || type === 'replica-is' || type === 'rows';
+    return isRead ? inPlaceOf(reply, READ_FIRST) : reply;
   }
 
-  /** Whether its unread answers exceed half the limit, or its share of what all clients may leave. */
+  /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
   get #isOwedMuch(): boolean {
-    const { behind } = this.#port;
-    if (!this.#isBehind) return false;
-    behind.add(this);
-    const { clientBufferBytesMax: max } = this.#parts.config;
+    const { budget } = this.#parts;
     const bytes = this.#connection.bufferedBytes();
-    const share = (): number => Math.min(max / 2, (OWED_IN_ALL * max) / behind.size);
-    if (bytes <= share()) return false;
-    // Others may have caught up without asking anything since.
-    if (share() < max / 2) for (const each of behind) if (!each.#isBehind) behind.delete(each);
-    return bytes > share();
+    return bytes > budget.shareBytes || (bytes > 0 && budget.holdsTooMuch(this));
   }
 
   get #isBehind(): boolean {
@@ -395,7 +457,7 @@ class Session implements ConnectionEvents {
 
   #refuse(id: number, error: CoterieError): void {
     const isStranger = this.#state === 'awaiting-hello';
-    if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.#cut();
+    if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.cut();
     // Under the id of a request in flight it would pass for its answer.
     else this.#send(this.#isInUse(id) ? PUSH_ID : id, failedReply(error));
   }
@@ -404,15 +466,24 @@ class Session implements ConnectionEvents {
     if (this.#state === 'closing') return;
     const frame = encodeServerReply(id, reply);
     const { length } = frame;
-    if (length >= LARGE_BYTES) this.push({ type: 'coming', bytes: length });
+    this.#frames.spend(length);
+    const { clientBufferBytesMax: bytesMax } = this.#parts.config;
+    if (length >= LARGE_BYTES) {
+      const error = replyRefusal(reply, length, this.#connection.bufferedBytes(), bytesMax);
+      if (error !== undefined && reply.type === 'changes') return this.#watches.end(id, error);
+      if (error !== undefined) return this.#send(id, inPlaceOf(reply, failedReply(error)));
+      this.push({ type: 'coming', bytes: length });
+    }
     this.#connection.send(frame);
-    if (this.#connection.bufferedBytes() <= this.#parts.config.clientBufferBytesMax) return;
-    this.#cut();
+    if (this.#connection.bufferedBytes() > bytesMax) this.cut();
+    else this.review();
   }
 
   /** Without a goodbye, which would wait for a client that does not read. */
-  #cut(): void {
+  cut(): void {
     this.#state = 'closing';
+    this.#frames.clear();
+    this.#hold(0);
     this.#connection.terminate();
   }
 
@@ -422,10 +493,3 @@ class Session implements ConnectionEvents {
     this.#connection.close(code, reason);
   }
 }
-
-const overloaded = (message: string): CoterieError =>
-  new CoterieError('OVERLOADED', message, { retryAfterMs: RETRY_AFTER_MS });
-
-const READ_FIRST = failedReply(
-  overloaded('too many unread replies on this connection: read them first'),
-);

@@ -7,11 +7,12 @@ import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { costOf } from '../../core/base/topics.ts';
 import type { Delivery, Message, Subscriber } from '../../core/base/topics.ts';
 import type { Config } from '../config/config.ts';
-import { allClientsBytesOf } from '../config/memory.ts';
+import type { Holder, MemoryBudget, Pool } from '../memory/memory-budget.ts';
 import type { Turns } from '../turns/turns.ts';
 
 export type MailboxesDependencies = {
-  readonly config: Pick<Config, 'clientBufferBytesMax' | 'allClientsBytesMax'>;
+  readonly config: Pick<Config, 'clientBufferBytesMax'>;
+  readonly budget: MemoryBudget;
   readonly turns: Turns;
 };
 
@@ -29,7 +30,7 @@ const UNOFFERED_BYTES_MAX = 256 * 1024 * 1024;
 /** What a message costs in each mailbox, and for each topic that it belongs to. */
 const [REFERENCE_BYTES, DELIVERY_BYTES] = [8, 512];
 
-export class Mailboxes {
+export class Mailboxes implements Pool {
   readonly #dependencies: MailboxesDependencies;
   readonly #open = new Set<Mailbox>();
   /** The mailboxes whose readers wait for a turn; oldest first. */
@@ -44,11 +45,16 @@ export class Mailboxes {
 
   constructor(dependencies: MailboxesDependencies) {
     this.#dependencies = dependencies;
+    dependencies.budget.addPool(this);
   }
 
   /** The memory of all unread messages. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  holders(): readonly (readonly [Holder, number])[] {
+    return [...this.#open].map((mailbox) => [{ cut: () => mailbox.overflow() }, mailbox.bytes]);
   }
 
   open(reader: MailboxReader): Mailbox {
@@ -73,17 +79,12 @@ export class Mailboxes {
   }
 
   added(mailbox: Mailbox, delivery: Delivery): void {
-    const { config } = this.#dependencies;
-    const allBytesMax = allClientsBytesOf(config);
+    const { config, budget } = this.#dependencies;
     this.count(delivery, 1);
     this.schedule(mailbox);
     this.#setUnoffered(mailbox, mailbox.unofferedBytes + costOf(delivery.message));
     if (mailbox.bytes > config.clientBufferBytesMax) mailbox.overflow();
-    if (this.#bytes <= allBytesMax) return;
-    // A message is freed only with the last mailbox that has it.
-    for (const fullest of [...this.#open].toSorted((a, b) => b.bytes - a.bytes)) {
-      if (this.#bytes > allBytesMax) fullest.overflow();
-    }
+    budget.enforce();
   }
 
   count(delivery: Delivery, change: 1 | -1): void {

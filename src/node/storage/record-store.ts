@@ -143,6 +143,10 @@ export class RecordStore {
     return this.#memtable.size;
   }
 
+  get bufferedBytes(): number {
+    return this.#memtable.bytes;
+  }
+
   /** What waits for the next commit. */
   get waiting(): Waiting {
     const { openSize } = this.#memtable;

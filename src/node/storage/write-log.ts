@@ -106,6 +106,7 @@ export const withWriteLog = (
     range: (table, range) => log.range(table, range),
     commit: (ops, done) => log.commit(ops, done),
     checkLog: (rowsMax, isSound) => log.check(rowsMax, isSound),
+    loggedBytes: () => log.heldBytes,
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
     ...(base.pages === undefined
@@ -171,6 +172,10 @@ class WriteLog {
     this.#limits = limits;
     this.#memory = new LogMemory(limits.blockBytes, 2 * limits.logBytes);
     this.#replay();
+  }
+
+  get heldBytes(): number {
+    return this.#held.bytes;
   }
 
   get(table: StorageTable, key: Uint8Array): Uint8Array | undefined {

@@ -13,6 +13,7 @@ import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { WatchRead } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import { failed } from '../coordinator/refusals.ts';
+import type { MemoryBudget } from '../memory/memory-budget.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { Expiries } from './expiries.ts';
 import type { FanOut } from './fan-out.ts';
@@ -27,6 +28,7 @@ export type Ending = 'cancelled' | 'refused' | 'anchor' | 'reach' | 'slow' | 'cl
 /** Shared by all watchers of a node. */
 export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly budget: MemoryBudget;
   readonly subscriptions: Subscriptions;
   readonly fanOut: FanOut;
   readonly actorOf: (input: WatcherInput, crashed: () => void) => WatcherActor;
@@ -37,6 +39,8 @@ export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> 
 type Hear = (reply: ChangesReply | FailedReply) => void;
 
 const BATCH_ROWS_MAX = 256;
+/** What an unread change costs to keep, roughly. */
+const CHANGE_BYTES = 128;
 
 export class Watcher implements Listener, WatcherPorts {
   anchor: NodeId | undefined;
@@ -107,6 +111,18 @@ export class Watcher implements Listener, WatcherPorts {
       const message = `more than ${changedRowsMax} changed rows waited for this watcher`;
       this.stop('slow', failed('WATCH_LOST', message, { changedRowsMax }));
     } else if (this.#changed.size > 0) this.#send({ type: 'rows.changed' });
+    this.#recordUsage();
+    this.#dependencies.budget.enforce();
+  }
+
+  cut(): void {
+    this.stop('slow', failed('WATCH_LOST', 'this node is short of memory for unread changes'));
+    this.#recordUsage();
+  }
+
+  #recordUsage(): void {
+    const held = this.#ending === undefined ? this.#changed.size * CHANGE_BYTES : 0;
+    this.#dependencies.budget.record(this, { held, reserved: 0 });
   }
 
   loseAnchor(why: string): void {
@@ -153,6 +169,7 @@ export class Watcher implements Listener, WatcherPorts {
     this.#withdrawRead?.();
     this.#expiries?.clear();
     this.#changed.clear();
+    this.#recordUsage();
     subscriptions.delete(this);
     ended(this, why);
     this.#reply(failure);
@@ -180,6 +197,7 @@ export class Watcher implements Listener, WatcherPorts {
     const rows = orMissing(() =>
       result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []),
     );
+    this.#recordUsage();
     if (rows instanceof MissingSegment) return this.loseAnchor(rows.message);
     if (isListing) this.#watched.listed(result);
     else if (rows.length === 0) return this.#send({ type: 'batch.none' });

@@ -19,6 +19,7 @@ import type { Watching } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { ActorHost } from '../coordinator/nursery.ts';
 import { failed, quorumRefusal } from '../coordinator/refusals.ts';
+import type { MemoryBudget } from '../memory/memory-budget.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { WatchReport } from '../telemetry/status.ts';
 import { FanOut } from './fan-out.ts';
@@ -32,6 +33,7 @@ import type { Ending, WatcherActor, WatcherDependencies } from './watcher.ts';
 export type WatchesDependencies = PublisherDependencies &
   Pick<NodeBasics, 'trace' | 'send' | 'nextNumber'> & {
     readonly clocks: PeerClocks;
+    readonly budget: MemoryBudget;
     readonly actorHost?: ActorHost | undefined;
   };
 
@@ -70,6 +72,7 @@ export class Watches {
       send: (to, message) => (to === self ? toSelf(message) : dependencies.send(to, message)),
     });
     this.#ofWatchers = {
+      budget: dependencies.budget,
       self,
       clock,
       config,

@@ -8,6 +8,7 @@ import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Mailboxes } from '../../node/pubsub/mailboxes.ts';
+import type { MemoryBudget } from '../../node/memory/memory-budget.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
 import type { Turns } from '../../node/turns/turns.ts';
@@ -104,6 +105,7 @@ export type RedisConnection = {
 
 /** What the port asks its node besides requests. */
 export type NodeFacts = {
+  readonly budget: MemoryBudget;
   readonly id: string;
   readonly topics: Pick<
     TopicTable,

@@ -69,6 +69,10 @@ export class KeyQueues {
     this.#limits = limits;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isFull(): boolean {
     const { inFlightMax, links } = this.#limits;
     return (

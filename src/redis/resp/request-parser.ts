@@ -38,6 +38,8 @@ type Expected =
   | 'bulk-lf';
 
 export const INLINE_BYTES_MAX: number = 64 * 1024;
+/** What a word costs to keep, besides its bytes. */
+const WORD_BYTES = 100;
 /** Larger numbers are invalid, as they are for Redis. */
 const COUNT_MAX = 2 ** 31 - 1;
 const LENGTH_MAX = 512 * 1024 * 1024;
@@ -77,6 +79,13 @@ export class RequestParser {
   /** Whether `next` has bytes to look at. */
   get hasInput(): boolean {
     return this.#at < this.#chunk.length || this.#later.length > 0;
+  }
+
+  /** The memory of the command that is not whole yet, as far as it has arrived. */
+  get heldBytes(): number {
+    if (this.#words === undefined || this.#wordsLeft === 0) return this.#line.length;
+    const missing = this.#expected === 'bulk' ? this.#number : 0;
+    return this.#bytes - missing + this.#words.length * WORD_BYTES;
   }
 
   /** The words of commands may be views of `chunk`. */

@@ -4,6 +4,8 @@ import { CoterieError } from '../../../src/core/base/errors.ts';
 import { keyOfText, nodeId, putId } from '../../../src/core/base/ids.ts';
 import { ClientPort } from '../../../src/node/client-api/client-port.ts';
 import type { ClientPortParts } from '../../../src/node/client-api/client-port.ts';
+import { MemoryBudget } from '../../../src/node/memory/memory-budget.ts';
+import { Turns } from '../../../src/node/turns/turns.ts';
 import type { Clock } from '../../../src/ports/clock.ts';
 import type { ConnectionEvents } from '../../../src/ports/links.ts';
 import { encodeCbor } from '../../../src/wire/cbor.ts';
@@ -27,8 +29,12 @@ const CONFIG = {
   inFlightMax: 3,
   requestsPerSecondMax: 1000,
   clientBufferBytesMax: 1000,
+  allClientsBytesMax: 0,
   helloTimeoutMs: 5000,
+  turnStepsMax: 100_000,
+  links: { clientFrameBytesMax: 200_000 },
 };
+const ROOMY = { ...CONFIG, valueBytesMax: 200_000, clientBufferBytesMax: 300_000, inFlightMax: 99 };
 
 /** Time passes only by `advance`. */
 class FakeClock implements Clock {
@@ -68,8 +74,12 @@ type Handled = {
 const world = (parts: Partial<ClientPortParts> = {}) => {
   const clock = new FakeClock();
   const handled: Handled[] = [];
+  const turns = new Turns(clock, parts.config ?? CONFIG);
+  const budget = new MemoryBudget(clock, parts.config ?? CONFIG);
   const clientPort = new ClientPort({
     clock,
+    turns,
+    budget,
     config: CONFIG,
     needs: () => [],
     handler: {
@@ -87,7 +97,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
   });
   const connect = () => {
     const inbox: (readonly [number, ServerReply])[] = [];
-    const state = { end: 'open', bufferedBytes: 0, isGreeted: false };
+    const state = { end: 'open', bufferedBytes: 0, partBytes: 0, isGreeted: false, isRead: true };
     const events: ConnectionEvents = clientPort.accept({
       remote: 'fake',
       send: (frame) => {
@@ -97,6 +107,8 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
       },
       greeted: () => void (state.isGreeted = true),
       bufferedBytes: () => state.bufferedBytes,
+      partBytes: () => state.partBytes,
+      setReading: (isRead) => (state.isRead = isRead),
       close: (code) => (state.end = `closed ${code}`),
       terminate: () => (state.end = 'terminated'),
     });
@@ -110,7 +122,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
     connection.inbox.length = 0;
     return connection;
   };
-  return { clock, handled, clientPort, connect, greeted };
+  return { clock, turns, budget, handled, clientPort, connect, greeted };
 };
 
 const HELLO: ClientRequest = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };
@@ -369,7 +381,7 @@ port('answers OVERLOADED with a time to wait beyond the in-flight cap [bad input
 });
 
 port('announces a large answer, which a page on a slow wire waits for', () => {
-  const { greeted, handled } = world();
+  const { greeted, handled } = world({ config: ROOMY });
   const { say, inbox } = greeted();
   say(10, GET);
   handled[0]!.reply({ ...VALUE, state: 'found', values: [new Uint8Array(100_000)] });
@@ -441,44 +453,140 @@ port('asks who is owed much to come again for more values, and does not cut it o
   assert.equal(state.end, 'open');
 });
 
-port('owes many clients no more in all than sixteen of them that are cut off', () => {
-  const { greeted } = world();
-  const clients = Array.from({ length: 41 }, greeted);
-  const [{ say, inbox, state }, ...others] = clients as [(typeof clients)[0], ...typeof clients];
-  state.bufferedBytes = 400;
-  say(10, GET);
-  assert.deepEqual(short(inbox), [], 'the others read what they are given');
-  for (const other of others) {
-    other.state.bufferedBytes = 400;
-    other.say(10, GET);
+port(
+  'refuses those that hold much while memory is short, and cuts the largest at the total',
+  () => {
+    const { greeted, budget } = world();
+    const clients = Array.from({ length: 41 }, greeted);
+    const [{ say, inbox }, ...others] = clients;
+    const leaveUnread = (some, bytes) => {
+      for (const { state, events } of some) {
+        state.bufferedBytes = bytes;
+        events.buffersChanged();
+      }
+    };
+    leaveUnread([clients[0]], 400);
+    say(10, GET);
+    assert.deepEqual(short(inbox), [], 'the others read what they are given');
+    leaveUnread(others, 300);
+    say(11, GET);
+    assert.deepEqual(short(inbox), ['11 OVERLOADED']);
+    leaveUnread(others, 0);
+    say(12, GET);
+    assert.equal(inbox.length, 1, 'they have read it, and ask for nothing');
+    leaveUnread(others, 390);
+    assert.deepEqual(
+      clients.map(({ state }) => state.end),
+      ['terminated', ...others.map(() => 'open')],
+    );
+    for (const { events } of others) events.closed(1000, '');
+    assert.equal(budget.heldBytes, 0);
+  },
+);
+
+const putOf = (bytes, timeoutMs = 1000) => ({
+  type: 'put',
+  key: keyOfText('k'),
+  value: new Uint8Array(bytes),
+  contexts: [],
+  putId: putId('a'.repeat(16)),
+  writtenAt: 1,
+  attempt: 1,
+  strict: false,
+  timeoutMs,
+});
+
+port('lets large frames take turns, in order, while small requests of others pass', () => {
+  const { greeted, handled, clock, budget } = world({ config: ROOMY });
+  const [heavy, light] = [greeted(), greeted()];
+  for (let id = 10; id < 14; id++) heavy.say(id, putOf(100_000 + id));
+  light.say(10, GET);
+  const sizes = () => handled.map(({ request }) => request.value?.length ?? 0);
+  assert.deepEqual([sizes(), heavy.state.isRead], [[100_010, 0], false]);
+  assert.ok(budget.heldBytes > 400_000);
+  for (const count of [3, 4, 5]) {
+    clock.advance(1);
+    assert.equal(handled.length, count);
   }
-  say(11, GET);
-  assert.deepEqual(short(inbox), ['11 OVERLOADED']);
-  for (const other of others) other.state.bufferedBytes = 0;
-  say(12, GET);
-  assert.equal(inbox.length, 1, 'they have read it, and ask for nothing');
-  for (const other of others) {
-    other.state.bufferedBytes = 400;
-    other.say(12, GET);
+  assert.deepEqual([sizes().slice(2), heavy.state.isRead], [[100_011, 100_012, 100_013], true]);
+  assert.equal(handled.at(-1).request.timeoutMs, 997);
+  for (const { reply } of handled) reply(VALUE);
+  assert.equal(budget.heldBytes, 0);
+});
+
+port('counts the parts of a request, and large replies, against the turn', () => {
+  const { greeted, handled, turns } = world({ config: ROOMY });
+  const { say } = greeted();
+  for (const id of [10, 11, 12]) say(id, { type: 'get-many', requests: Array(128).fill(GET) });
+  assert.equal(handled.length, 2);
+  const before = turns.counts.steps;
+  handled[0].reply({ type: 'part', index: 0, answer: { ...VALUE, values: [new Uint8Array(1e5)] } });
+  assert.ok(turns.counts.steps > before + 1e5);
+});
+
+port('does not begin a write whose time has passed while it waited for its turn', () => {
+  const { greeted, handled, clock } = world({ config: ROOMY });
+  const { say, inbox } = greeted();
+  say(10, putOf(100_000));
+  say(11, putOf(100_000, 50));
+  clock.advance(50);
+  assert.deepEqual([handled.length, short(inbox)], [1, ['11 TIMEOUT']]);
+});
+
+port('refuses more requests of a client whose requests in flight make memory short', () => {
+  const config = { ...ROOMY, allClientsBytesMax: 1, turnStepsMax: 1e9 };
+  const { greeted, handled } = world({ config });
+  const { say, inbox, state } = greeted();
+  for (let id = 10; id < 30; id++) say(id, putOf(100_000));
+  assert.deepEqual([handled.length, short(inbox)[0], state.end], [5, '15 OVERLOADED', 'open']);
+});
+
+port('reads large frames a few at a time, and goes on though those are stuck', () => {
+  const { greeted, clock, budget } = world({ config: { ...ROOMY, allClientsBytesMax: 1 } });
+  const clients = Array.from({ length: 5 }, greeted);
+  for (const { state, events } of clients) {
+    state.partBytes = 40_000;
+    events.buffersChanged();
   }
-  say(13, GET);
-  assert.deepEqual(short(inbox), ['11 OVERLOADED', '13 OVERLOADED']);
-  for (const other of others) other.events.closed(1000, '');
-  say(14, GET);
-  assert.equal(inbox.length, 2);
+  const read = () => clients.filter(({ state }) => state.isRead).length;
+  assert.deepEqual([read(), budget.heldBytes], [2, 200_000]);
+  clock.advance(10);
+  assert.equal(read(), 3);
+  for (const { events } of clients) events.closed(1006, '');
+  assert.deepEqual([budget.heldBytes, clock.pending], [0, 0]);
+});
+
+port('answers with an error in place of a reply that would end the connection', () => {
+  const outcomeOf = (config, unread, reply) => {
+    const { greeted, handled } = world({ config });
+    const { say, inbox, state } = greeted();
+    say(10, GET);
+    state.bufferedBytes = unread;
+    handled[0].reply(reply);
+    const [[, { code, details }]] = inbox;
+    return [code, details.outcome, state.end];
+  };
+  const value = (bytes) => ({ ...VALUE, values: [new Uint8Array(bytes)] });
+  const results = { type: 'operated', results: [new Uint8Array(200_000)] };
+  const huge = { ...ROOMY, clientBufferBytesMax: 2 ** 30 };
+  assert.deepEqual(outcomeOf(ROOMY, 0, value(300_000)), ['VALUE_TOO_LARGE', 'refused', 'open']);
+  assert.deepEqual(outcomeOf(huge, 0, value(2 ** 25)), ['VALUE_TOO_LARGE', 'refused', 'open']);
+  assert.deepEqual(outcomeOf(ROOMY, 140_000, value(200_000)), ['OVERLOADED', 'refused', 'open']);
+  assert.deepEqual(outcomeOf(ROOMY, 140_000, results), ['VALUE_TOO_LARGE', 'unknown', 'open']);
 });
 
 port('forgets what is in flight when the connection closes', () => {
-  const { greeted, handled, clientPort, clock } = world();
+  const { greeted, handled, clientPort, clock, budget } = world();
   const { say, inbox, state, events } = greeted();
   say(10, GET);
   say(11, GET);
   state.bufferedBytes = 900;
+  events.buffersChanged();
   events.closed(1006, '');
   handled[0]!.reply(VALUE);
   assert.deepEqual(inbox, []);
   assert.equal(clientPort.sessions, 0);
-  assert.equal(clientPort.behind.size, 0, 'it would count against all others for ever');
+  assert.equal(budget.heldBytes, 0, 'it would count against all others for ever');
   assert.equal(clock.pending, 0);
 });
 
