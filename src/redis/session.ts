@@ -246,7 +246,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #recordUsage(): void {
     const held = this.isClosed
       ? 0
-      : this.#owedBytes +
+      : this.#owedBytes -
+        this.subscriptions.settle() +
         this.#input.bytes +
         this.#parser.heldBytes +
         this.#pipeline.queuedBytes +

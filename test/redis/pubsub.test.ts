@@ -269,7 +269,10 @@ pubsub('subscribers that do not read share one copy of a message, and hold up no
   assert.deepEqual(publisher.heard(), [':600', ':600']);
   const buffers = new Set(unread.flat().map(({ buffer }) => buffer));
   const held = [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
-  assert.ok(held + world.hosts[0].node.mailboxes.bytes < 4 * MiB);
+  // The message that is being written is in both numbers.
+  assert.ok(held + world.hosts[0].node.mailboxes.bytes - MiB < 4 * MiB);
+  const { heldBytes } = world.hosts[0].node.budget;
+  assert.ok(heldBytes > 2 * MiB && heldBytes < 3 * MiB, `${heldBytes} bytes are counted`);
   assert.ok(crowd.every(({ isOpen }) => isOpen));
   check(600 * 1000);
 

@@ -54,7 +54,7 @@ export class Mailboxes implements Pool {
   }
 
   holders(): readonly (readonly [Holder, number])[] {
-    return [...this.#open].map((mailbox) => [{ cut: () => mailbox.overflow() }, mailbox.bytes]);
+    return [...this.#open].map((mailbox) => [{ cut: () => mailbox.overflow() }, mailbox.heldBytes]);
   }
 
   open(reader: MailboxReader): Mailbox {
@@ -149,6 +149,8 @@ export class Mailbox implements Subscriber {
   /** The last messages that it was given, of which `#taken` are gone. */
   #queue: (Delivery | undefined)[] = [];
   #taken = 0;
+  /** Messages that are taken, and still in memory while they are being written. */
+  #lent: readonly Delivery[] = [];
   #state: 'open' | 'overflowed' | 'closed' = 'open';
 
   constructor(all: Mailboxes, reader: MailboxReader) {
@@ -196,14 +198,33 @@ export class Mailbox implements Subscriber {
     return taken;
   }
 
+  /** Takes messages, which count as memory until `release` or the next call. */
+  lend(bytes: number): readonly Delivery[] {
+    this.release();
+    this.#lent = this.take(bytes);
+    for (const delivery of this.#lent) this.#all.count(delivery, 1);
+    return this.#lent;
+  }
+
+  release(): void {
+    for (const delivery of this.#lent) this.#all.count(delivery, -1);
+    this.#lent = [];
+  }
+
+  get heldBytes(): number {
+    return this.#lent.reduce((bytes, { message }) => bytes + costOf(message), this.bytes);
+  }
+
   overflow(): void {
     this.#state = 'overflowed';
+    this.release();
     this.take(Infinity);
     this.schedule();
   }
 
   close(): void {
     this.#state = 'closed';
+    this.release();
     this.take(Infinity);
     this.#all.closed(this);
   }

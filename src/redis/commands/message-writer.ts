@@ -26,6 +26,9 @@ export class MessageWriter {
   readonly #stream: MessageStream;
   /** What is left of the messages that it has begun, last part first. */
   #parts: Uint8Array[] = [];
+  /** The mailbox that still counts the messages being written, and the size of the last write. */
+  #lender: Mailbox | undefined;
+  #writtenBytes = 0;
 
   constructor(server: RedisServer, stream: MessageStream) {
     this.#server = server;
@@ -45,7 +48,8 @@ export class MessageWriter {
 
   write(mailbox: Mailbox, protocol: Protocol): void {
     while (this.finish(mailbox) && mailbox.bytes > 0 && this.#mayWrite(mailbox)) {
-      this.#parts = partsOf(mailbox.take(WRITE_BYTES / 2), protocol).toReversed();
+      this.#lender = mailbox;
+      this.#parts = partsOf(mailbox.lend(WRITE_BYTES / 2), protocol).toReversed();
     }
   }
 
@@ -53,6 +57,16 @@ export class MessageWriter {
   writeAll(mailbox: Mailbox, protocol: Protocol): void {
     this.#parts = [...partsOf(mailbox.take(Infinity), protocol).toReversed(), ...this.#parts];
     while (this.isWithinMessage) this.#writeParts();
+  }
+
+  /** Releases messages that have been sent. Returns the stream's bytes that a mailbox still counts. */
+  settle(): number {
+    if (this.#lender === undefined) return 0;
+    const bytes = Math.min(this.#writtenBytes, this.#stream.bufferedBytes());
+    if (bytes > 0 || this.isWithinMessage) return bytes;
+    this.#lender.release();
+    this.#lender = undefined;
+    return 0;
   }
 
   drop(): void {
@@ -78,6 +92,7 @@ export class MessageWriter {
     }
     this.#server.statistics.outputBytes += bytes;
     this.#server.node.turns.spend(WRITE_STEPS + parts.length * PART_STEPS + bytes / BYTES_PER_STEP);
+    this.#writtenBytes = bytes;
     this.#stream.writeShared(parts);
   }
 }

@@ -126,6 +126,11 @@ export class Subscriptions implements MailboxReader {
     this.close();
   }
 
+  /** Returns how many of the connection's unread bytes are counted as messages already. */
+  settle(): number {
+    return this.#writer.settle();
+  }
+
   get #mailbox(): Mailbox {
     return (this.#opened ??= this.#server.node.mailboxes.open(this));
   }
