@@ -6,6 +6,7 @@
 import type { Client } from '../client/api/client.ts';
 import { pause } from '../client/api/pause.ts';
 import { CoterieError } from '../core/base/errors.ts';
+import type { Turns } from '../node/turns/turns.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { badArgument } from '../wire/fields.ts';
 import type { DataQuery, DataRequest, DataWrite, Followed } from './data/data-messages.ts';
@@ -24,6 +25,7 @@ export type DataSessionParts = {
   readonly name: string;
   readonly client: Client;
   readonly clock: Clock;
+  readonly turns: Turns;
   readonly values: 'shown' | 'hidden';
   readonly writes: 'allowed' | 'refused';
 };
@@ -107,7 +109,7 @@ export class DataSession {
   }
 
   #start(query: DataQuery): Running {
-    const { name, client, clock, values } = this.#parts;
+    const { name, client, clock, turns, values } = this.#parts;
     this.#stop(query.type);
     const running: Running = { id: JSON.stringify(query), stop: new AbortController() };
     this.#running.set(query.type, running);
@@ -118,7 +120,7 @@ export class DataSession {
     const { signal } = running.stop;
     const untilWrite = (ms = Infinity): Promise<void> =>
       pause(clock, ms, signal, this.#awaitingWrite);
-    const run = { client, signal, values, changed, untilWrite };
+    const run = { client, turns, signal, values, changed, untilWrite };
     this.#run(query, running, run).catch((error: Error) => {
       running.failure = error;
       running.wake?.();

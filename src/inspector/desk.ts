@@ -10,8 +10,10 @@
 import { hexOf, keyOfText, nodeId, putId } from '../core/base/ids.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import { keyOfHex, keyOfTyped } from '../core/base/key-text.ts';
+import { ENTRY_STEPS } from '../core/base/slices.ts';
 import { DEFAULT_SITE } from '../core/ring/sites.ts';
 import type { Node } from '../node/node.ts';
+import { TurnQueue } from '../node/turns/turn-queue.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { Faults } from './faults.ts';
@@ -70,16 +72,22 @@ const BACKLOG_MAX = 1000;
 const BATCH_MAX = 1000;
 const STORIES_MAX = 256;
 const OPERATION_TIMEOUT_MS = 5000;
+/** Questions that wait for a turn (RULES A19). */
+const QUESTIONS_MAX = 256;
+/** What an answer costs, such as a story or the picture of a key. The ring costs more. */
+const ANSWER_STEPS = 500 * ENTRY_STEPS;
 
 export class Desk {
   readonly #parts: DeskParts;
   readonly #viewers = new Map<string, Viewer>();
   readonly #timers = new Set<Timer>();
+  readonly #questions: TurnQueue;
   #unsubscribe: (() => void) | undefined;
   #loopDelays: number[] = [];
 
   constructor(parts: DeskParts) {
     this.#parts = parts;
+    this.#questions = new TurnQueue(parts.node.turns);
   }
 
   /** Answers `ask` through `tell`, now or later. Never throws, whatever `ask` is. */
@@ -91,11 +99,16 @@ export class Desk {
       if (found === undefined) tell({ type: 'refused', id, reason: 'not known here' });
       else tell({ type: 'answer', id, answer: found });
     };
-    try {
-      this.#answer(ask, answer, (reason) => tell({ type: 'refused', id, reason }));
-    } catch (error) {
-      tell({ type: 'refused', id, reason: (error as Error).message });
-    }
+    const refuse = (reason: string): void => tell({ type: 'refused', id, reason });
+    if (this.#questions.size >= QUESTIONS_MAX) return refuse('too many questions wait here');
+    const { turns, ringView } = this.#parts.node;
+    const look = (): void => {
+      turns.spend(
+        ANSWER_STEPS + (ask.type === 'ring' ? ringView.inForce.partitions * ENTRY_STEPS : 0),
+      );
+      this.#answer(ask, answer, refuse);
+    };
+    this.#questions.add(look, (error) => refuse((error as Error).message));
   }
 
   close(): void {

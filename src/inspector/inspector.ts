@@ -88,7 +88,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
       const writes = shown.mayFault ? 'allowed' : 'refused';
       const openData = (name: string): DataSession => {
         const client = clientOver(withUnsampledLookups(node.handler, recorder), { clock, random });
-        return new DataSession({ name, client, clock, values, writes });
+        return new DataSession({ name, client, clock, turns: node.turns, values, writes });
       };
       const feed = new Feed({ self, clock, node, desk, openData, ...shown });
       const stately = new StatelyFeed({ self, clock, desk });

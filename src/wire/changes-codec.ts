@@ -3,19 +3,11 @@ import { byteString } from '../core/base/ids.ts';
 import type { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
-import type { ChangedRow, ChangesReply, TypedContent } from './client-messages.ts';
+import type { ChangedRow, ChangesReply } from './client-messages.ts';
+import { bytesOfContent } from './content-bytes.ts';
 import { badArgument, bytesAt, bytesListAt, flagOf, nodeAt, optionsAt, stateAt } from './fields.ts';
 import type { Fields } from './fields.ts';
-import { contentIn, itemOfContent } from './operation-codec.ts';
-
-/** The watchers of a key are given the same content, so it is encoded once for all of them. */
-const encodedContents = new WeakMap<TypedContent, Uint8Array>();
-
-const bytesOfContent = (content: TypedContent): Uint8Array => {
-  const bytes = encodedContents.get(content) ?? encodeCbor(itemOfContent(content));
-  encodedContents.set(content, bytes);
-  return bytes;
-};
+import { contentIn } from './operation-codec.ts';
 
 export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply): void => {
   const { rows, node, caughtUp, degraded } = reply;

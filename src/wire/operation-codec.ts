@@ -1,7 +1,6 @@
 /** The commands of OPERATE, the results of OPERATED, and the content of typed keys (protocol.md). */
 import { CoterieError } from '../core/base/errors.ts';
 import { byteString } from '../core/base/ids.ts';
-import { entriesIn } from '../core/datatypes/collections.ts';
 import type { Command } from '../core/datatypes/operation.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { ARGUMENTS_MAX, COMMANDS_MAX } from './client-messages.ts';
@@ -60,9 +59,6 @@ export const resultOf = (item: unknown): Result => {
   if (type === 'integer' && /^-?\d{1,40}$/.test(text)) return BigInt(text);
   throw badArgument('a result', 'a known kind', item);
 };
-
-export const itemOfContent = (content: TypedContent): unknown =>
-  content.type === 'counter' ? itemOf(content.value) : [content.type, ...entriesIn(content).flat()];
 
 /** The field `content` of a value or a row, if it has one. Throws CoterieError on a wrong shape. */
 export const contentIn = (item: unknown): { readonly content: TypedContent } | undefined => {

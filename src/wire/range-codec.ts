@@ -7,9 +7,10 @@ import type { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
 import type { RowsReply } from './client-messages.ts';
+import { bytesOfContent } from './content-bytes.ts';
 import { badArgument, bytesAt, bytesListAt, flagOf, optionsAt } from './fields.ts';
 import type { Fields } from './fields.ts';
-import { contentIn, itemOfContent } from './operation-codec.ts';
+import { contentIn } from './operation-codec.ts';
 
 /** Reads `from`, `to`, `prefix` and `reverse`. Throws BAD_RANGE, KEY_TOO_LONG or BAD_ARGUMENT. */
 export const rangeIn = (options: Readonly<Record<string, unknown>>): SortRange => {
@@ -39,7 +40,7 @@ export const writeRows = (writer: CborWriter, id: number, reply: RowsReply): voi
     writer.array(values.length);
     for (const value of values) writer.bytes(value);
     writer.bytes(context);
-    if (content !== undefined) writer.item(encodeCbor(itemOfContent(content)));
+    if (content !== undefined) writer.item(bytesOfContent(content));
   }
   if (next === undefined) writer.item(encodeCbor(null));
   else writer.byteString(next);

@@ -17,6 +17,7 @@ import type {
   RingReply,
   ServerReply,
 } from './client-messages.ts';
+import { bytesOfContent } from './content-bytes.ts';
 import {
   badArgument,
   bytesAt,
@@ -36,7 +37,7 @@ import {
 } from './fields.ts';
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
-import { contentIn, itemOfContent, itemOfResult, resultOf } from './operation-codec.ts';
+import { contentIn, itemOfResult, resultOf } from './operation-codec.ts';
 import type { FailedReply } from './peer-messages.ts';
 import { rowsOf, writeRows } from './range-codec.ts';
 
@@ -75,7 +76,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       }
       if (reply.content !== undefined) {
         writer.ascii('content');
-        writer.item(encodeCbor(itemOfContent(reply.content)));
+        writer.item(bytesOfContent(reply.content));
       }
       if (reply.expiresAt !== undefined) {
         writer.ascii('expires');

@@ -12,6 +12,7 @@ import { DataSession } from '../../src/inspector/data-session.ts';
 import { followKey } from '../../src/inspector/queries/open-key.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { eventually } from '../eventually.ts';
+import { Turns } from '../../src/node/turns/turns.ts';
 import { suite } from '../suite.ts';
 
 const sessions = suite('the session of a Data view');
@@ -45,7 +46,12 @@ sessions.after(async () => {
 
 const open = (parts = {}) => {
   const usual = { name: 'page', clock: systemClock, values: 'shown', writes: 'allowed' };
-  const session = new DataSession({ ...usual, client: node.client(), ...parts });
+  const session = new DataSession({
+    ...usual,
+    turns: new Turns(systemClock, { turnStepsMax: 20_000 }),
+    client: node.client(),
+    ...parts,
+  });
   opened.push(session);
   const follow = (query, seen) => session.answer({ type: 'follow', query, seen });
   const search = async (query, seen) => {

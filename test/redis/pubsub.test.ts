@@ -8,6 +8,7 @@ import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts'
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { RedisPort, factsOf } from '../../src/redis/redis-port.ts';
 import { clusterOf, until } from '../sim/cluster.ts';
+import { SHORT_TURNS, metered } from '../sim/metered.ts';
 import { suite } from '../suite.ts';
 import { encoded, replyParser } from './resp-client.ts';
 
@@ -230,24 +231,7 @@ pubsub('a subscriber gets no message once its token has expired', async () => {
 });
 
 const MiB = 2 ** 20;
-const STEPS_MAX = 60_000;
-const SHORT_TURNS = { config: { turnStepsMax: STEPS_MAX } };
 const namesOf = (length, prefix) => Array.from({ length }, (_, at) => `${prefix}${at}`);
-
-/** Returns a check that the node works for `steps` at least, and little beyond a turn's budget at once. */
-const metered = ({ node: { turns } }) => {
-  const [spend, before] = [turns.spend.bind(turns), turns.counts.steps];
-  let [beyond, most] = [0, 0];
-  turns.spend = (steps) => {
-    beyond = (turns.isSpent ? beyond : 0) + steps;
-    most = Math.max(most, beyond);
-    spend(steps);
-  };
-  return (steps) => {
-    assert.ok(turns.counts.steps - before >= steps, `${turns.counts.steps - before} steps in all`);
-    assert.ok(most < 2 * STEPS_MAX, `${most} steps at once`);
-  };
-};
 
 const crowdAt = async ({ connect, pass }, at, length) => {
   const crowd = Array.from({ length }, () => connect(at));

@@ -9,7 +9,8 @@ import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { REAPING, codeOf, until } from './cluster.ts';
-import { KEY, requestOf, typed } from './typed-cluster.ts';
+import { SHORT_TURNS, metered } from './metered.ts';
+import { KEY, requestOf, send, typed } from './typed-cluster.ts';
 
 const stories = suite('large collections');
 
@@ -268,5 +269,39 @@ stories('sorted sets and lists wait for the feature, also in a script and on a s
   restartWith(world, FEATURES);
   for (const [line, more] of requests) assert.equal(run(0, line, more), 1);
 });
+
+for (const [fill, entryOf] of Object.entries({
+  sadd: (at) => `m${at}`,
+  hset: (at) => `m${at} v`,
+  zadd: (at) => `${at} m${at}`,
+  rpush: (at) => `m${at}`,
+})) {
+  stories(`after ${fill}, gets and a watch show in slices the state that they began with`, () => {
+    const { world, run, first } = setUp(
+      { inlineBytesMax: 4096, cacheBytes: 0 },
+      SHORT_TURNS.config,
+    );
+    const { node } = world.hosts[first];
+    const count = 3000;
+    run(first, `${fill} ${Array.from({ length: count }, (_, at) => entryOf(at)).join(' ')}`);
+    const check = metered(world.hosts[first]);
+    // What has to wait for a later turn waits here, until the key has been deleted.
+    const [later, waiting] = [node.turns.later.bind(node.turns), []];
+    node.turns.later = (task) => waiting.push(task);
+    const gets = [1, 2, 3].map(() =>
+      send(world, first, { type: 'get', key: KEY, typed: true, ...TERMS }),
+    );
+    const sizes = watchedSizes(world, first);
+    assert.deepEqual([sizes, gets[0].reply], [[], undefined]);
+    node.turns.later = later;
+    assert.equal(run(first, 'del'), 1);
+    waiting.forEach(later);
+    world.clock.advance(500);
+    assert.deepEqual(sizes, [count, 0]);
+    const contents = [...new Set(gets.map(({ reply }) => reply.content))];
+    assert.deepEqual(contents.map(countIn), [count]);
+    check(2 * count * 100);
+  });
+}
 
 stories.run();

@@ -506,7 +506,8 @@ operations(
     }
     world.clock.advance(1000);
     assert.deepEqual([...new Set(answers)].sort(), ['OVERLOADED', 'keys']);
-    assert.equal(answers.filter((each) => each === 'keys').length, 64);
+    // 64 may wait, and the turn's budget lets 91 pages of one key pass at once.
+    assert.equal(answers.filter((each) => each === 'keys').length, 64 + 91);
     assert.equal(answers.length, 200);
   },
 );

@@ -6,6 +6,7 @@ import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { decodePeerFrame } from '../../src/wire/peer-codec.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
+import { SHORT_TURNS, metered } from './metered.ts';
 import { requestOf } from './typed-cluster.ts';
 
 const stories = suite('watching');
@@ -388,7 +389,7 @@ stories('XState runs a watcher as the compiled chart does', () => {
 stories(
   'many watchers of a large set share its decoding, and are served over several turns',
   () => {
-    const { world, ask, ownersOf, strangerTo, pass } = setUp({ nodes: 4 });
+    const { world, ask, ownersOf, strangerTo, pass } = setUp({ nodes: 4, ...SHORT_TURNS });
     const members = Array.from({ length: 10_000 }, (_, at) => at);
     pass(5000);
     ask(0, requestOf(`sadd ${members.join(' ')}`), 500);
@@ -400,12 +401,14 @@ stories(
         world.ask(world.hosts[at], request, ({ watch }) => watch.next(hear));
       }
       pass(300);
+      const check = metered(world.hosts[at]);
       ask(0, requestOf(`srem ${members.pop()}`), 500);
+      check(members.length * 100);
       assert.deepEqual(
         contents.map((it) => it.members.length),
         Array(20).fill(members.length),
       );
-      assert.equal(new Set(contents).size, 2, 'one decoding in each of two turns');
+      assert.equal(new Set(contents).size, 1, 'one decoding for all');
     }
   },
 );

@@ -16,7 +16,7 @@ export const valueAsLine = (value: Uint8Array): string =>
 
 /** Each member, or each name with its value; in byte order unless they have an order. */
 const entriesOf = (collection: Collection): readonly (readonly Uint8Array[])[] => {
-  const entries = entriesIn(collection);
+  const entries = [...entriesIn(collection)];
   if (collection.type === 'list' || collection.type === 'sorted-set') return entries;
   return entries.toSorted(([a], [b]) => Buffer.compare(a!, b!));
 };

@@ -36,10 +36,10 @@ export const countIn = (content: CollectionContent): number => {
 };
 
 /** Each member or element alone, a field with its value, or a member with the text of its score. */
-export const entriesIn = (content: CollectionContent): readonly (readonly Uint8Array[])[] => {
-  if (content.type === 'map') return content.fields;
-  if (content.type === 'sorted-set') {
-    return content.scores.map(([member, score]) => [member, bytesOfString(textOfFloat(score))]);
-  }
-  return (content.type === 'set' ? content.members : content.elements).map((each) => [each]);
-};
+export function* entriesIn(content: CollectionContent): Generator<readonly Uint8Array[]> {
+  if (content.type === 'map') yield* content.fields;
+  else if (content.type === 'sorted-set') {
+    for (const [member, score] of content.scores) yield [member, bytesOfString(textOfFloat(score))];
+  } else
+    for (const each of content.type === 'set' ? content.members : content.elements) yield [each];
+}

@@ -1,6 +1,9 @@
 /** What a state shows: its type, its value and its expiry (RULES T2). */
 import { bytesOfString } from '../base/ids.ts';
+import { eachOf, mapped, whole } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import { baseOf, countedValue, totalOf } from './counter.ts';
+import { FLOAT_BYTES, floatOfSortable } from './float-bits.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
 import { NO_ENTRIES, compareStamps, isLive } from './state.ts';
 import type { Collection, Field, State } from './state.ts';
@@ -105,19 +108,36 @@ export const contentTypeOf = (state: State, nowMs: number): Content['type'] => {
   return type === 'string' ? contentOf(state, nowMs).type : type;
 };
 
-export const contentOf = (state: State, nowMs: number): Content => {
+export const contentOf = (state: State, nowMs: number): Content =>
+  whole(contentInSlices(state, nowMs));
+
+export function* contentInSlices(state: State, nowMs: number): Slices<Content> {
   const type = expiryOf(state) <= nowMs ? 'none' : datatypeOf(state);
   if (type === 'none') return { type };
-  if (type === 'set') return { type, members: [...state.members.keys()].map(bytesOfString) };
-  if (type === 'map') return { type, fields: pairsOf(state) };
+  if (type === 'set') {
+    return { type, members: yield* mapped(state.members.keys(), (name) => bytesOfString(name)) };
+  }
+  if (type === 'map') {
+    const fields: [Uint8Array, Uint8Array][] = [];
+    yield* eachOf(state.fields.entries(), ([name, field]) => {
+      if (isLive(field)) fields.push([bytesOfString(name), fieldValueOf(field)!]);
+    });
+    return { type, fields };
+  }
   if (type === 'sorted-set') {
-    const all = state.sorted!.slice(0, Infinity);
-    return { type, scores: all.map(([member, score]) => [bytesOfString(member), score]) };
+    const pairOf = (key: string): [Uint8Array, number] => [
+      bytesOfString(key.slice(FLOAT_BYTES)),
+      floatOfSortable(key),
+    ];
+    return { type, scores: yield* mapped(state.sorted!.ranking.keys(), pairOf) };
   }
   if (type === 'list') {
-    return { type, elements: state.list!.slice(0, Infinity).map(([, { value }]) => value) };
+    return {
+      type,
+      elements: yield* mapped(state.list!.elements.entries(), ([, { value }]) => value),
+    };
   }
   const base = state.strings.at(-1)?.value;
   const total = totalOf(base, state.counter);
   return total === undefined ? { type, value: base! } : { type: 'counter', value: total };
-};
+}

@@ -1,4 +1,6 @@
 /** Reads a record as a typed key: the merge of its typed siblings and its plain value (RULES T5). */
+import { whole } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import { isDead } from '../record/reap.ts';
 import {
   expired,
@@ -10,7 +12,7 @@ import {
   withoutExpired,
 } from '../record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../record/record.ts';
-import { contentOf, contentTypeOf, datatypeOf, expiryOf } from './content.ts';
+import { contentInSlices, contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import type { Content } from './content.ts';
 import { withoutContent } from './draft.ts';
 import { bytesOfInteger } from './integers.ts';
@@ -113,10 +115,20 @@ export const shownOf = (
   mode: Mint['mode'],
   nowMs: number,
   source = NO_SEGMENTS,
-): Shown => {
-  if (!hasTyped(record)) return { values: shownValues(withoutExpired(record, nowMs), mode) };
+): Shown =>
+  hasTyped(record)
+    ? whole(shownInSlices(record, mode, nowMs, source))
+    : { values: shownValues(withoutExpired(record, nowMs), mode) };
+
+/** Like `shownOf`, for a typed record. `source` has to keep its segments between the slices. */
+export function* shownInSlices(
+  record: RecordOfKey,
+  mode: Mint['mode'],
+  nowMs: number,
+  source: SegmentSource,
+): Slices<Shown> {
   const state = stateOf(record, nowMs, source);
-  const content = contentOf(state, nowMs);
+  const content = yield* contentInSlices(state, nowMs);
   if (content.type === 'counter') return { values: [bytesOfInteger(content.value)], content };
   if (content.type !== 'none' && content.type !== 'string') return { values: [], content };
   if (mode === 'last-write-wins') return { values: content.type === 'none' ? [] : [content.value] };
@@ -126,7 +138,7 @@ export const shownOf = (
   const own = state.strings.filter(({ stamp }) => plain.every(({ putId }) => putId !== stamp.id));
   const typed = content.type === 'string' ? own.at(-1) : undefined;
   return { values: typed === undefined ? values : [typed.value, ...values] };
-};
+}
 
 /** When a record that shows something stops doing so; undefined if it never does. */
 export const shownUntil = (

@@ -1,4 +1,6 @@
 /** Arranges names as a tree by `:`. */
+import { ENTRY_STEPS, eachOf, mapped } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { TreeRow } from './data-messages.ts';
 
 export type Found = {
@@ -18,32 +20,31 @@ export const byOrder = (a: Pick<Found, 'order'>, b: Pick<Found, 'order'>): numbe
   a.order < b.order ? -1 : Number(a.order > b.order);
 
 /** The visible rows for names that begin with `prefix`, folders first. One name gets no folder. */
-export const treeOf = (
+export function* treeOf(
   names: readonly Found[],
   prefix: string,
   open: ReadonlySet<string>,
   depth = 0,
-): readonly TreeRow[] => {
+): Slices<readonly TreeRow[]> {
   const folders = new Map<string, Found[]>();
   const leaves: Found[] = [];
-  for (const found of names) {
+  yield* eachOf(names, (found) => {
     const folder = found.name.slice(0, found.name.indexOf(':', prefix.length) + 1);
     const inside = folder === '' ? leaves : folders.get(folder);
     if (inside === undefined) folders.set(folder, [found]);
     else inside.push(found);
-  }
+  });
   for (const [folder, inside] of folders) {
     if (inside.length > 1) continue;
     leaves.push(...inside);
     folders.delete(folder);
   }
-  return [
-    ...[...folders]
-      .toSorted(([, a], [, b]) => byOrder(a[0]!, b[0]!))
-      .flatMap(([name, inside]): TreeRow[] => [
-        { name, kind: 'folder', depth, count: inside.length },
-        ...(open.has(name) ? treeOf(inside, name, open, depth + 1) : []),
-      ]),
-    ...leaves.toSorted(byOrder).map(({ name, kind }) => ({ name, kind, depth })),
-  ];
-};
+  const parts: (readonly TreeRow[])[] = [];
+  for (const [name, inside] of [...folders].toSorted(([, a], [, b]) => byOrder(a[0]!, b[0]!))) {
+    parts.push([{ name, kind: 'folder', depth, count: inside.length }]);
+    if (open.has(name)) parts.push(yield* treeOf(inside, name, open, depth + 1));
+    yield ENTRY_STEPS;
+  }
+  parts.push(yield* mapped(leaves.toSorted(byOrder), ({ name, kind }) => ({ name, kind, depth })));
+  return parts.flat();
+}

@@ -2,6 +2,8 @@
 import type { Row } from '../../client/api/ranges.ts';
 import { showSortKey } from '../../client/datatypes/sort-key-text.ts';
 import { byteString, bytesOfString, showBytes } from '../../core/base/ids.ts';
+import { eachOf } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { boundAfter } from '../../core/base/sort-range.ts';
 import { entriesIn } from '../../core/datatypes/collections.ts';
 import { summaryOfContent } from '../../core/datatypes/summary.ts';
@@ -20,7 +22,7 @@ const PREVIEW_ENTRIES = 5;
  */
 export const followRows = async (
   query: Query<'rows'>,
-  { client, signal, values, changed }: QueryRun<RowsResult>,
+  { client, turns, signal, values, changed }: QueryRun<RowsResult>,
 ): Promise<void> => {
   const group = bytesNamed(query.group, 'the group');
   const prefix = bytesNamed(query.prefix, 'the prefix');
@@ -46,7 +48,7 @@ export const followRows = async (
       else if (change.state !== 'found') rows.delete(byteString(change.sort));
       // The last result is still built from `rows`, so a row too many must not enter it.
       else if (rows.size >= 2 * PAGE_ROWS && !rows.has(byteString(change.sort))) break;
-      else rows.set(byteString(change.sort), summaryOf(change, values));
+      else rows.set(byteString(change.sort), await turns.promised(summaryOf(change, values)));
       if (!isComplete) continue;
       if (rows.size === 0 && end !== undefined) break;
       const present = rows;
@@ -60,22 +62,25 @@ const inOrder = (rows: ReadonlyMap<string, RowSummary>, reverse: boolean): RowSu
   return reverse ? sorted.toReversed() : sorted;
 };
 
-const summaryOf = (row: Row, values: 'shown' | 'hidden'): RowSummary => {
+function* summaryOf(row: Row, values: 'shown' | 'hidden'): Slices<RowSummary> {
   const { sort, values: siblings, content } = row;
   const name = { sort: showBytes(sort), label: showSortKey(sort) };
   if (content === undefined) {
     const text = values === 'shown' ? previewOf(siblings[0]!, PREVIEW_BYTES) : undefined;
     return { ...name, sizes: siblings.map(({ length }) => length), text };
   }
-  const all = content.type === 'counter' ? [siblings] : entriesIn(content);
-  const texts = all
-    .slice(0, PREVIEW_ENTRIES)
-    .map((entry) => entry.map((cell) => previewOf(cell, PREVIEW_BYTES)).join('='));
-  if (all.length > PREVIEW_ENTRIES) texts.push('…');
+  const texts: string[] = [];
+  let bytes = 0;
+  yield* eachOf(content.type === 'counter' ? [siblings] : entriesIn(content), (entry, at) => {
+    for (const { length } of entry) bytes += length;
+    if (at === PREVIEW_ENTRIES) texts.push('…');
+    if (at < PREVIEW_ENTRIES)
+      texts.push(entry.map((cell) => previewOf(cell, PREVIEW_BYTES)).join('='));
+  });
   return {
     ...name,
     typed: summaryOfContent(content),
-    sizes: [all.flat().reduce((sum, { length }) => sum + length, 0)],
+    sizes: [bytes],
     text: values === 'shown' ? texts.join(', ') : undefined,
   };
-};
+}

@@ -1,5 +1,6 @@
 /** One page of the tree of names. The scan is kept while folders are opened and pages are turned. */
 import { showBytes } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
@@ -13,7 +14,7 @@ export class KeySearch {
   #last: { readonly id: string; readonly scan: KeyScan } | undefined;
 
   async follow(query: Query<'search'>, run: QueryRun<SearchResult>): Promise<void> {
-    const { client, signal, changed, untilWrite } = run;
+    const { client, turns, signal, changed, untilWrite } = run;
     const { database = 0, turn, batches = 1, open = [], page = 0 } = query;
     const prefix = bytesNamed(query.prefix, 'the prefix');
     if (!Array.isArray(open)) throw badArgument('the open folders', 'a list', open);
@@ -21,7 +22,8 @@ export class KeySearch {
     const id = JSON.stringify([query.prefix, database, turn]);
     if (this.#last?.id !== id) this.#last = { id, scan: new KeyScan(client, prefix, database) };
     const { scan } = this.#last;
-    const names = (): SearchResult => pageOf(scan, showBytes(prefix), new Set(open), page);
+    const names = (): Promise<SearchResult> =>
+      turns.promised(pageOf(scan, showBytes(prefix), new Set(open), page));
     while (!signal.aborted && !scan.hasEnded && scan.batches < batches) {
       await scan.step();
       changed(names);
@@ -32,7 +34,7 @@ export class KeySearch {
         : row;
     while (!signal.aborted) {
       changed(async () => {
-        const result = names();
+        const result = await names();
         const rows = await Promise.all(result.rows.map(withFacts));
         return { ...result, rows, state: scan.hasEnded ? 'ended' : 'paused' };
       });
@@ -41,16 +43,16 @@ export class KeySearch {
   }
 }
 
-const pageOf = (
+function* pageOf(
   scan: KeyScan,
   prefix: string,
   open: ReadonlySet<string>,
   wanted: number,
-): SearchResult => {
+): Slices<SearchResult> {
   const { found, dropped, progress, failure } = scan;
-  const tree = treeOf(found, prefix, open);
+  const tree = yield* treeOf(found, prefix, open);
   const pages = Math.max(1, Math.ceil(tree.length / PAGE_ROWS));
   const page = Math.min(wanted, pages - 1);
   const rows = tree.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
   return { rows, page, pages, found: found.length, dropped, progress, failure, state: 'scanning' };
-};
+}

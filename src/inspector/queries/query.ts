@@ -1,11 +1,14 @@
 /** What the queries of the Data view share. Each uses an ordinary client until its signal aborts. */
 import type { Client, KeyInput } from '../../client/api/client.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
+import type { Turns } from '../../node/turns/turns.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { DataQuery, KeyName } from '../data/data-messages.ts';
 
 export type QueryRun<Result> = {
   readonly client: Client;
+  /** The queries run in the node's thread. */
+  readonly turns: Pick<Turns, 'promised'>;
   readonly signal: AbortSignal;
   readonly values: 'shown' | 'hidden';
   /** Announces a newer result. It is only built if the page asks before the next one comes. */

@@ -1,7 +1,7 @@
 /** The replicas' side of a range: answers with the rows of a group that this node holds. */
 import { rowKey } from '../../core/base/row-keys.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { asAnswer } from '../../core/record/record-bytes.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../../wire/client-messages.ts';
 import type { ReplicaReply, RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
@@ -11,11 +11,12 @@ import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import { TurnQueue } from '../turns/turn-queue.ts';
+import type { Turns } from '../turns/turns.ts';
 import type { Nursery } from './nursery.ts';
-import { TurnBudget } from './turn-budget.ts';
 
 export type RangeAnswersDependencies = {
-  readonly clock: Clock;
+  readonly turns: Turns;
   readonly clocks: Pick<PeerClocks, 'passedMs'>;
   readonly trace: Trace;
   readonly ring: RingView;
@@ -28,8 +29,8 @@ export type RangeAnswersDependencies = {
 
 export type RowsOrRefusal = RowsAnswer | Extract<ReplicaReply, { readonly type: 'refused' }>;
 
-/** The rows that one turn of the event loop reads before other requests are served. */
-const ROWS_PER_TURN = 1000;
+/** What it costs to read, decode and merge a row. */
+const ROW_STEPS = 5 * ENTRY_STEPS;
 /** A read costs as much as this many rows besides its own, and so do this many bytes as one. */
 const ROWS_PER_READ = 10;
 const BYTES_PER_ROW = 1024;
@@ -38,11 +39,11 @@ const WAITING_MAX = 512;
 
 export class RangeAnswers {
   readonly #dependencies: RangeAnswersDependencies;
-  readonly #reads: TurnBudget;
+  readonly #reads: TurnQueue;
 
   constructor(dependencies: RangeAnswersDependencies) {
     this.#dependencies = dependencies;
-    this.#reads = new TurnBudget(dependencies.clock, ROWS_PER_TURN);
+    this.#reads = new TurnQueue(dependencies.turns);
   }
 
   /** Calls `reply` at once, or in a later turn. */
@@ -51,19 +52,17 @@ export class RangeAnswers {
     if (this.#reads.size >= WAITING_MAX) {
       return reply({ type: 'refused', request, code: 'OVERLOADED' });
     }
-    const { nursery, trace } = this.#dependencies;
-    this.#reads.add(() => {
+    const { nursery, trace, turns } = this.#dependencies;
+    const read = (): void => {
       // The storage may be closed by now.
-      if (nursery.isStopped) return 0;
-      try {
-        const answer = this.#read(question);
-        reply(answer);
-        return workOf(answer);
-      } catch (error) {
-        trace.log('error', 'range.crashed', { error: String(error) });
-        reply({ type: 'refused', request, code: 'INTERNAL' });
-        return ROWS_PER_READ;
-      }
+      if (nursery.isStopped) return;
+      const answer = this.#read(question);
+      turns.spend(ROW_STEPS * workOf(answer));
+      reply(answer);
+    };
+    this.#reads.add(read, (error) => {
+      trace.log('error', 'range.crashed', { error: String(error) });
+      reply({ type: 'refused', request, code: 'INTERNAL' });
     });
   }
 

@@ -11,6 +11,7 @@ import { turnAt } from '../../core/quorum/preference.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
 import type { SortedRecord } from '../../core/quorum/row-page.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { RangeRequest } from '../../wire/client-messages.ts';
 import type { RequestId, RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
@@ -28,6 +29,7 @@ import { Replies } from './replies.ts';
 export type RangesDependencies = RangeAnswersDependencies & {
   readonly self: NodeId;
   readonly config: Config;
+  readonly clock: Clock;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly nursery: Nursery;
   readonly admission: Pick<AdmissionDesk, 'served'>;

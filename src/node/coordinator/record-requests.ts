@@ -3,45 +3,45 @@ import type { GetReply } from '../../../actors/get.ts';
 import type { RangeReply } from '../../../actors/range.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
-import { whyNoGet } from '../../core/datatypes/collections.ts';
-import { shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
+import { isCollection, whyNoGet } from '../../core/datatypes/collections.ts';
+import { contentTypeOf } from '../../core/datatypes/content.ts';
+import { showsValue, stateOf } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { asAnswer, decodeRecord, isTypedForm } from '../../core/record/record-bytes.ts';
-import { EMPTY_RECORD, keyStateOf } from '../../core/record/record.ts';
+import { EMPTY_RECORD, hasTyped, keyStateOf } from '../../core/record/record.ts';
 import type {
   GetRequest,
   RangeRequest,
   ReplicaGetRequest,
-  RowsReply,
   ValueReply,
 } from '../../wire/client-messages.ts';
-import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import { roleOn } from '../capability/client-requests.ts';
 import type { Answer, ServedRequests } from '../capability/client-requests.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { RecordStore } from '../storage/record-store.ts';
 import type { Ranges } from './ranges.ts';
+import { RecordViewer, viewOf } from './record-viewer.ts';
+import type { RecordViewerDependencies, View } from './record-viewer.ts';
 import { failed } from './refusals.ts';
 import type { Router } from './router.ts';
 
-export type RecordRequestsDependencies = {
+export type RecordRequestsDependencies = RecordViewerDependencies & {
   readonly self: NodeId;
   readonly router: Router;
   readonly ranges: Ranges;
   readonly replica: Replica;
-  readonly store: RecordStore;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
 };
 
 export const recordRequests = (dependencies: RecordRequestsDependencies): ServedRequests => {
   const { router, ranges } = dependencies;
+  const viewer = new RecordViewer(dependencies);
   return {
     get: {
       needs: ({ key }) => roleOn('read', key),
       handle: (get, answer) =>
-        router.get(get, (read) => answer(valueReply(dependencies, get, read))),
+        router.get(get, (read) => answerGet(dependencies, viewer, get, read, answer)),
     },
     put: {
       needs: ({ key }) => roleOn('write', key),
@@ -50,7 +50,7 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
     range: {
       needs: ({ group }) => roleOn('read', group),
       handle: (range, answer) =>
-        ranges.read(range, (page) => answer(rowsReply(dependencies, range, page))),
+        ranges.read(range, (page) => answerRange(dependencies, viewer, range, page, answer)),
     },
     'replica-get': {
       needs: ({ key }) => roleOn('read', key),
@@ -66,58 +66,67 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
   };
 };
 
-const valueReply = (
+const answerGet = (
   { self, replica, router, clocks, store }: RecordRequestsDependencies,
+  viewer: RecordViewer,
   { key, mode = router.readingModeOf(key), typed }: GetRequest,
   reply: GetReply,
-): ValueReply | FailedReply => {
-  if (reply.type === 'failed') return reply;
-  const { fastest } = reply;
-  const { record } = reply;
+  answer: Answer,
+): void => {
+  if (reply.type === 'failed') return answer(reply);
+  const { record, fastest } = reply;
   const nowMs = clocks.nowMs();
-  const source = store.segments.sourceOf(key);
-  const shown = orMissing(() => shownOf(record, mode, nowMs, source));
-  if (shown instanceof MissingSegment) return failedReply(shown);
-  const { values, content } = shown;
-  if (content !== undefined && content.type !== 'counter' && typed !== true) {
-    const message = whyNoGet(key, content.type);
-    return failed('WRONG_TYPE', message, { found: content.type });
-  }
-  const plain: ValueReply = {
-    type: 'value',
-    state: keyStateOf(record, values),
-    values,
-    context: replica.readerContext(key, record, fastest),
-    node: self,
+  const context = replica.readerContext(key, record, fastest);
+  const show = ({ values, content, untilMs }: View): void => {
+    const plain: ValueReply = {
+      type: 'value',
+      state: keyStateOf(record, values),
+      values,
+      context,
+      node: self,
+    };
+    const value: ValueReply = content === undefined ? plain : { ...plain, state: 'found', content };
+    const expiresAt = value.state === 'found' ? untilMs : undefined;
+    const timed = expiresAt === undefined ? value : { expiresAt, ...value };
+    answer(reply.degraded === true ? { ...timed, degraded: true } : timed);
   };
-  const value: ValueReply = content === undefined ? plain : { ...plain, state: 'found', content };
-  const expiresAt = value.state === 'found' ? shownUntil(record, mode, nowMs, source) : undefined;
-  const timed = expiresAt === undefined ? value : { expiresAt, ...value };
-  return reply.degraded === true ? { ...timed, degraded: true } : timed;
+  if (!hasTyped(record)) return show(viewOf(record, mode, nowMs));
+  if (typed !== true) {
+    const source = store.segments.sourceOf(key);
+    const found = orMissing(() => contentTypeOf(stateOf(record, nowMs, source), nowMs));
+    if (found instanceof MissingSegment) return answer(failedReply(found));
+    if (isCollection(found)) return answer(failed('WRONG_TYPE', whyNoGet(key, found), { found }));
+  }
+  viewer.show({ rows: [{ key, record }], mode, nowMs }, (views) =>
+    'type' in views ? answer(views) : show(views[0]!),
+  );
 };
 
-const rowsReply = (
-  { self, replica, router, clocks, store }: RecordRequestsDependencies,
+const answerRange = (
+  { self, replica, router, clocks }: RecordRequestsDependencies,
+  viewer: RecordViewer,
   { group, mode = router.readingModeOf(group) }: RangeRequest,
   page: RangeReply,
-): RowsReply | FailedReply => {
-  if (page.type === 'failed') return page;
+  answer: Answer,
+): void => {
+  if (page.type === 'failed') return answer(page);
   const nowMs = clocks.nowMs();
-  const rows: RowsReply['rows'][number][] = [];
-  for (const { sort, record } of page.rows) {
+  const read = page.rows.flatMap(({ sort, record }) => {
+    if (!hasTyped(record) && !showsValue(record, mode, nowMs)) return [];
     const key = rowKey(group, sort);
-    const shown = orMissing(() => shownOf(record, mode, nowMs, store.segments.sourceOf(key)));
-    if (shown instanceof MissingSegment) return failedReply(shown);
-    const { values, content } = shown;
-    if (values.length === 0 && content === undefined) continue;
-    const context = replica.readerContext(key, record, page.fastest);
-    rows.push(
-      content === undefined ? { sort, values, context } : { sort, values, content, context },
-    );
-  }
-  const deadRows = page.rows.length - rows.length;
-  const reply = { type: 'rows', rows, next: page.next, node: self, deadRows } as const;
-  return page.degraded ? { ...reply, degraded: true } : reply;
+    return { key, sort, record, context: replica.readerContext(key, record, page.fastest) };
+  });
+  viewer.show({ rows: read, mode, nowMs }, (views) => {
+    if ('type' in views) return answer(views);
+    const rows = views.flatMap(({ values, content }, at) => {
+      const { sort, context } = read[at]!;
+      if (content !== undefined) return { sort, values, content, context };
+      return values.length === 0 ? [] : { sort, values, context };
+    });
+    const deadRows = page.rows.length - rows.length;
+    const reply = { type: 'rows', rows, next: page.next, node: self, deadRows } as const;
+    answer(page.degraded ? { ...reply, degraded: true } : reply);
+  });
 };
 
 /** Answers as this replica alone, with a context. */

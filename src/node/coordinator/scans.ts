@@ -7,10 +7,10 @@ import type { ScanInput, ScanPorts, ScanReply } from '../../../actors/scan.ts';
 import { EVERY_DATABASE } from '../../core/base/databases.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { showsValue } from '../../core/datatypes/record-state.ts';
 import { DATABASES, GROUPS } from '../../core/ring/features.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { FailedReply, ReplicaReply, RequestId, Scanning } from '../../wire/peer-messages.ts';
 import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
@@ -20,7 +20,8 @@ import type { Config } from '../config/config.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Nursery } from './nursery.ts';
 import type { RecordStore } from '../storage/record-store.ts';
-import { OneATurn } from './one-a-turn.ts';
+import { TurnQueue } from '../turns/turn-queue.ts';
+import type { Turns } from '../turns/turns.ts';
 import { Replies } from './replies.ts';
 import { failed, overloaded, reachRefusal } from './refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -31,7 +32,7 @@ import { keyOfRingKey } from '../storage/stored.ts';
 export type ScansParts = {
   readonly self: NodeId;
   readonly config: Config;
-  readonly clock: Clock;
+  readonly turns: Turns;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly trace: Trace;
   readonly ring: RingView;
@@ -53,11 +54,11 @@ export class Scans {
   readonly #parts: ScansParts;
   readonly #replies: Replies<ScanReply>;
   /** A request of a few bytes makes a page, which takes some milliseconds. */
-  readonly #pages: OneATurn;
+  readonly #pages: TurnQueue;
 
   constructor(parts: ScansParts) {
     this.#parts = parts;
-    this.#pages = new OneATurn(parts.clock);
+    this.#pages = new TurnQueue(parts.turns);
     this.#replies = new Replies(parts.nursery);
   }
 
@@ -123,21 +124,19 @@ export class Scans {
     if (this.#pages.size >= PAGES_MAX)
       return reply({ type: 'refused', request, code: 'OVERLOADED' });
     const { nursery, trace } = this.#parts;
-    this.#pages.add(() => {
+    const answer = (): void => {
       // The storage may be closed by now.
-      if (nursery.isStopped) return;
-      try {
-        reply(this.#listed(list));
-      } catch (error) {
-        trace.log('error', 'scan.crashed', { error: String(error) });
-        reply({ type: 'refused', request, code: 'INTERNAL' });
-      }
+      if (!nursery.isStopped) reply(this.#listed(list));
+    };
+    this.#pages.add(answer, (error) => {
+      trace.log('error', 'scan.crashed', { error: String(error) });
+      reply({ type: 'refused', request, code: 'INTERNAL' });
     });
   }
 
   #listed(list: List): Scanning | ReplicaReply {
     const { request, partition, after, prefix, limit, database = 0 } = list;
-    const { store, clocks, completeness, readingModeOf } = this.#parts;
+    const { store, clocks, completeness, readingModeOf, turns } = this.#parts;
     // C7: an owner that may lack acknowledged writes must not say that a key does not exist.
     if (!completeness.isComplete(partitionId(partition))) {
       return { type: 'refused', request, code: 'NOT_READY' };
@@ -145,6 +144,7 @@ export class Scans {
     const nowMs = clocks.nowMs();
     const most = Math.min(limit, SCAN_LIMIT_MAX);
     const { entries, next } = store.recordsFrom(partitionId(partition), after, most, prefix);
+    turns.spend(PAGE_STEPS + RECORD_STEPS * (next === undefined ? entries.length : most));
     const wanted = entries.filter(
       ({ ringKey }) => database === EVERY_DATABASE || databaseIn(ringKey) === database,
     );
@@ -193,6 +193,8 @@ type List = Extract<Scanning, { readonly type: 'list' }>;
 
 /** More would wait longer than their clients do. */
 const PAGES_MAX = 64;
+/** What it costs to begin a page, and to read each of its records. */
+const [PAGE_STEPS, RECORD_STEPS] = [50 * ENTRY_STEPS, 5 * ENTRY_STEPS];
 
 const keysOf = (reply: ScanReply, groups = false): KeysReply | FailedReply => {
   if (reply.type === 'failed') return reply;

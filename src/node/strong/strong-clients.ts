@@ -3,7 +3,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { whyNoGet } from '../../core/datatypes/collections.ts';
-import { shownOf, stateOf } from '../../core/datatypes/record-state.ts';
+import { stateOf } from '../../core/datatypes/record-state.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
 import { typedValueOf } from '../../core/datatypes/typed-writes.ts';
 import { hasTyped, newestOf } from '../../core/record/record.ts';
@@ -34,6 +34,8 @@ import type { NodeBasics } from '../capability/capability.ts';
 import type { Answer } from '../capability/client-requests.ts';
 import { defaultsOf, resolved } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
+import { RecordViewer, viewOf } from '../coordinator/record-viewer.ts';
+import type { View } from '../coordinator/record-viewer.ts';
 import { expiryRefusal, failed, sizeRefusal, valueRefusal } from '../coordinator/refusals.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { timeRefusal, typeRefusal } from '../replica/mint-refusals.ts';
@@ -42,7 +44,10 @@ import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { StrongRequests } from './strong-requests.ts';
 
-export type ClientsDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock'> & {
+export type ClientsDependencies = Pick<
+  NodeBasics,
+  'self' | 'config' | 'clock' | 'trace' | 'turns'
+> & {
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
   readonly replica: Pick<Replica, 'contextOfPut' | 'sealed'>;
   readonly store: RecordStore;
@@ -55,9 +60,11 @@ const ABSENT: Seen = { version: 0, hasValue: false };
 
 export class StrongClients {
   readonly #dependencies: ClientsDependencies;
+  readonly #viewer: RecordViewer;
 
   constructor(dependencies: ClientsDependencies) {
     this.#dependencies = dependencies;
+    this.#viewer = new RecordViewer(dependencies);
   }
 
   /** Takes the requests for keys that are strong, or may be becoming so (S1). */
@@ -84,22 +91,28 @@ export class StrongClients {
       if (reply.type === 'failed') return answer(reply);
       const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
       const { version, value } = state;
-      // At time 0, since only a round lets a value expire.
-      const { values, content } = shownOf(recordOfState(state), 'last-write-wins', 0);
-      if (content !== undefined && content.type !== 'counter' && typed !== true) {
-        const message = whyNoGet(key, content.type);
-        return answer(failed('WRONG_TYPE', message, { found: content.type }));
-      }
-      const shown: ValueReply = {
-        type: 'value',
-        state: value !== undefined ? 'found' : version > 0 ? 'deleted' : 'never-seen',
-        values,
-        context: replica.sealed(key, contextOfVersion(version, value !== undefined)),
-        node: self,
-        version,
-        ...(value?.expiresAt !== undefined && { expiresAt: value.expiresAt }),
+      const show = ({ values, content }: View): void => {
+        if (content !== undefined && content.type !== 'counter' && typed !== true) {
+          const message = whyNoGet(key, content.type);
+          return answer(failed('WRONG_TYPE', message, { found: content.type }));
+        }
+        const shown: ValueReply = {
+          type: 'value',
+          state: value !== undefined ? 'found' : version > 0 ? 'deleted' : 'never-seen',
+          values,
+          context: replica.sealed(key, contextOfVersion(version, value !== undefined)),
+          node: self,
+          version,
+          ...(value?.expiresAt !== undefined && { expiresAt: value.expiresAt }),
+        };
+        answer(content === undefined ? shown : { ...shown, content });
       };
-      answer(content === undefined ? shown : { ...shown, content });
+      const record = recordOfState(state);
+      // At time 0, since only a round lets a value expire.
+      if (!hasTyped(record)) return show(viewOf(record, 'last-write-wins', 0));
+      this.#viewer.show({ rows: [{ key, record }], mode: 'last-write-wins', nowMs: 0 }, (views) =>
+        'type' in views ? answer(views) : show(views[0]!),
+      );
     });
   }
 

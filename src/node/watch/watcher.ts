@@ -5,18 +5,17 @@
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
-import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { hasTyped, keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../../core/record/record.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { WatchRead } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
+import type { RecordViewer, View } from '../coordinator/record-viewer.ts';
 import { failed } from '../coordinator/refusals.ts';
 import type { MemoryBudget } from '../memory/memory-budget.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { Expiries } from './expiries.ts';
-import type { FanOut } from './fan-out.ts';
 import type { Listener, ReadResult, ReadRow, ReadRows, Subscriptions } from './subscriptions.ts';
 import type { Watched } from './watched.ts';
 
@@ -30,7 +29,7 @@ export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> 
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly budget: MemoryBudget;
   readonly subscriptions: Subscriptions;
-  readonly fanOut: FanOut;
+  readonly viewer: RecordViewer;
   readonly actorOf: (input: WatcherInput, crashed: () => void) => WatcherActor;
   readonly sent: (rows: number) => void;
   readonly ended: (watcher: Watcher, why: Ending) => void;
@@ -147,7 +146,7 @@ export class Watcher implements Listener, WatcherPorts {
   }
 
   read(): void {
-    if (this.#isHeldBack()) return;
+    if (this.#isHeldBack('by the turn too')) return;
     const { subscriptions } = this.#dependencies;
     // The actor may not have heard yet that the anchor is lost.
     if (!subscriptions.isSubscribed(this.topic, this.anchor!)) return;
@@ -190,18 +189,27 @@ export class Watcher implements Listener, WatcherPorts {
 
   #answered(read: WatchRead, result: ReadResult): void {
     if (result.type === 'failed') return this.#send({ type: 'anchor.failed', failure: result });
-    if (this.#isHeldBack()) return;
+    if (this.#isHeldBack('by the client')) return;
     const nowMs = this.#dependencies.clocks.nowMs();
     if (this.#mayShowExpired(result, nowMs)) return this.#stopForClock();
-    const isListing = read.type !== 'held';
-    const rows = orMissing(() =>
-      result.rows.flatMap((row) => this.#shown(row, nowMs, isListing) ?? []),
-    );
+    const taken = result.rows.map((row) => this.#take(row, nowMs));
     this.#recordUsage();
-    if (rows instanceof MissingSegment) return this.loseAnchor(rows.message);
-    if (isListing) this.#watched.listed(result);
-    else if (rows.length === 0) return this.#send({ type: 'batch.none' });
-    this.#deliver(rows, result, isListing);
+    let isWanted = true;
+    this.#withdrawRead = () => (isWanted = false);
+    this.#dependencies.viewer.show({ rows: taken, mode: this.#mode, nowMs }, (views) => {
+      if (!isWanted) return;
+      if ('type' in views) return this.loseAnchor(views.message);
+      const isListing = read.type !== 'held';
+      // Other watches of its connection may have been served meanwhile.
+      if (this.#isHeldBack('by the client')) {
+        if (!isListing) for (const { key } of taken) this.#changed.add(key);
+        return this.#recordUsage();
+      }
+      const rows = taken.flatMap((row, at) => this.#shown(row, views[at]!, isListing) ?? []);
+      if (isListing) this.#watched.listed(result);
+      else if (rows.length === 0) return this.#send({ type: 'batch.none' });
+      this.#deliver(rows, result, isListing);
+    });
   }
 
   #deliver(rows: readonly ChangedRow[], result: ReadRows, isListing: boolean): void {
@@ -223,13 +231,20 @@ export class Watcher implements Listener, WatcherPorts {
     hear?.(changes);
   }
 
-  /** The row as the client gets it, if it is news. Its next expiry is noted either way. */
-  #shown(row: ReadRow, nowMs: number, isListing: boolean): ChangedRow | undefined {
-    const { key, context } = row;
+  /** The row without what has expired. From now on, a further change of it is noted anew. */
+  #take(row: ReadRow, nowMs: number): ReadRow {
     const record = withoutExpired(row.record, nowMs);
-    this.#changed.delete(key);
-    this.#noteExpiries(key, record, nowMs);
-    const { values, content } = this.#dependencies.fanOut.show(key, record, this.#mode, nowMs);
+    this.#changed.delete(row.key);
+    this.#noteExpiries(row.key, record, nowMs);
+    return { ...row, record };
+  }
+
+  /** The row as the client gets it, if it is news. */
+  #shown(
+    { key, record, context }: ReadRow,
+    { values, content }: View,
+    isListing: boolean,
+  ): ChangedRow | undefined {
     const shown = this.#siblingsShown(record, values.length > 0 || content !== undefined);
     if (!this.#watched.isNews(record, shown, isListing)) return undefined;
     const sort = isRowKey(key) ? sortOf(key) : '';
@@ -282,11 +297,13 @@ export class Watcher implements Listener, WatcherPorts {
     this.stop('clock', failed('WATCH_LOST', 'the clock of this node was put back'));
   }
 
-  #isHeldBack(): boolean {
+  #isHeldBack(by: 'by the client' | 'by the turn too'): boolean {
     if (!this.#isOpen) return false;
     const resume = (): void => this.#send({ type: 'client.ready' });
-    if (this.#holdBack?.(resume) !== true && !this.#dependencies.fanOut.holdBack(resume))
-      return false;
+    const isHeld =
+      this.#holdBack?.(resume) === true ||
+      (by === 'by the turn too' && this.#dependencies.viewer.holdBack(resume));
+    if (!isHeld) return false;
     this.#send({ type: 'batch.held' });
     return true;
   }

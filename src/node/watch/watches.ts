@@ -18,11 +18,11 @@ import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { Watching } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { ActorHost } from '../coordinator/nursery.ts';
+import { RecordViewer } from '../coordinator/record-viewer.ts';
 import { failed, quorumRefusal } from '../coordinator/refusals.ts';
 import type { MemoryBudget } from '../memory/memory-budget.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { WatchReport } from '../telemetry/status.ts';
-import { FanOut } from './fan-out.ts';
 import { Publisher } from './publisher.ts';
 import type { PublisherDependencies } from './publisher.ts';
 import { Subscriptions } from './subscriptions.ts';
@@ -31,7 +31,7 @@ import { Watcher } from './watcher.ts';
 import type { Ending, WatcherActor, WatcherDependencies } from './watcher.ts';
 
 export type WatchesDependencies = PublisherDependencies &
-  Pick<NodeBasics, 'trace' | 'send' | 'nextNumber'> & {
+  Pick<NodeBasics, 'trace' | 'send' | 'nextNumber' | 'turns'> & {
     readonly clocks: PeerClocks;
     readonly budget: MemoryBudget;
     readonly actorHost?: ActorHost | undefined;
@@ -78,7 +78,7 @@ export class Watches {
       config,
       clocks,
       subscriptions: this.subscriptions,
-      fanOut: new FanOut(clock, dependencies.store.segments),
+      viewer: new RecordViewer(dependencies),
       actorOf: (input, crashed) => this.#actorOf(input, crashed),
       sent: (rows) => (this.#sent += rows),
       ended: (watcher, why) => {

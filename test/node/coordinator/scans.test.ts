@@ -4,6 +4,7 @@ import { nodeId } from '../../../src/core/base/ids.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { Scans } from '../../../src/node/coordinator/scans.ts';
 import type { ScansParts } from '../../../src/node/coordinator/scans.ts';
+import { Turns } from '../../../src/node/turns/turns.ts';
 import { suite } from '../../suite.ts';
 
 const scans = suite('pages of a scan');
@@ -14,7 +15,7 @@ scans('C7: an owner that may lack records does not say which keys there are', ()
     [false, { type: 'refused', request: 7, code: 'NOT_READY' }],
   ] as const) {
     const owner = new Scans({
-      clock: { endOfTurn: (task: () => void) => task() },
+      turns: new Turns({ endOfTurn: () => undefined }, DEFAULT_CONFIG),
       clocks: { nowMs: () => 0 },
       nursery: { isStopped: false },
       completeness: { isComplete: () => isComplete },

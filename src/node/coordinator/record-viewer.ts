@@ -1,0 +1,207 @@
+/**
+ * Turns records into what readers are shown, within the budget of turns (RULES A19). A collection is
+ * decoded and encoded in slices, from segments that it holds, and once for all who wait for it.
+ */
+import type { Key } from '../../core/base/ids.ts';
+import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { shownInSlices, shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
+import type { Shown } from '../../core/datatypes/record-state.ts';
+import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
+import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
+import { expired, hasTyped, sameRecord } from '../../core/record/record.ts';
+import type { Mint, RecordOfKey } from '../../core/record/record.ts';
+import { hasSegments, segmentBytesIn, segmentIdsIn } from '../../core/record/segment-list.ts';
+import { bytesOfContent, encodedContent } from '../../wire/content-bytes.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { TurnQueue } from '../turns/turn-queue.ts';
+import { failed } from './refusals.ts';
+
+export type RecordViewerDependencies = Pick<NodeBasics, 'clock' | 'trace' | 'turns'> & {
+  readonly store: Pick<RecordStore, 'segments'>;
+};
+
+export type Viewing = {
+  readonly rows: readonly { readonly key: Key; readonly record: RecordOfKey }[];
+  readonly mode: Mint['mode'];
+  readonly nowMs: number;
+};
+
+/** `untilMs` is when it stops being shown, if ever. */
+export type View = Shown & { readonly untilMs: number | undefined };
+
+type Hear = (views: readonly View[] | FailedReply) => void;
+
+/** The decoding of one typed record. */
+type Decoding = {
+  readonly name: string;
+  readonly key: Key;
+  readonly record: RecordOfKey;
+  readonly nowMs: number;
+  readers: number;
+  /** Has the record's segments, until it is decoded. */
+  held: SegmentSource | undefined;
+  view: View | undefined;
+};
+
+/** Typed records up to this size together are shown in one slice, and their decoding is not shared. */
+const TINY_BYTES = 4096;
+/** Tiny, short and long records have a queue each, so that none waits behind far larger ones. */
+const SHORT_BYTES = 128 * 1024;
+/** Beyond this, a record's segments are loaded only when its turn comes, and may be gone by then. */
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** What it costs to handle a row, and to decode a byte of a tiny typed one. */
+const [ROW_STEPS, TINY_BYTE_STEPS] = [2 * ENTRY_STEPS, 8];
+
+export class RecordViewer {
+  readonly #dependencies: RecordViewerDependencies;
+  readonly #tiny: TurnQueue;
+  readonly #short: TurnQueue;
+  readonly #long: TurnQueue;
+  readonly #decodings = new Map<string, Decoding>();
+  #heldBytes = 0;
+
+  constructor(dependencies: RecordViewerDependencies) {
+    this.#dependencies = dependencies;
+    this.#tiny = new TurnQueue(dependencies.turns);
+    this.#short = new TurnQueue(dependencies.turns);
+    this.#long = new TurnQueue(dependencies.turns);
+  }
+
+  /** Returns whether the turn is spent. If so, a later turn calls `resume`. */
+  holdBack(resume: () => void): boolean {
+    const { turns } = this.#dependencies;
+    if (!turns.isSpent) return false;
+    this.#tiny.add(resume, (error) => this.#failureOf(error));
+    return true;
+  }
+
+  /** Calls `hear` with a view of each row. For plain and tiny records it may do so at once. */
+  show(viewing: Viewing, hear: Hear): void {
+    const { rows } = viewing;
+    const bytes = rows.reduce((sum, { record }) => sum + typedBytesIn(record), 0);
+    const crashed = (error: unknown): void => void this.#failureOf(error);
+    if (bytes <= TINY_BYTES && !rows.some(({ record }) => record.siblings.some(hasSegments))) {
+      const show = (): void => hear(this.#atOnce(viewing, bytes));
+      return this.#dependencies.turns.isSpent ? this.#tiny.add(show, crashed) : show();
+    }
+    const decodings = rows.map((row) =>
+      hasTyped(row.record) ? this.#join(row, viewing) : undefined,
+    );
+    const queue = bytes <= SHORT_BYTES ? this.#short : this.#long;
+    queue.add(() => this.#inSlices(viewing, decodings, hear), crashed);
+  }
+
+  #atOnce({ rows, mode, nowMs }: Viewing, typedBytes: number): readonly View[] | FailedReply {
+    const { turns } = this.#dependencies;
+    try {
+      const views = rows.map(({ record }) => viewOf(record, mode, nowMs));
+      turns.spend(views.reduce((sum, view) => sum + stepsOf(view), typedBytes * TINY_BYTE_STEPS));
+      return views;
+    } catch (error) {
+      return this.#failureOf(error);
+    }
+  }
+
+  *#inSlices(
+    viewing: Viewing,
+    decodings: readonly (Decoding | undefined)[],
+    hear: Hear,
+  ): Slices<void> {
+    const { rows, mode, nowMs } = viewing;
+    const views: View[] = [];
+    let failure: FailedReply | undefined;
+    try {
+      for (const [at, { record }] of rows.entries()) {
+        const decoding = decodings[at];
+        const view =
+          decoding === undefined
+            ? viewOf(record, mode, nowMs)
+            : (decoding.view ?? (yield* this.#decode(decoding, mode)));
+        views.push(view);
+        yield stepsOf(view);
+      }
+    } catch (error) {
+      failure = this.#failureOf(error);
+    }
+    for (const decoding of decodings) if (decoding !== undefined) this.#leave(decoding);
+    hear(failure ?? views);
+  }
+
+  *#decode(decoding: Decoding, mode: Mint['mode']): Slices<View> {
+    const { record, nowMs } = decoding;
+    const source = this.#hold(decoding);
+    const shown = yield* shownInSlices(record, mode, nowMs, source);
+    if (shown.content !== undefined) yield* encodedContent(shown.content);
+    this.#release(decoding);
+    return (decoding.view = { ...shown, untilMs: shownUntil(record, mode, nowMs, source) });
+  }
+
+  #join({ key, record }: Viewing['rows'][number], { mode, nowMs }: Viewing): Decoding {
+    // Something may expire between two readers, and no timer would tell the later one of that.
+    // The merge of several siblings may even end at a time that none of them has.
+    const { siblings } = record;
+    const time = siblings.length === 1 ? expired(siblings[0]!, nowMs) : nowMs;
+    const name = `${mode} ${time} ${key}`;
+    let decoding = this.#decodings.get(name);
+    if (decoding === undefined || !sameRecord(decoding.record, record)) {
+      decoding = { name, key, record, nowMs, readers: 0, held: undefined, view: undefined };
+      this.#decodings.set(name, decoding);
+      if (this.#heldBytes < HELD_BYTES_MAX) this.#hold(decoding);
+    }
+    decoding.readers += 1;
+    return decoding;
+  }
+
+  #leave(decoding: Decoding): void {
+    this.#dependencies.clock.endOfTurn(() => {
+      if (--decoding.readers > 0) return;
+      this.#release(decoding);
+      if (this.#decodings.get(decoding.name) === decoding) this.#decodings.delete(decoding.name);
+    });
+  }
+
+  /** A write removes the segments that it replaces, so all are loaded in one slice. */
+  #hold(decoding: Decoding): SegmentSource {
+    if (decoding.held !== undefined) return decoding.held;
+    const { store, turns } = this.#dependencies;
+    const { key, record } = decoding;
+    const source = store.segments.sourceOf(key);
+    const segments = new Map([...segmentIdsIn(record)].map((id) => [id, source(id)]));
+    this.#heldBytes += segmentBytesIn(record);
+    turns.spend(segmentBytesIn(record) / BYTES_PER_STEP);
+    return (decoding.held = (id) => segments.get(id));
+  }
+
+  #release(decoding: Decoding): void {
+    if (decoding.held !== undefined) this.#heldBytes -= segmentBytesIn(decoding.record);
+    decoding.held = undefined;
+  }
+
+  #failureOf(error: unknown): FailedReply {
+    if (error instanceof MissingSegment) return failedReply(error);
+    this.#dependencies.trace.log('error', 'client-request.crashed', { error: String(error) });
+    return failed('INTERNAL', 'a record could not be shown');
+  }
+}
+
+/** Of a record without segments. */
+export const viewOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): View => {
+  const { values, content } = shownOf(record, mode, nowMs);
+  const untilMs = shownUntil(record, mode, nowMs);
+  return content === undefined ? { values, untilMs } : { values, content, untilMs };
+};
+
+const typedBytesIn = (record: RecordOfKey): number =>
+  hasTyped(record)
+    ? record.siblings.reduce((sum, { value }) => sum + value.length, segmentBytesIn(record))
+    : 0;
+
+/** What it costs to send `view` to one reader. A collection is encoded by now, unless it is tiny. */
+const stepsOf = ({ values, content }: View): number => {
+  const encoded = content === undefined ? 0 : bytesOfContent(content).length;
+  return ROW_STEPS + values.reduce((sum, { length }) => sum + length, encoded) / BYTES_PER_STEP;
+};
