@@ -54,14 +54,34 @@ const fill = async (
   }
 };
 
-/** Sends a command `count` times at once. Each reply is an array of `length` items. */
-const pipelined = (redis: Redis, count: number, words: Words, length: number): Promise<unknown> =>
-  Promise.all(
-    times(count, async () => {
-      const reply = await redis.call(String(words[0]), words.slice(1));
-      equal((reply as unknown[]).flat().length, length);
-    }),
+const received = (socket: Socket, bytes: number): Promise<void> =>
+  new Promise((resolve, reject) => {
+    let missing = bytes;
+    socket.on('data', ({ length }) => (missing -= length) === 0 && resolve()).resume();
+    socket.on('close', () => reject(new Error('a connection was cut off')));
+  });
+
+/**
+ * Sends a command `count` times at once. The client only counts bytes, since it would parse them more
+ * slowly than a node writes them. One more reply is compared with `items` afterwards.
+ */
+const pipelined = (cluster: Cluster, count: number, words: string[], items: string[]): Heavy => {
+  const socket = cluster.socket();
+  const replyBytes = items.reduce(
+    (sum, item) => sum + `$${item.length}\r\n${item}\r\n`.length,
+    `*${items.length}\r\n`.length,
   );
+  return {
+    run: () => {
+      socket.write(encoded(...words).repeat(count));
+      return received(socket, count * replyBytes);
+    },
+    check: async () => {
+      const reply = (await cluster.redis().call(words[0]!, words.slice(1))) as string[];
+      equal(reply.flat().toSorted().join(), items.toSorted().join(), 'other items');
+    },
+  };
+};
 
 /** Each set lacks one more member of the first. */
 const intersection =
@@ -75,13 +95,6 @@ const intersection =
     const connections = times(clients, () => redis());
     return { run: () => Promise.all(connections.map(ask)) };
   };
-
-const received = (socket: Socket, bytes: number): Promise<void> =>
-  new Promise((resolve, reject) => {
-    let missing = bytes;
-    socket.on('data', ({ length }) => (missing -= length) === 0 && resolve()).resume();
-    socket.on('close', () => reject(new Error('a subscriber was cut off')));
-  });
 
 /** The subscribers only count bytes, and begin to read after `unreadMs`. */
 const fanOut =
@@ -124,10 +137,9 @@ const setLinks = async ({ addresses }: Nodes, type: 'cut' | 'heal'): Promise<voi
 export const CASES: readonly Case[] = [
   {
     name: '16 pipelined HGETALLs of 100,000 fields',
-    prepare: async ({ redis }) => {
-      const client = redis();
-      await fill(client, ['HSET', 'key'], LARGE, field);
-      return { run: () => pipelined(client, 16, ['HGETALL', 'key'], 2 * LARGE) };
+    prepare: async (cluster) => {
+      await fill(cluster.redis(), ['HSET', 'key'], LARGE, field);
+      return pipelined(cluster, 16, ['HGETALL', 'key'], times(LARGE, field).flat().map(String));
     },
   },
   { name: 'three SINTERCARDs of 12 sets of 100,000', prepare: intersection(12, 12, 3) },
@@ -146,11 +158,11 @@ export const CASES: readonly Case[] = [
   },
   {
     name: '100 pipelined PUBSUB CHANNELS among 100,000',
-    prepare: async ({ redis }) => {
+    prepare: async (cluster) => {
+      const channels = times(LARGE, nameOf);
       for (let from = 0; from < LARGE; from += 10_000)
-        await redis().subscribe(...times(10_000, (at) => nameOf(from + at)));
-      const client = redis();
-      return { run: () => pipelined(client, 100, ['PUBSUB', 'CHANNELS'], LARGE) };
+        await cluster.redis().subscribe(...channels.slice(from, from + 10_000));
+      return pipelined(cluster, 100, ['PUBSUB', 'CHANNELS'], channels);
     },
   },
   {
