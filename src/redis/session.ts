@@ -17,6 +17,7 @@ import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
 import { Subscriptions } from './commands/subscriptions.ts';
 import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
+import { REQUEST_COPIES } from '../node/memory/memory-budget.ts';
 import type { MemoryBudget } from '../node/memory/memory-budget.ts';
 import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
@@ -250,7 +251,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
         this.subscriptions.settle() +
         this.#input.bytes +
         this.#parser.heldBytes +
-        this.#pipeline.queuedBytes +
+        REQUEST_COPIES * this.#pipeline.queuedBytes +
         (this.transaction?.bytes ?? 0);
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }

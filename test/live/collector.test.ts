@@ -69,4 +69,9 @@ collector('gives the heap more room after a full collection, but only for a whil
   assert.deepEqual(printed(TWO_COLLECTIONS), ['100', '300', '100', '300', '100']);
 });
 
+collector('gives a heap that has outgrown its part of the memory the least room', () => {
+  const small = TWO_COLLECTIONS.replace('tuneCollector()', 'tuneCollector(2 ** 20)');
+  assert.deepEqual(new Set(printed(small) as string[]), new Set(['20']));
+});
+
 collector.run();

@@ -459,21 +459,41 @@ redis('large commands of many connections are read a few at a time, and all of t
     links: { clientFrameBytesMax: 500_000 },
   });
   const command = encoded(['SET', 'k', 'x'.repeat(400_000)]);
-  const writers = times(60).map(() => ({ client: connect(), at: 0 }));
+  const writers = times(40).map(() => ({ client: connect(), at: 0 }));
   let [most, answered] = [0, 0];
-  for (let round = 0; round < 1000 && answered < 60; round++) {
+  for (let round = 0; round < 1000 && answered < 40; round++) {
     for (const writer of writers.filter(({ client, at }) => client.isRead && at < command.length))
       writer.client.write(command.slice(writer.at, (writer.at += 40_000)));
     most = Math.max(most, budget.heldBytes);
     while (answered < asked.length) asked[answered++].answer(null);
     time.advance(1);
   }
-  assert.deepEqual([answered, budget.counts.cuts, budget.heldBytes], [60, 0, 0]);
-  assert.ok(most > 2_400_000 && most < 8_000_000, `${most} bytes`);
+  assert.deepEqual([answered, budget.counts.cuts, budget.heldBytes], [40, 0, 0]);
+  assert.ok(most > 4_000_000 && most < 8_000_000, `${most} bytes`);
+});
+
+redis('a length that is merely announced takes no memory, and a word counts once it does', () => {
+  const { connect, budget } = portWith();
+  const before = process.memoryUsage().arrayBuffers;
+  const clients = times(100).map(connect);
+  for (const client of clients) client.write('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nx');
+  assert.ok(process.memoryUsage().arrayBuffers - before < 1e7 && budget.heldBytes < 1e5);
+  for (const piece of ['x'.repeat(40_000), 'x']) clients[0].write(piece);
+  assert.ok(budget.heldBytes > 1e6);
+});
+
+redis('a long word is whole, however its pieces are cut', () => {
+  const word = Array.from({ length: 20_000 }, (_, at) => at).join('');
+  const command = encoded(['ECHO', word]);
+  for (const size of [22, 999, 33_000, 65_536]) {
+    const { client } = portWith();
+    for (let at = 0; at < command.length; at += size) client.write(command.slice(at, at + size));
+    assert.ok(client.heard()[0] === `$${word}`, `pieces of ${size}`);
+  }
 });
 
 redis('commands in flight count, and while memory is short their connection is not read', () => {
-  const { client, asked } = portWith({ clientBufferBytesMax: 10_000, allClientsBytesMax: 30_000 });
+  const { client, asked } = portWith({ clientBufferBytesMax: 10_000, allClientsBytesMax: 90_000 });
   client.send(`SET a ${'x'.repeat(10_000)}`);
   assert.equal(client.isRead, true);
   client.send(`SET b ${'x'.repeat(10_000)}`);

@@ -1,7 +1,7 @@
 /** The flags of Node.js for nodes of coterie. */
 import { PerformanceObserver, constants } from 'node:perf_hooks';
 import type { NodeGCPerformanceDetail, PerformanceEntry } from 'node:perf_hooks';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
  * For nodes we start ourselves; the files in `src/ops` pass the same. Both must be set before V8
@@ -22,14 +22,18 @@ export const NODE_FLAGS = ['--max-semi-space-size=32', '--no-memory-reducer'] as
  * V8 learns which places in the code make long-lived objects, and makes those in the old
  * generation. It judges by the first seconds, when many requests wait; later ones would then be
  * kept until a full collection. So this is off.
+ *
+ * `memoryBytes` is the setting `memory`, or 0.
  */
-export const tuneCollector = (): void => {
+export const tuneCollector = (memoryBytes: number = 0): void => {
   setFlagsFromString('--no-allocation-site-pretenuring');
-  paceFullCollections();
+  paceFullCollections(memoryBytes === 0 ? Infinity : HEAP_PART * memoryBytes);
 };
 
 /** By how much of what survived a full collection the heap may grow until the next, percent. */
-const GROWTH = { usual: 100, pressed: 300 } as const;
+const GROWTH = { least: 20, usual: 100, pressed: 300 } as const;
+/** The heap grows beyond this part of `memory` only by the least. V8 goes by the machine's size. */
+const HEAP_PART = 1 / 4;
 /** A full collection this soon after another shows that the heap has too little room. */
 const SOON_MS = 10_000;
 
@@ -39,8 +43,11 @@ const SOON_MS = 10_000;
  * collection would follow the other, which doubles the CPU of a request with values of 16 KiB. V8
  * reads the flag at the end of each.
  */
-const paceFullCollections = (): void => {
-  const allow = (percent: number): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
+const paceFullCollections = (heapBytesAim: number): void => {
+  const allow = (percent: number): void => {
+    const room = Math.round(100 * (heapBytesAim / getHeapStatistics().used_heap_size - 1));
+    setFlagsFromString(`--heap-growing-percent=${Math.max(GROWTH.least, Math.min(percent, room))}`);
+  };
   allow(GROWTH.usual);
   const calm = setTimeout(() => allow(GROWTH.usual), SOON_MS).unref();
   new PerformanceObserver((collections) => {

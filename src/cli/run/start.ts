@@ -19,8 +19,9 @@ export const addStartCommand = (program: Command): void => {
     .description('run one node until SIGINT or SIGTERM')
     .addHelpText('after', '\nExample:\n  coterie start --id a --data ./a --bootstrap a\n')
     .action(async (_: unknown, command: Command) => {
-      tuneCollector();
-      const starting = start(optionsFrom(settingsOf(command)));
+      const options = optionsFrom(settingsOf(command));
+      tuneCollector(Number(options.memory ?? 0));
+      const starting = start(options);
       // Also while it starts: it may have read its files before they changed.
       process.on('SIGHUP', () => void starting.then(reload, () => undefined));
       await untilSignal(await starting);

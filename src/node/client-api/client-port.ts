@@ -33,6 +33,7 @@ import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import type { ServedRequest } from '../capability/client-requests.ts';
 import type { Config } from '../config/config.ts';
 import { ALWAYS_ANSWERED, TOO_LATE } from '../coordinator/refusals.ts';
+import { REQUEST_COPIES } from '../memory/memory-budget.ts';
 import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
 import type { Turns } from '../turns/turns.ts';
 import { tooFast } from './client-access.ts';
@@ -226,7 +227,8 @@ class Session implements ConnectionEvents, Reader {
     const connection = this.#connection;
     if (this.#state === 'closing') return;
     const partBytes = connection.partBytes?.() ?? 0;
-    this.#hold(connection.bufferedBytes() + partBytes + this.#frames.bytes + this.#requestBytes);
+    const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
+    this.#hold(connection.bufferedBytes() + inputBytes);
     const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
     if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
     budget.enforce();

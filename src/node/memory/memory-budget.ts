@@ -31,6 +31,9 @@ export type Pool = {
 
 export type BudgetConfig = Pick<Config, 'clientBufferBytesMax' | 'allClientsBytesMax' | 'links'>;
 
+/** A request in flight is in memory so many times: as it came, in its record, and for disk or peers. */
+export const REQUEST_COPIES = 3;
+
 /** From this part of the total on, memory is short. The rest is left for replies and messages. */
 const SHORT_FROM = 1 / 2;
 /** A connection may reserve more than its own share until this part is held or reserved. */
@@ -39,11 +42,11 @@ const BORROW_UNTIL = 1 / 4;
 const CUT_UNTIL = 127 / 128;
 /** A request is large once so much of it has arrived and it is not whole yet. */
 const LARGE_REQUEST_BYTES = 32 * 1024;
-/**
- * However short memory is, one large request goes on in this time, since those under way may be
- * stuck. It is the longer time if those could spend all that is left.
- */
-const ADMIT_EVERY_MS = { usual: 10, slow: 200 } as const;
+/** How often the large requests that wait are looked at. One goes on while less than `SLOW_FROM` is expected. */
+const LOOK_EVERY_MS = 10;
+const SLOW_FROM = 5 / 8;
+/** After so many looks in vain, one goes on in any case. Those under way may be slow, or stuck. */
+const LOOKS_MAX = 20;
 
 const NO_USAGE: Usage = { held: 0, reserved: 0 };
 
@@ -57,7 +60,10 @@ export class MemoryBudget {
   /** The connections that are reading a large request, and those that wait to; oldest first. */
   readonly #reading = new Set<Reader>();
   readonly #waiting = new Set<Reader>();
+  /** Those of the first that are expected to have their whole request soon. */
+  readonly #expected = new Set<Reader>();
   #timer: Timer | undefined;
+  #looks = 0;
   #held = 0;
   #reserved = 0;
   #isCutting = false;
@@ -122,11 +128,11 @@ export class MemoryBudget {
   mayRead(reader: Reader, partBytes: number): boolean {
     if (partBytes < LARGE_REQUEST_BYTES) this.#endReading(reader);
     else if (this.#reading.has(reader)) return true;
-    else if (this.#waiting.size === 0 && this.#hasRoomToRead) this.#reading.add(reader);
+    else if (this.#waiting.size === 0 && this.#hasRoomToRead) this.#beginReading(reader);
     else if (!this.#waiting.has(reader)) {
       this.counts.waits += 1;
       this.#waiting.add(reader);
-      this.#admitLater();
+      this.#timer ??= this.#clock.setTimeout(this.#look, LOOK_EVERY_MS);
     }
     return this.#waiting.size === 0 || !this.#waiting.has(reader);
   }
@@ -149,7 +155,8 @@ export class MemoryBudget {
 
   /** What may be held once the large requests that are being read are whole. */
   get #expectedBytes(): number {
-    return this.heldBytes + this.#reading.size * this.#config.links.clientFrameBytesMax;
+    const growthBytes = (REQUEST_COPIES - 1) * this.#config.links.clientFrameBytesMax;
+    return this.heldBytes + this.#expected.size * growthBytes;
   }
 
   get #hasRoomToRead(): boolean {
@@ -157,26 +164,33 @@ export class MemoryBudget {
   }
 
   #endReading(reader: Reader): void {
-    if (this.#reading.size > 0) this.#reading.delete(reader);
+    if (this.#reading.size > 0 && this.#reading.delete(reader)) this.#expected.delete(reader);
     if (this.#timer === undefined || !this.#waiting.delete(reader) || this.#waiting.size > 0)
       return;
     this.#clock.clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 
-  #admitLater(): void {
-    const pace = this.#expectedBytes < this.bytesMax ? 'usual' : 'slow';
-    this.#timer ??= this.#clock.setTimeout(this.#admit, ADMIT_EVERY_MS[pace]);
+  #beginReading(reader: Reader): void {
+    this.#reading.add(reader);
+    this.#expected.add(reader);
   }
 
-  readonly #admit = (): void => {
+  readonly #look = (): void => {
     this.#timer = undefined;
+    const isOverdue = ++this.#looks >= LOOKS_MAX;
+    if (isOverdue) this.#expected.clear();
+    if (isOverdue || this.#expectedBytes < SLOW_FROM * this.bytesMax) this.#admit();
+    if (this.#waiting.size > 0) this.#timer ??= this.#clock.setTimeout(this.#look, LOOK_EVERY_MS);
+  };
+
+  #admit(): void {
+    this.#looks = 0;
     for (const reader of this.#waiting) {
       this.#waiting.delete(reader);
-      this.#reading.add(reader);
+      this.#beginReading(reader);
       reader.review();
       if (!this.#hasRoomToRead) break;
     }
-    if (this.#waiting.size > 0) this.#admitLater();
-  };
+  }
 }

@@ -43,6 +43,8 @@ const WORD_BYTES = 100;
 /** Larger numbers are invalid, as they are for Redis. */
 const COUNT_MAX = 2 ** 31 - 1;
 const LENGTH_MAX = 512 * 1024 * 1024;
+/** A longer word gets its whole memory only after so much has arrived, and its connection is read on. */
+const TRUSTED_BYTES = 32 * 1024;
 
 const [TAB, LF, CR, SPACE, DOLLAR, STAR, MINUS, ZERO] = [9, 10, 13, 32, 36, 42, 45, 48];
 const NO_BYTES = new Uint8Array(0);
@@ -65,6 +67,7 @@ export class RequestParser {
   #line = '';
   /** The number being read, and then the bytes of the bulk string that are still to come. */
   #number = 0;
+  #bulkLength = 0;
   #digits = 0;
   #isNegative = false;
   /** Undefined while a command that is too large is passed over. */
@@ -81,10 +84,10 @@ export class RequestParser {
     return this.#at < this.#chunk.length || this.#later.length > 0;
   }
 
-  /** The memory of the command that is not whole yet, as far as it has arrived. */
+  /** The memory of the command that is not whole yet. */
   get heldBytes(): number {
     if (this.#words === undefined || this.#wordsLeft === 0) return this.#line.length;
-    const missing = this.#expected === 'bulk' ? this.#number : 0;
+    const missing = this.#expected === 'bulk' ? this.#bulkLength - this.#words.at(-1)!.length : 0;
     return this.#bytes - missing + this.#words.length * WORD_BYTES;
   }
 
@@ -195,7 +198,8 @@ export class RequestParser {
       this.#at += length;
       this.#expected = 'bulk-cr';
     } else {
-      this.#words?.push(new Uint8Array(length));
+      this.#words?.push(length > TRUSTED_BYTES ? NO_BYTES : new Uint8Array(length));
+      this.#bulkLength = length;
       this.#expected = 'bulk';
     }
     return undefined;
@@ -204,11 +208,25 @@ export class RequestParser {
   /** Copies the part of a bulk string that this chunk has. */
   #readBulk(): undefined {
     const end = Math.min(this.#chunk.length, this.#at + this.#number);
-    const word = this.#words?.at(-1);
-    word?.set(this.#chunk.subarray(this.#at, end), word.length - this.#number);
+    if (this.#words !== undefined) this.#append(this.#words, this.#chunk.subarray(this.#at, end));
     this.#number -= end - this.#at;
     this.#at = end;
     if (this.#number === 0) this.#expected = 'bulk-cr';
+  }
+
+  #append(words: Uint8Array[], piece: Uint8Array): void {
+    const had = this.#bulkLength - this.#number;
+    // The chunk with the first piece is kept in any case, by the words before it.
+    if (had === 0 && this.#bulkLength > Math.max(TRUSTED_BYTES, piece.length)) {
+      words[words.length - 1] = piece;
+      return;
+    }
+    if (words.at(-1)!.length < had + piece.length) {
+      const grown = new Uint8Array(had < TRUSTED_BYTES ? had + piece.length : this.#bulkLength);
+      grown.set(words.pop()!);
+      words.push(grown);
+    }
+    words.at(-1)!.set(piece, had);
   }
 
   #endBulk(): Parsed | undefined {

@@ -538,11 +538,11 @@ port('refuses more requests of a client whose requests in flight make memory sho
   const { greeted, handled } = world({ config });
   const { say, inbox, state } = greeted();
   for (let id = 10; id < 30; id++) say(id, putOf(100_000));
-  assert.deepEqual([handled.length, short(inbox)[0], state.end], [5, '15 OVERLOADED', 'open']);
+  assert.deepEqual([handled.length, short(inbox)[0], state.end], [2, '12 OVERLOADED', 'open']);
 });
 
 port('reads large frames a few at a time, and goes on though those are stuck', () => {
-  const { greeted, clock, budget } = world({ config: { ...ROOMY, allClientsBytesMax: 1 } });
+  const { greeted, clock, budget } = world({ config: { ...ROOMY, allClientsBytesMax: 1e6 } });
   const clients = Array.from({ length: 5 }, greeted);
   for (const { state, events } of clients) {
     state.partBytes = 40_000;
@@ -551,6 +551,8 @@ port('reads large frames a few at a time, and goes on though those are stuck', (
   const read = () => clients.filter(({ state }) => state.isRead).length;
   assert.deepEqual([read(), budget.heldBytes], [2, 200_000]);
   clock.advance(10);
+  assert.equal(read(), 2);
+  for (let look = 1; look < 20; look++) clock.advance(10);
   assert.equal(read(), 3);
   for (const { events } of clients) events.closed(1006, '');
   assert.deepEqual([budget.heldBytes, clock.pending], [0, 0]);
