@@ -53,7 +53,7 @@ export type OperationPorts = {
    * begins the operation within `windowMs` and before the timeout, or never.
    */
   submit(input: OperationInput, to: NodeId, windowMs: number, stamp: Stamp | undefined): void;
-  /** Whether it was submitted to this node, and its round has not read yet. */
+  /** Whether it was submitted to this node, and its round has not written yet. */
   isQueued(input: OperationInput): boolean;
   reply(request: RequestId, reply: OperationReply): void;
 };
@@ -102,7 +102,7 @@ const HELD_TOO_LONG: FailedReply = {
 const QUEUED_TOO_LONG: FailedReply = {
   type: 'failed',
   code: 'TIMEOUT',
-  message: 'the operation was not applied, since the owners of its key could not be read in time',
+  message: 'the operation was not applied, since its key could not be read and changed in time',
   details: { outcome: 'refused' },
 };
 

@@ -105,7 +105,7 @@ export class Faults {
       monotonicMs: () => clock.monotonicMs(),
       setTimeout: (task, delayMs) => clock.setTimeout(task, delayMs),
       clearTimeout: (timer) => clock.clearTimeout(timer),
-      endOfTurn: (task) => clock.endOfTurn(task),
+      endOfTurn: (task, when) => clock.endOfTurn(task, when),
     };
   }
 

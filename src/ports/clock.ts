@@ -7,8 +7,11 @@ export type Clock = {
   /** Calls `task` once, `delayMs` (≥ 0) from now, never within this call. */
   setTimeout(task: () => void, delayMs: number): Timer;
   clearTimeout(timer: Timer): void;
-  /** Calls `task` once, after all work of this event-loop turn; gathers messages into one frame. */
-  endOfTurn(task: () => void): void;
+  /**
+   * Calls `task` once, after all work of this event-loop turn; gathers messages into one frame.
+   * Work takes no time on a simulated clock, so `after work` tells it to let some pass.
+   */
+  endOfTurn(task: () => void, when?: 'after work'): void;
 };
 
 /** A pending timer of one Clock; opaque. */

@@ -2,13 +2,18 @@
  * Runs the plans of one connection, and keeps their replies in the order of the commands. It takes
  * a plan only when it has room, so a client that sends faster is slowed down, and never refused.
  */
+import { BYTES_PER_STEP, ENTRY_STEPS, isSliced, settled } from '../core/base/slices.ts';
+import type { Slices } from '../core/base/slices.ts';
+import { isList } from '../core/datatypes/listing.ts';
 import { CommandError, TOO_LARGE, isError } from '../core/datatypes/results.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { Line } from '../core/collections/line.ts';
 import type { Config } from '../node/config/config.ts';
+import type { Turns } from '../node/turns/turns.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Trace } from '../ports/trace.ts';
-import type { Plan } from './commands/plan.ts';
+import { arrayOf } from './commands/plan.ts';
+import type { Outcome, Plan } from './commands/plan.ts';
 import type { Statistics } from './commands/statistics.ts';
 import { UNKNOWN, errorOf } from './requests/failures.ts';
 import { COMMANDS_PER_REQUEST, KeyQueues, hasLargeReply } from './requests/key-queues.ts';
@@ -19,6 +24,7 @@ import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
 export type PipelineParts = {
   readonly config: Config;
   readonly requests: NodeRequests;
+  readonly node: { readonly turns: Turns };
   readonly clock: Clock;
   readonly trace: Trace;
   readonly statistics: Statistics;
@@ -31,6 +37,8 @@ export type PipelineOwner = {
   progressed(): void;
   /** How many bytes the pipeline may hold and reserve now. */
   allowance(): number;
+  /** Counts the work of writing, and says whether it may go on now. A long list also waits for its reader. */
+  mayWriteOn(steps: number, isStreamed: boolean): boolean;
 };
 
 /** The place of one command's reply. */
@@ -51,7 +59,17 @@ type Batch = {
   readonly results: (readonly Result[])[];
   begun: number;
   left: number;
+  /** How many results the plan's `fold` has taken, and whether it is taking one. */
+  folded: number;
+  isFolding: boolean;
+  /** The size of the results so far, as a reply. */
+  replyBytes: number;
 };
+
+/** So many parts may be under way or wait for `fold`, which bounds the results that are held. */
+const UNFOLDED_MAX = 3;
+/** A longer list is written only as fast as the client reads. */
+export const STREAMED_FROM_BYTES: number = 256 * 1024;
 
 type Barrier = {
   readonly name: string;
@@ -74,6 +92,10 @@ export class Pipeline {
   #lastValueBytes = Infinity;
   /** Whether the slots are those of `subscribing` plans, which never lie beside others. */
   #isSubscribing = false;
+  /** Whether the last plan is running in slices, so that no later one may. */
+  #isComputing = false;
+  /** The rest of the first slot's reply, once that has been begun. */
+  #writing: Slices<void> | undefined;
 
   constructor(parts: PipelineParts, owner: PipelineOwner) {
     this.#parts = parts;
@@ -85,6 +107,7 @@ export class Pipeline {
     return (
       this.#batch === undefined &&
       this.#barrier === undefined &&
+      !this.#isComputing &&
       this.#slots.size < this.#parts.config.inFlightMax * COMMANDS_PER_REQUEST &&
       this.#mayQueue
     );
@@ -92,7 +115,12 @@ export class Pipeline {
 
   /** Whether every reply has been written. */
   get isIdle(): boolean {
-    return this.#slots.size === 0 && this.#barrier === undefined;
+    return this.#slots.size === 0 && this.#barrier === undefined && !this.#isComputing;
+  }
+
+  /** Whether a reply is ready, and has not been written whole. */
+  get isWriting(): boolean {
+    return this.#slots.first?.result !== undefined;
   }
 
   /** Of results that wait for earlier ones. */
@@ -123,19 +151,27 @@ export class Pipeline {
   /** Only while it has room. Operations begin with `advance`, so that they can travel together. */
   add(name: string, plan: Plan): void {
     this.#isSubscribing = plan.type === 'subscribing';
-    if (plan.type === 'local') this.#fill(this.#newSlot(name), this.#guarded(plan.run));
+    if (plan.type === 'local') this.#runLocal(name, plan.run);
     else if (plan.type === 'subscribing') this.#run(name, plan.run);
     else if (plan.type !== 'keys') {
       this.#barrier = { name, plan, hasBegun: false };
       this.#beginBarrier();
-    } else if (plan.finish !== undefined) this.#addInTwoSteps(name, plan, plan.finish);
+    } else if (plan.begin !== undefined) this.#addAfter(plan.begin(), name, plan);
+    else if (plan.finish !== undefined) this.#addInTwoSteps(name, plan, plan.finish);
     else {
       const slot = this.#newSlot(name);
-      const failure = plan.begin && this.#guarded(plan.begin);
-      if (failure !== undefined) return this.#fill(slot, failure);
       const left = plan.parts.length;
-      if (left === 0) return this.#fill(slot, plan.reply([]));
-      this.#batch = { plan, slot, results: [], begun: 0, left };
+      if (left === 0) return this.#settle(plan.reply([]), (result) => this.#fill(slot, result));
+      this.#batch = {
+        plan,
+        slot,
+        results: [],
+        begun: 0,
+        left,
+        folded: 0,
+        isFolding: false,
+        replyBytes: 0,
+      };
       this.#queueParts();
     }
   }
@@ -150,11 +186,29 @@ export class Pipeline {
   /** Writes the replies that are next in order, or drops them if there is no writer. */
   writeReplies(writer: ReplyWriter | undefined, protocol: Protocol): void {
     for (let slot = this.#slots.first; slot?.result !== undefined; slot = this.#slots.first) {
+      if (writer !== undefined && !this.#write(slot.result, writer, protocol)) break;
+      this.#writing = undefined;
       this.#slots.delete(slot);
       this.#heldBytes -= slot.bytes;
-      writer?.write(slot.result, protocol);
+      const steps = ENTRY_STEPS + (isList(slot.result) ? 0 : slot.bytes / BYTES_PER_STEP);
+      if (writer !== undefined && !this.#owner.mayWriteOn(steps, false)) break;
     }
     writer?.flush();
+  }
+
+  /** Returns whether all of it is written. */
+  #write(result: Result, writer: ReplyWriter, protocol: Protocol): boolean {
+    if (!isList(result)) {
+      writer.write(result, protocol);
+      return true;
+    }
+    const isLong = this.#slots.first!.bytes > STREAMED_FROM_BYTES;
+    if (this.#writing !== undefined && !this.#owner.mayWriteOn(1, isLong)) return false;
+    const writing = (this.#writing ??= writer.writeList(result, protocol));
+    for (let next = writing.next(); next.done !== true; next = writing.next()) {
+      if (!this.#owner.mayWriteOn(next.value, isLong)) return false;
+    }
+    return true;
   }
 
   /** One large reply may always be in flight, so that no connection waits for another. */
@@ -162,6 +216,39 @@ export class Pipeline {
     const { isFull, reservedBytes } = this.#queues;
     if (isFull) return false;
     return reservedBytes === 0 || this.#heldBytes + reservedBytes < this.#owner.allowance();
+  }
+
+  #runLocal(name: string, run: () => Outcome): void {
+    const slot = this.#newSlot(name);
+    this.#isComputing = true;
+    this.#settle(this.#guarded(run), (result) => {
+      this.#isComputing = false;
+      this.#fill(slot, result);
+    });
+  }
+
+  /** Adds `plan` once `begin` has ended. */
+  #addAfter(begin: Slices<void>, name: string, plan: Batch['plan']): void {
+    let next: Plan = { ...plan, begin: undefined };
+    const failed = (error: unknown): void => {
+      next = { type: 'local', run: () => this.#resultOf(error) };
+    };
+    this.#isComputing = true;
+    this.#parts.node.turns.run(begin, failed, () => {
+      this.#isComputing = false;
+      this.add(name, next);
+      this.#owner.progressed();
+    });
+  }
+
+  #settle<T>(outcome: T | Slices<T>, done: (result: T | Result) => void): void {
+    if (!isSliced(outcome)) return done(outcome);
+    let result: T | Result;
+    function* computing(slices: Slices<T>): Slices<void> {
+      result = yield* slices;
+    }
+    const failed = (error: unknown): void => void (result = this.#resultOf(error));
+    this.#parts.node.turns.run(computing(outcome), failed, () => done(result));
   }
 
   /** The first step has no name and writes nothing, so the command counts and answers once. */
@@ -172,7 +259,10 @@ export class Pipeline {
       return new Pushes([]);
     };
     this.add('', { ...plan, finish: undefined, reply });
-    this.add(name, { type: 'ordered', run: () => finish().then(() => plan.reply(gathered)) });
+    const { turns } = this.#parts.node;
+    const run = (): Promise<Result> =>
+      finish().then(() => turns.promised(settled(plan.reply(gathered))));
+    this.add(name, { type: 'ordered', run });
   }
 
   #newSlot(name: string): Slot {
@@ -208,10 +298,13 @@ export class Pipeline {
   #queueParts(): void {
     const batch = this.#batch;
     if (batch === undefined) return;
-    const { parts } = batch.plan;
-    while (batch.begun < parts.length && this.#mayQueue) {
+    const { parts, fold } = batch.plan;
+    const end =
+      fold === undefined ? parts.length : Math.min(parts.length, batch.folded + UNFOLDED_MAX);
+    while (batch.begun < end && this.#mayQueue) {
       const index = batch.begun++;
-      this.#queues.add(parts[index]!, (results) => this.#gather(batch, index, results));
+      const gather = (results: readonly Result[]): void => this.#gather(batch, index, results);
+      this.#queues.add(parts[index]!, this.#lastValueBytes, gather);
     }
     if (batch.begun === parts.length) this.#batch = undefined;
   }
@@ -222,20 +315,48 @@ export class Pipeline {
       this.#parts.statistics.countLookup(command.name, results[at]!);
       if (hasLargeReply(command)) this.#lastValueBytes = sizeOf(results[at]!);
     });
-    batch.results[index] = plan.parts.length === 1 ? results : this.#kept(slot, results);
-    if (--batch.left === 0) this.#fill(slot, plan.reply(batch.results));
-    else this.#owner.progressed();
+    if (plan.fold !== undefined) {
+      batch.results[index] = results;
+      if (slot.result === undefined) this.#hold(slot, sizeOf(results[0]!));
+      return this.#foldNext(batch, plan.fold);
+    }
+    batch.results[index] = plan.parts.length === 1 ? results : this.#kept(batch, results);
+    if (--batch.left > 0) this.#owner.progressed();
+    else this.#settle(plan.reply(batch.results), (result) => this.#fill(slot, result));
+  }
+
+  #foldNext(batch: Batch, fold: NonNullable<Batch['plan']['fold']>): void {
+    const { plan, slot } = batch;
+    const results = batch.results[batch.folded];
+    this.#owner.progressed();
+    if (batch.folded === plan.parts.length) {
+      return this.#settle(plan.reply([]), (result) => this.#fill(slot, result));
+    }
+    if (batch.isFolding || results === undefined) return;
+    batch.isFolding = true;
+    this.#settle(fold(results), (heldBytes) => {
+      if (typeof heldBytes !== 'number') {
+        if (this.#batch === batch) this.#batch = undefined;
+        return this.#fill(slot, heldBytes);
+      }
+      batch.results[batch.folded++] = [];
+      batch.isFolding = false;
+      const waiting = batch.results.slice(batch.folded).flat();
+      this.#hold(slot, heldBytes + sizeOf(arrayOf(waiting)) - slot.bytes);
+      this.#foldNext(batch, fold);
+    });
   }
 
   /** A few bytes of MGET or EXEC can ask for any number of large values. */
-  #kept(slot: Slot, results: readonly Result[]): readonly Result[] {
+  #kept(batch: Batch, results: readonly Result[]): readonly Result[] {
     const { clientBufferBytesMax: bytesMax } = this.#parts.config;
     return results.map((result) => {
-      const bytes = sizeOf(result);
-      if (slot.bytes + bytes > bytesMax && isValue(result)) {
+      const bytes = sizeOf(result, 'bytes');
+      if (batch.replyBytes + bytes > bytesMax && isValue(result)) {
         return errorOf(`${TOO_LARGE} the command has run, but its reply is over ${bytesMax} bytes`);
       }
-      this.#hold(slot, bytes);
+      batch.replyBytes += bytes;
+      this.#hold(batch.slot, sizeOf(result));
       return result;
     });
   }
@@ -256,7 +377,7 @@ export class Pipeline {
     };
     const result = this.#guarded(run);
     if (result instanceof Promise) result.then(end, (error) => end(this.#resultOf(error)));
-    else end(result);
+    else this.#settle(result, end);
   }
 
   #guarded<T>(run: () => T): T | Result {

@@ -7,6 +7,8 @@
  *
  * A command that was taken runs to its end, also if the connection is lost.
  */
+import { BYTES_PER_STEP, ENTRY_STEPS } from '../core/base/slices.ts';
+import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
 import { Rate } from '../core/load/rate.ts';
@@ -19,13 +21,13 @@ import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
 import { REQUEST_COPIES } from '../node/memory/memory-budget.ts';
 import type { MemoryBudget } from '../node/memory/memory-budget.ts';
-import { Pipeline } from './pipeline.ts';
+import { Pipeline, STREAMED_FROM_BYTES } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
 import { failureOf } from './requests/failures.ts';
 import { InputQueue } from './resp/input-queue.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
-import { RequestParser } from './resp/request-parser.ts';
+import { RequestParser, WORD_BYTES } from './resp/request-parser.ts';
 import type { Parsed, ParserLimits } from './resp/request-parser.ts';
 
 /** Why the node closes a connection. */
@@ -52,6 +54,8 @@ export type SessionHost = PipelineParts &
   };
 
 const WORDS_MAX = 100_000;
+/** What it costs to parse and plan a small command. */
+const COMMAND_STEPS = 3 * ENTRY_STEPS;
 /** Enough for HELLO with a token and a name. */
 const STRANGER_LIMITS: ParserLimits = { wordsMax: 10, bytesMax: 16 * 1024, skipsLarge: false };
 /** More commands than these before a valid token end the connection. */
@@ -74,6 +78,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly #writer: ReplyWriter;
   readonly #pipeline: Pipeline;
   readonly #rate: Rate;
+  readonly #meter: (steps: number) => boolean;
   #state: 'serving' | 'finishing' | 'ended' | 'closed' = 'serving';
   #access: ClientAccess | undefined;
   #strangerCommands = 0;
@@ -81,6 +86,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #commandName = '';
   /** Runs until the client has shown a token. */
   #silence: Timer | undefined;
+  /** The making of that command's plan, while it waits for a later turn. */
+  #planning: Slices<Plan> | undefined;
   /** A plan that waits for the pipeline, or for its rate until `timer` fires. */
   #slowed: { readonly plan: Plan; timer: Timer | undefined } | undefined;
   /** Runs while the session waits for the client to read. */
@@ -104,7 +111,10 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.#pipeline = new Pipeline(server, {
       progressed: () => this.#stepSoon(),
       allowance: () => this.#allowance(),
+      mayWriteOn: (steps, isStreamed) =>
+        this.#mayGoOn(steps) && !(isStreamed && stream.bufferedBytes() > STREAMED_FROM_BYTES),
     });
+    this.#meter = server.node.turns.meter();
     this.subscriptions = new Subscriptions(server, {
       stream,
       step: () => this.#step(),
@@ -156,7 +166,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.#state = 'closed';
     this.subscriptions.close();
     for (const timer of [this.#silence, this.#unread, this.#slowed?.timer]) this.#stopTimer(timer);
-    this.#slowed = undefined;
+    this.#slowed = this.#planning = undefined;
     this.transaction = undefined;
     this.#input.clear();
     this.#recordUsage();
@@ -188,7 +198,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.#state = 'finishing';
     this.#input.clear();
     this.#stopTimer(this.#slowed?.timer);
-    this.#slowed = undefined;
+    this.#slowed = this.#planning = undefined;
     this.#stepSoon();
   }
 
@@ -217,7 +227,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.#access = access;
     if (this.isAuthenticated) {
       const bytesMax = config.links.clientFrameBytesMax;
-      this.#parser.limits = { wordsMax: WORDS_MAX, bytesMax, skipsLarge: true };
+      const largerBytesMaxOf = (name: Uint8Array): number =>
+        this.server.commands.get(optionOf(name))?.bytesMax?.(config) ?? 0;
+      this.#parser.limits = { wordsMax: WORDS_MAX, bytesMax, largerBytesMaxOf, skipsLarge: true };
       this.#stopTimer(this.#silence);
       this.#silence = undefined;
     } else if (!this.isClosed) {
@@ -256,18 +268,29 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
   }
 
+  /** Counts work against the turn (RULES A19). If that is spent, a later turn takes the next step. */
+  #mayGoOn(steps: number): boolean {
+    if (this.#meter(steps)) return true;
+    this.server.node.turns.later(this.#step);
+    return false;
+  }
+
   #stepSoon(): void {
     if (this.#isStepDue) return;
     this.#isStepDue = true;
-    this.server.clock.endOfTurn(this.#step);
+    this.server.clock.endOfTurn(this.#dueStep);
   }
 
-  readonly #step = (): void => {
+  readonly #dueStep = (): void => {
     this.#isStepDue = false;
+    this.#step();
+  };
+
+  readonly #step = (): void => {
     if (this.subscriptions.hasMessages) this.#checkToken();
     if (this.subscriptions.finishMessage()) {
       this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
-      this.subscriptions.write(this.protocol);
+      if (!this.#pipeline.isWriting) this.subscriptions.write(this.protocol);
     }
     this.#takeCommands();
     if (this.#state !== 'serving' && this.#pipeline.isIdle) {
@@ -286,7 +309,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #takeCommands(): void {
     const chunk = this.#parser.hasInput ? undefined : this.#input.take();
     if (chunk !== undefined) this.#parser.push(chunk);
-    while (this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
+    let mayGoOn = this.#isUsedUp || this.#mayGoOn(1 + (chunk?.length ?? 0) / BYTES_PER_STEP);
+    while (mayGoOn && this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
       if (this.#slowed?.timer !== undefined) break;
       const plan = this.#slowed?.plan ?? this.#nextPlan();
       if (plan === undefined) break;
@@ -295,7 +319,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
       const waitMs = this.#waitMsOf(plan);
       if (waitMs === 0) this.#pipeline.add(this.#commandName, this.#unlessStalled(plan));
       else this.#slow(plan, waitMs);
+      mayGoOn = this.#isUsedUp || this.#mayGoOn(COMMAND_STEPS);
     }
+    if (chunk !== undefined) this.#meter(this.#parser.takeSteps());
     this.#pipeline.advance();
     this.#recordUsage();
     if (!this.#parser.hasInput && !this.#input.isEmpty) this.#stepSoon();
@@ -324,7 +350,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   get #isUsedUp(): boolean {
-    return !this.#parser.hasInput && this.#input.isEmpty;
+    return !this.#parser.hasInput && this.#input.isEmpty && this.#planning === undefined;
   }
 
   /** Whether the socket may hold writes from before a stall, which would now pass for new ones. */
@@ -350,11 +376,13 @@ export class Session implements ByteStreamEvents, RedisConnection {
    * session stopped reading, so its commands are queued, and run once it reads its replies.
    */
   get #mayReadAhead(): boolean {
-    const waitsForReader = this.#owesMuch && this.#stream.bufferedBytes() > 0;
+    const owes = this.#owesMuch || this.#pipeline.isWriting;
+    const waitsForReader = owes && this.#stream.bufferedBytes() > 0;
     return waitsForReader && this.isAuthenticated && this.server.budget.mayReadAhead;
   }
 
   #nextPlan(): Plan | undefined {
+    if (this.#planning !== undefined) return this.#planOn(this.#planning);
     const parsed = this.#parser.next();
     if (parsed === undefined) return undefined;
     this.#checkToken();
@@ -370,14 +398,25 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   #planOf(parsed: Parsed): Plan | undefined {
     if (parsed.type === 'command') {
-      return planOf(this.#commandName, parsed.words, this, this.#denialOf);
+      return this.#planOn(planOf(this.#commandName, parsed.words, this, this.#denialOf));
     }
     if (parsed.type === 'invalid') {
       return this.#closeWith('protocol', `ERR Protocol error: ${parsed.why}`);
     }
     const { bytesMax, wordsMax } = this.#parser.limits;
-    const text = `${TOO_LARGE} a command has at most ${bytesMax} bytes and ${wordsMax} arguments`;
-    return rejection(text, this);
+    const limit =
+      parsed.type === 'too-large' && parsed.largerBytesMax > bytesMax
+        ? `this command has at most ${parsed.largerBytesMax} bytes, with ${WORD_BYTES} for each word`
+        : `a command has at most ${bytesMax} bytes and ${wordsMax} arguments`;
+    return rejection(`${TOO_LARGE} ${limit}`, this);
+  }
+
+  #planOn(planning: Slices<Plan>): Plan | undefined {
+    this.#planning = undefined;
+    for (let next = planning.next(); ; next = planning.next()) {
+      if (next.done === true) return next.value;
+      if (!this.#mayGoOn(next.value)) return void (this.#planning = planning);
+    }
   }
 
   /** Answers the earlier commands, then says `text` and closes. */

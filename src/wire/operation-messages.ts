@@ -17,11 +17,11 @@ import {
   text,
   textOf,
   uint,
-  uint64,
   variants,
 } from './binary.ts';
 import type { Form, Shape, Shapes } from './binary.ts';
 import type { FailedReply, RequestId, Scope } from './peer-messages.ts';
+import { results } from './result-forms.ts';
 
 /** Quorums that are absent take the defaults of the key's prefix. */
 export type OperationCommand = Operation &
@@ -62,45 +62,6 @@ export type OperationMessage =
     })
   | { readonly type: 'operated'; readonly request: RequestId; readonly reply: OperationReply };
 
-/** The deepest nesting of lists in a result. */
-export const RESULT_DEPTH_MAX = 64;
-
-const KINDS = ['nothing', 'integer', 'bytes', 'status', 'error', 'array', 'set', 'map'] as const;
-const kind = oneOf(...KINDS);
-
-const resultAt = (depth: number): Form<Result> => {
-  const items = depth < RESULT_DEPTH_MAX ? list(resultAt(depth + 1)) : undefined;
-  const lists = (): Form<readonly Result[]> => {
-    if (items === undefined) throw new RangeError('a result is nested too deeply');
-    return items;
-  };
-  return {
-    write: (writer, result) => {
-      if (result === null) return kind.write(writer, 'nothing');
-      if (typeof result === 'bigint') {
-        kind.write(writer, 'integer');
-        return uint64.write(writer, BigInt.asUintN(64, result));
-      }
-      if (result instanceof Uint8Array) {
-        kind.write(writer, 'bytes');
-        return bytes.write(writer, result);
-      }
-      kind.write(writer, result.type);
-      if ('text' in result) text.write(writer, result.text);
-      else lists().write(writer, result.items);
-    },
-    read: (reader) => {
-      const type = kind.read(reader);
-      if (type === 'nothing') return null;
-      if (type === 'integer') return BigInt.asIntN(64, uint64.read(reader));
-      if (type === 'bytes') return bytes.read(reader);
-      if (type === 'status' || type === 'error') return { type, text: text.read(reader) };
-      return { type, items: lists().read(reader) };
-    },
-  };
-};
-
-export const results: Form<readonly Result[]> = list(resultAt(0));
 export const commands: Form<readonly Command[]> = list(
   object<Command>({ name: text, args: list(bytes) }),
 );

@@ -21,7 +21,7 @@ import {
   variants,
 } from './binary.ts';
 import type { Form, Shapes } from './binary.ts';
-import { results } from './operation-messages.ts';
+import { results } from './result-forms.ts';
 
 export type ShardEpoch = { readonly shard: ShardId; readonly epoch: Epoch };
 

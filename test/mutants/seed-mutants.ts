@@ -698,8 +698,8 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     changes: [
       [
         'src/core/datatypes/draft',
-        'for (const member of members)',
-        'for (const member of members.slice(0, 1))',
+        'eachOf(members, (member) => this.#put(',
+        'eachOf(members.slice(0, 1), (member) => this.#put(',
       ],
     ],
     invariant: 'an add beats a remove',
@@ -754,9 +754,9 @@ const TYPED_KEYS: readonly SeedMutant[] = [
         'src/core/datatypes/commands/lists',
         '(list) => list.without(found)',
         `(list, dot) => {
-          const rest = list.without(found).slice(0, Infinity);
+          const rest = list.slice(0, Infinity).filter(([position]) => !found.includes(position));
           const values = rest.map(([, { value }]) => value);
-          return list.without([...found, ...rest]).pushed('head', values, dot, draft.nowMs);
+          return list.withoutIndexes(0, Infinity).pushed('head', values, dot, draft.nowMs);
         }`,
       ],
     ],
@@ -808,6 +808,19 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     changes: [['src/node/operations/client-stamps', '{ stamp, ...request }', 'request']],
     invariant: 'removed stays removed',
     options: LOSSY,
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a long change that overwrites what arrived between its slices (L7)',
+    changes: [
+      [
+        'src/node/replica/replica',
+        'write(base, contextOf(before),',
+        'write(base, contextOf(base),',
+      ],
+    ],
+    invariant: 'typed keys keep every change',
+    options: { faults: ['slow-turns', 'partition'], sites: true },
     needs: withTypedKeys,
   },
   {

@@ -108,7 +108,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a member that is added again under its old dot (T2)',
     changes: [
-      ['src/core/datatypes/draft', 'for (const member of members)', 'for (const member of added)'],
+      [
+        'src/core/datatypes/draft',
+        'eachOf(members, (member) => this.#put(',
+        'eachOf(added, (member) => this.#put(',
+      ],
     ],
     story: ['test/core/datatypes/state', 'an add beats a remove'],
   },
@@ -181,6 +185,18 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
       ],
     ],
     story: ['test/sim/strong-stories', 'keeps its promise through a power loss'],
+  },
+  // The node that computes the change must also coordinate a plain write of the key.
+  {
+    name: 'a long change that goes on from a write which is not the last any more (L7)',
+    changes: [['src/node/operations/key-rounds', '&& open.reopen()', '&& (open.reopen() || true)']],
+    story: ['test/sim/slice-stories', 'a delete that the same node writes'],
+  },
+  // It must be given up while it is still computed.
+  {
+    name: 'a long change that is written after its time (L7)',
+    changes: [['src/node/operations/key-rounds', 'round.some(isOver)', 'false']],
+    story: ['test/sim/slice-stories', 'never written'],
   },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {

@@ -5,10 +5,12 @@ import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { parseGrant } from '../../src/core/access/access.ts';
 import { bytesOfString, showKey } from '../../src/core/base/ids.ts';
+import { Listing } from '../../src/core/datatypes/listing.ts';
 import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
 import { Stalls } from '../../src/node/client-api/stalls.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
+import { Turns } from '../../src/node/turns/turns.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
 import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
@@ -45,9 +47,10 @@ const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
     });
   const whole = { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } };
   const budget = new MemoryBudget(clock, whole);
+  const turns = new Turns(clock, whole);
   const port = new RedisPort({
     handler: { handle: intercept?.(handle) ?? handle, stalls: stalls?.(clock) },
-    node: { budget, partitions: () => 0, nowMs: () => clock.wallMs() },
+    node: { budget, turns, partitions: () => 0, nowMs: () => clock.wallMs() },
     config: whole,
     clock,
     trace: { log: (level, event) => assert.notEqual(level, 'error', event) },
@@ -79,6 +82,7 @@ const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
   return {
     port,
     budget,
+    turns,
     time,
     asked,
     connect,
@@ -309,13 +313,64 @@ redis('a command that is too large is refused, and a nested one ends the connect
   const { client, asked } = portWith({ links: { clientFrameBytesMax: 2000 } });
   client.send(
     `SET a ${'x'.repeat(2000)}`,
-    ['DEL', ...times(100_000, '')],
+    ['SADD', ...times(100_000, '')],
     `GET ${'k'.repeat(1025)}`,
     'PING',
   );
   assert.deepEqual(client.heard(), ['-TOOLARGE', '-TOOLARGE', '-ERR', '+PONG']);
   client.write(`*1\r\n${encoded('GET a')}`);
   assert.deepEqual([client.heard(), client.state, asked], [['-ERR'], 'ended', []]);
+});
+
+redis('a command of many keys may be as large as a transaction, and is planned in slices', () => {
+  const { client, asked, turns } = portWith({ clientBufferBytesMax: 6 << 20 });
+  const keys = Array.from({ length: 25_000 }, (_, at) => `${at}`.padEnd(100, 'k'));
+  client.send(['UNLINK', ...keys, ...keys], ['UNLINK', ...keys]);
+  for (const each of asked) each.answer(1n);
+  assert.deepEqual(client.heard(), ['-TOOLARGE', ':25000']);
+  assert.ok(turns.counts.waits >= 5, `${turns.counts.waits} waits`);
+});
+
+/** A long list, and how many of its items have been decoded. */
+const listingOf = (count, nameOf = (at) => `member ${at}`) => {
+  const decoded = { count: 0 };
+  function* each() {
+    for (let at = 0; at < count; at++, decoded.count++) yield bytesOfString(nameOf(at));
+  }
+  const bytes = 30 * count;
+  return { decoded, result: new Listing({ type: 'set', count, bytes, heldBytes: bytes, each }) };
+};
+
+redis('a long reply is decoded only as the client reads, and nothing overtakes it', () => {
+  const { client, asked, time } = portWith();
+  const { decoded, result } = listingOf(50_000);
+  client.send('SMEMBERS a', 'PING');
+  client.unreadBytes = 1 << 20;
+  asked[0].answer(result);
+  assert.ok(decoded.count < 100, `${decoded.count} items`);
+  client.send('PING');
+  assert.deepEqual([client.heard(), client.isRead], [[], true]);
+  client.unreadBytes = 0;
+  client.events.sent();
+  time.advance(1);
+  const [members, ...others] = client.heard();
+  assert.deepEqual(
+    [members.length, members.at(-1), others],
+    [1 + 50_000, '$member 49999', ['+PONG', '+PONG']],
+  );
+});
+
+redis('sets are combined as they arrive, a few at a time, whatever they take together', () => {
+  const { client, asked } = portWith({ clientBufferBytesMax: 200_000 });
+  client.send('SDIFF a b c d e f');
+  for (const at of [0, 1, 2, 3, 4, 5]) {
+    assert.ok(asked.length <= at + 3);
+    asked[at].answer(listingOf(at === 0 ? 5000 : 4999).result);
+  }
+  client.send('SINTERCARD 4 a b c d', 'SUNION a b c');
+  for (let at = 6; at < 13; at++)
+    asked[at].answer(listingOf(5000, (n) => `${at < 10 || at} ${n}`).result);
+  assert.deepEqual(client.heard(), [['*', '$member 4999'], ':5000', '-TOOLARGE']);
 });
 
 redis('the replies to MGET and EXEC have a limit', () => {

@@ -51,6 +51,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
   let cacheBytes = 0;
   /** What finished scripts have taken in this turn. */
   let turn: { ms: number; steps: number } | undefined;
+  let allSteps = 0;
   let dropTimer: NodeJS.Timeout | undefined;
 
   const stopped = ({ limit }: LimitPassed): CommandError => {
@@ -76,12 +77,13 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
           'this one has written nothing',
       );
     }
-    const began = performance.now();
+    const [began, stepsBefore] = [performance.now(), turn.steps];
     try {
       return work(stringOf(source));
     } finally {
       turn.ms += performance.now() - began;
       turn.steps += source.length;
+      allSteps += turn.steps - stepsBefore;
     }
   };
 
@@ -149,6 +151,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
   };
 
   return {
+    steps: () => allSteps,
     run: (script, call) => inTurn(script.source, (code) => run(code, script, call)),
     check: (source) => {
       const result = resultOf(() =>

@@ -8,8 +8,10 @@ export type Slices<T> = Generator<number, T, void>;
 export const ENTRY_STEPS = 100;
 /** So many bytes are copied in one step. */
 export const BYTES_PER_STEP = 16;
-/** The entries of one slice. Less work than that is never suspended. */
-export const SLICE_ENTRIES = 256;
+/** Yielded before work that cannot be sliced, so that it begins only in a turn that is not spent. */
+export const AWAIT_BUDGET = 0;
+/** Yielding more often would cost as much as the work. */
+export const SLICE_STEPS: number = 32 * ENTRY_STEPS;
 
 /** Runs all slices at once. */
 export const whole = <T>(slices: Slices<T>): T => {
@@ -32,10 +34,11 @@ export function* eachOf<T>(
   let [index, done] = [0, 0];
   for (const item of items) {
     visit(item, index++);
-    if ((done += steps) < SLICE_ENTRIES * ENTRY_STEPS) continue;
+    if ((done += steps) < SLICE_STEPS) continue;
     yield done;
     done = 0;
   }
+  if (done > 0) yield done;
 }
 
 export function* mapped<T, U>(
@@ -46,4 +49,26 @@ export function* mapped<T, U>(
   const all: U[] = [];
   yield* eachOf(items, (item, index) => all.push(map(item, index)), steps);
   return all;
+}
+
+/** The result of `outcome`, whether that is sliced or not. */
+export function* settled<T>(outcome: T | Slices<T>): Slices<T> {
+  return isSliced(outcome) ? yield* outcome : outcome;
+}
+
+/** So many strings are sorted in one slice. */
+const SORTED_AT_ONCE = 2048;
+
+/** A merge sort, in the order of code units. */
+export function* sorted(texts: readonly string[]): Slices<readonly string[]> {
+  if (texts.length <= SORTED_AT_ONCE) {
+    yield texts.length * ENTRY_STEPS + 1;
+    return texts.toSorted();
+  }
+  const a = yield* sorted(texts.slice(0, texts.length >> 1));
+  const b = yield* sorted(texts.slice(texts.length >> 1));
+  let [i, j] = [0, 0];
+  const least = (): string =>
+    (j === b.length || (i < a.length && a[i]! < b[j]!) ? a[i++] : b[j++])!;
+  return yield* mapped(texts, least, ENTRY_STEPS / 20);
 }

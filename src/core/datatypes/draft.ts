@@ -2,13 +2,14 @@
  * A typed key while the commands of one write read and change it. The state that it was made from
  * stays as it is. A method that throws a CommandError has changed nothing.
  */
+import { ENTRY_STEPS, eachOf, settled, whole } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import {
   datatypeOf,
   entriesOf,
   expiryOf,
   expiryOfStrings,
   fieldValueOf,
-  pairsOf,
   sizeOf,
   stringOf,
 } from './content.ts';
@@ -34,11 +35,12 @@ import type { DatatypeLimits } from './limits.ts';
 import { EMPTY_LIST } from './list.ts';
 import type { List } from './list.ts';
 import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, OVERFLOW, WRONG_TYPE } from './results.ts';
-import { REMOVED_FIELDS_MAX, SegmentedMap } from './segments/segmented-map.ts';
-import type { EntryKind } from './segments/segmented-map.ts';
+import { REMOVED_FIELDS_MAX, SegmentedMap, setOrDelete } from './segments/segmented-map.ts';
 import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
 import type { Collection, Dotted, Field, Stamp, State, WriterId } from './state.ts';
+import { inlineBytesOf, prepared, storedForm } from './stored-form.ts';
+import type { StoredFormTerms } from './stored-form.ts';
 
 /** The write that will carry the outcome. */
 export type Write = {
@@ -57,14 +59,9 @@ export type Write = {
   readonly defaultTtlMs?: number | undefined;
 };
 
-/** About what a member or field takes in a state besides its name and value. */
-const ENTRY_BYTES = 16;
-/** About what each further run of increments adds to a field (RULES T3). */
-const RUN_BYTES = 5;
 /** Up to so many members or fields, a scan answers with one page. */
 const ONE_PAGE_MAX = 10_000;
-/** What it costs to decode an entry of a segment, and to rewrite or index a segment. */
-export const ENTRY_STEPS = 100;
+/** What it costs to rewrite or index a segment. */
 const SEGMENT_STEPS = 10_000;
 const NO_SIZE: Size = { count: 0, bytes: 0 };
 
@@ -148,14 +145,27 @@ export class Draft {
     if (isUnset) this.expire(this.nowMs + defaultTtlMs);
   }
 
+  /** Does in slices what the next command would otherwise do at once. */
+  prepare(): Slices<void> {
+    return prepared(this.#state);
+  }
+
   /** The next state; the very same object if nothing has changed. */
-  finish(): State {
+  *finish(): Slices<State> {
     const state = this.#state;
     if (state === this.#before) return state;
-    if (state.members !== NO_ENTRIES) state.members = this.#settled('set', MEMBERS, state.members);
-    if (state.fields !== NO_ENTRIES) state.fields = this.#settled('map', FIELDS, state.fields);
-    state.sorted &&= state.sorted.settled(() => this.#dot(), this.#inlineBytesMax);
-    state.list &&= state.list.settled(() => this.#dot(), this.#inlineBytesMax);
+    const { members, fields: unsettled, sorted, list } = state;
+    const dotOf = (): Dotted => this.#dot();
+    const termsOf = (type: CollectionType): StoredFormTerms => ({
+      dotOf,
+      inlineBytesMax: this.#inlineBytesMax,
+      size: () => (this.type === type ? this.#sizeOf(type) : undefined),
+    });
+    if (members !== NO_ENTRIES) state.members = yield* storedForm(MEMBERS, members, termsOf('set'));
+    if (unsettled !== NO_ENTRIES)
+      state.fields = yield* storedForm(FIELDS, unsettled, termsOf('map'));
+    if (sorted !== undefined) state.sorted = yield* sorted.settled(dotOf, this.#inlineBytesMax);
+    if (list !== undefined) state.list = yield* list.settled(dotOf, this.#inlineBytesMax);
     const { writer, mark } = this.#write;
     const last = state.writers.get(writer);
     if (last !== undefined || this.#hasDot) {
@@ -259,6 +269,14 @@ export class Draft {
     return (this.#names = hasRemoved ? names.filter((name) => isLive(fields.get(name)!)) : names);
   }
 
+  /** The members or fields, if they lie in segments. It checks that one reply can hold them. */
+  segmented<T>(type: 'set' | 'map'): SegmentedMap<T> | undefined {
+    const entries = entriesOf(this.#state, type);
+    if (!this.#is(type) || !(entries instanceof SegmentedMap)) return undefined;
+    this.#beginListing(type);
+    return entries as SegmentedMap<T>;
+  }
+
   /** One of `names`, found without listing a large collection. */
   nameAt(type: CollectionType, index: number): string {
     const entries = entriesOf(this.#state, type);
@@ -272,30 +290,34 @@ export class Draft {
   }
 
   /** Returns how many were new. The others are added again, which beats a concurrent remove. */
-  addMembers(members: readonly string[]): number {
-    const added = [...new Set(members)].filter((member) => !this.hasMember(member));
-    for (const { length } of added) checkEntry(this.limits, 'set', length);
-    const bytes = added.reduce((sum, member) => sum + member.length, 0);
-    this.#grow('set', added.length, bytes);
+  *addMembers(members: readonly string[]): Slices<number> {
+    const added = new Set<string>();
+    let bytes = 0;
+    yield* eachOf(members, (member) => {
+      if (added.has(member) || this.hasMember(member)) return;
+      checkEntry(this.limits, 'set', member.length);
+      added.add(member);
+      bytes += member.length;
+    });
+    this.#grow('set', added.size, bytes);
     const dots = [this.#dot()];
-    for (const member of members) this.#put(this.#ownMembers(), member, dots);
-    return added.length;
+    yield* eachOf(members, (member) => this.#put(this.#ownMembers(), member, dots));
+    return added.size;
   }
 
   /** Returns how many there were. */
-  removeMembers(members: readonly string[]): number {
-    const held = [...new Set(members)].filter((member) => this.hasMember(member));
-    if (held.length === 0) return 0;
-    this.#grow('set', -held.length, -held.reduce((sum, member) => sum + member.length, 0));
-    for (const member of held) this.#put(this.#ownMembers(), member, undefined);
-    return held.length;
-  }
-
-  /** The names and values of all fields. */
-  pairs(): ReturnType<typeof pairsOf> {
-    if (!this.#is('map')) return [];
-    this.#beginListing('map');
-    return pairsOf(this.#state);
+  *removeMembers(members: readonly string[]): Slices<number> {
+    const held = new Set<string>();
+    let bytes = 0;
+    yield* eachOf(members, (member) => {
+      if (held.has(member) || !this.hasMember(member)) return;
+      held.add(member);
+      bytes += member.length;
+    });
+    if (held.size === 0) return 0;
+    this.#grow('set', -held.size, -bytes);
+    yield* eachOf(held, (member) => this.#put(this.#ownMembers(), member, undefined));
+    return held.size;
   }
 
   /** The names in the order of their hashes, from `hash` on; undefined if one page holds them all. */
@@ -312,34 +334,39 @@ export class Draft {
     return this.#is('map') ? fieldValueOf(this.#state.fields.get(name) ?? NO_FIELD) : undefined;
   }
 
-  /** Returns how many were new. Of two values for one name, the second counts. */
-  setFields(pairs: readonly (readonly [string, Uint8Array])[]): number {
-    const fields = new Map(pairs);
+  /** Returns how many were new. */
+  *setFields(fields: ReadonlyMap<string, Uint8Array>): Slices<number> {
     let [added, bytes] = [0, 0];
-    for (const [name, value] of fields) {
+    yield* eachOf(fields, ([name, value]) => {
       const before = this.field(name);
       checkEntry(this.limits, 'map', name.length + value.length);
       if (before === undefined) added += 1;
       bytes += value.length - (before?.length ?? -name.length);
-    }
+    });
     this.#grow('map', added, bytes);
-    for (const [name, value] of fields) {
+    yield* eachOf(fields, ([name, value]) => {
       const values = [{ time: this.nowMs, value, ...this.#dot() }];
       const before = this.#state.fields.get(name) ?? NO_FIELD;
       const counter = withoutRuns(before.counter, this.#write.writer);
       this.#put(this.#ownFields(), name, { values, counter });
-    }
+    });
     return added;
   }
 
   /** Returns how many there were. */
-  removeFields(names: readonly string[]): number {
-    const held = [...new Set(names)].filter((name) => this.field(name) !== undefined);
-    if (held.length === 0) return 0;
-    const bytes = held.reduce((sum, name) => sum + name.length + this.field(name)!.length, 0);
-    this.#grow('map', -held.length, -bytes);
-    for (const name of held) this.#removeField(name);
-    return held.length;
+  *removeFields(names: readonly string[]): Slices<number> {
+    const held = new Set<string>();
+    let bytes = 0;
+    yield* eachOf(names, (name) => {
+      const value = held.has(name) ? undefined : this.field(name);
+      if (value === undefined) return;
+      held.add(name);
+      bytes += name.length + value.length;
+    });
+    if (held.size === 0) return 0;
+    this.#grow('map', -held.size, -bytes);
+    yield* eachOf(held, (name) => this.#removeField(name));
+    return held.size;
   }
 
   /** Returns the new value. */
@@ -358,9 +385,9 @@ export class Draft {
     return this.#is('sorted-set') ? this.#state.sorted! : EMPTY_SORTED_SET;
   }
 
-  changeSortedSet(change: (sorted: SortedSet, dot: Dotted) => SortedSet): void {
+  *changeSortedSet(change: (sorted: SortedSet, dot: Dotted) => Slices<SortedSet>): Slices<void> {
     const before = this.#is('sorted-set') ? this.#state.sorted : this.#clearedSortedSet();
-    const sorted = change(before ?? EMPTY_SORTED_SET, this.#dot());
+    const sorted = yield* change(before ?? EMPTY_SORTED_SET, this.#dot());
     this.#resizeTo('sorted-set', sorted.scores);
     this.#changed().sorted = sorted;
     if (sorted.size === 0) this.clear();
@@ -370,8 +397,8 @@ export class Draft {
     return this.#is('list') ? this.#state.list! : EMPTY_LIST;
   }
 
-  changeList(change: (list: List, dot: Dotted) => List): void {
-    const list = change(this.list(), this.#dot());
+  *changeList(change: (list: List, dot: Dotted) => List | Slices<List>): Slices<void> {
+    const list = yield* settled(change(this.list(), this.#dot()));
     this.#resizeTo('list', list.elements);
     this.#changed().list = list;
   }
@@ -422,22 +449,6 @@ export class Draft {
 
   get #inlineBytesMax(): number {
     return this.limits.large?.inlineBytesMax ?? Infinity;
-  }
-
-  /** L1: the members or fields as this write stores them, in segments or in the state. */
-  #settled<T>(type: 'set' | 'map', kind: EntryKind<T>, entries: Collection<T>): Collection<T> {
-    const bytesMax = this.#inlineBytesMax;
-    if (entries instanceof SegmentedMap) {
-      const size = sizeOf(this.#state, type);
-      // The directory counts no runs, but they are part of the segments' length.
-      const hasManyRuns = entries.total('counting') > 0 && entries.total('length') > bytesMax;
-      const isSmall = size.count === 0 || (inlineBytesOf(size) <= bytesMax / 2 && !hasManyRuns);
-      return isSmall ? new Map(entries.entries()) : entries.sealed(this.#dot(), bytesMax);
-    }
-    if (this.type !== type) return entries;
-    const runBytes = type === 'map' ? RUN_BYTES * furtherRunsIn(this.#state.fields) : 0;
-    if (inlineBytesOf(this.#sizeOf(type)) + runBytes <= bytesMax) return entries;
-    return SegmentedMap.of(kind, entries).sealed(this.#dot(), bytesMax);
   }
 
   /** Removes all content of the other types. */
@@ -519,27 +530,11 @@ export class Draft {
 export const withoutContent = (state: State): State => {
   const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits: NO_LIMITS });
   draft.clear();
-  return draft.finish();
-};
-
-const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
-
-/** The runs, removed ones included, beyond the first of each field. */
-const furtherRunsIn = (fields: Collection<Field>): number => {
-  let count = 0;
-  for (const [, { counter }] of fields.entries()) {
-    count += Math.max(0, counter.runs.length + counter.removed.length - 1);
-  }
-  return count;
+  return whole(draft.finish());
 };
 
 const copyOf = <T>(entries: Collection<T>): OwnCollection<T> =>
   entries instanceof SegmentedMap ? entries.copy() : new Map(entries);
-
-const setOrDelete = <T>(entries: OwnCollection<T>, name: string, entry: T | undefined): void => {
-  if (entry === undefined) entries.delete(name);
-  else entries.set(name, entry);
-};
 
 const sumOf = (before: Uint8Array | undefined, by: bigint, noInteger: string): bigint => {
   const value = before === undefined ? 0n : integerIn(before);

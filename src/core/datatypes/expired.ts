@@ -1,4 +1,5 @@
 /** Which typed records are removed once they have expired, and what is left of them (RULES A18). */
+import { whole } from '../base/slices.ts';
 import { isDead } from '../record/reap.ts';
 import { valueBytesIn } from '../record/record-bytes.ts';
 import { expired } from '../record/record.ts';
@@ -42,5 +43,5 @@ export const removableSince = (
 export const removedState = (state: State, write: StateWrite): State => {
   const draft = new Draft(state, { ...write, limits: NO_LIMITS });
   draft.clear();
-  return { ...draft.finish(), expiries: [] };
+  return { ...whole(draft.finish()), expiries: [] };
 };

@@ -2,6 +2,8 @@
  * A list (RULES T9, L5): a set of elements, sorted by positions that no two of them share. It never
  * changes. Any method may throw MissingSegment.
  */
+import { eachOf } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import { ELEMENTS } from './entry-bytes.ts';
 import { floatOfSortable, sortableOf } from './float-bits.ts';
 import { SegmentedMap } from './segments/segmented-map.ts';
@@ -33,7 +35,7 @@ export class List {
     return this.elements.slice(size - to, size - from).toReversed();
   }
 
-  pushed(end: End, values: readonly Uint8Array[], dot: Dotted, nowMs: number): List {
+  *pushed(end: End, values: readonly Uint8Array[], dot: Dotted, nowMs: number): Slices<List> {
     const sign = end === 'head' ? -1 : 1;
     const [outermost] = this.slice(0, 1, end);
     const first = Math.max(
@@ -44,21 +46,29 @@ export class List {
       String.fromCharCode(Number.parseInt(hex, 16)),
     );
     const elements = this.elements.copy();
-    values.forEach((value, at) =>
+    yield* eachOf(values, (value, at) =>
       elements.set(sortableOf(sign * (first + at)) + writer, { value, ...dot }),
     );
+    yield* elements.applyChanges();
     return new List(elements);
   }
 
-  without(removed: readonly Positioned[]): List {
+  *without(positions: readonly string[]): Slices<List> {
     const elements = this.elements.copy();
-    for (const [position] of removed) elements.delete(position);
+    yield* eachOf(positions, (position) => elements.delete(position));
+    yield* elements.applyChanges();
     return new List(elements);
+  }
+
+  /** Without the elements from index `from` up to `to`. Whole segments are dropped. */
+  withoutIndexes(from: number, to: number): List {
+    return new List(this.elements.without(from, to));
   }
 
   /** As a write stores it; undefined if it is empty. */
-  settled(dotOf: () => Dotted, inlineBytesMax: number): List | undefined {
-    return this.size === 0 ? undefined : new List(this.elements.settled(dotOf, inlineBytesMax));
+  *settled(dotOf: () => Dotted, inlineBytesMax: number): Slices<List | undefined> {
+    if (this.size === 0) return undefined;
+    return new List(yield* this.elements.settled(dotOf, inlineBytesMax));
   }
 }
 

@@ -3,12 +3,14 @@
  * They know nothing of how the state is read or replicated.
  */
 import type { Key } from '../base/ids.ts';
+import { ENTRY_STEPS, isSliced, whole } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import type { ScriptEngine } from './commands/scripts.ts';
 import { wrongArity } from './commands/spec.ts';
 import { COMMANDS } from './commands/table.ts';
 import { Draft } from './draft.ts';
 import type { Write } from './draft.ts';
-import { OK, TOO_LARGE, bytesIn, isError, resultOf } from './results.ts';
+import { OK, TOO_LARGE, bytesIn, isError, resultOfError } from './results.ts';
 import type { ErrorResult, Result } from './results.ts';
 import { OVERTAKEN } from './stamped-set.ts';
 import type { Stamp, State } from './state.ts';
@@ -46,7 +48,10 @@ const RESULTS_TOO_LARGE: ErrorResult = {
   text: `${TOO_LARGE} not run: the results of the commands before it fill the reply`,
 };
 
-/** An operation cannot yield, so this bounds how long its scans keep the node from other work. */
+/** What any command costs, besides the slices that it counts itself. */
+const COMMAND_STEPS = 2 * ENTRY_STEPS;
+
+/** This bounds how long one operation keeps the later ones of its key waiting. */
 const OPERATION_STEPS_MAX = 50_000_000;
 
 const TOO_MANY_STEPS: ErrorResult = {
@@ -59,34 +64,47 @@ export const isNotRun = (result: Result): boolean =>
   isError(result) &&
   (result.text === RESULTS_TOO_LARGE.text || result.text === TOO_MANY_STEPS.text);
 
-/** Applies `operations` in their order, as one write. */
-export const applyOperations = (
+/** Applies `operations` in their order, as one write. It asks for each only after the one before. */
+export function* applying(
   state: State,
-  operations: readonly (Operation & Stamped)[],
+  operations: Iterable<Operation & Stamped>,
   write: Write,
   environment: Environment,
-): Outcome => {
+): Slices<Outcome> {
   const draft = new Draft(state, write);
-  const results = operations.map(({ commands, stopsAtError, stamp }) => {
-    const found = draft.useStamp(stamp);
-    if (found !== 'new') return [found === 'applied' ? OK : OVERTAKEN];
-    const own: Result[] = [];
-    let [bytes, steps] = [0, 0];
-    let notRun: Result | undefined;
-    for (const command of commands) {
-      if (bytes >= write.limits.resultBytesMax) notRun ??= RESULTS_TOO_LARGE;
-      if (steps > OPERATION_STEPS_MAX) notRun ??= TOO_MANY_STEPS;
-      const result = notRun ?? runCommand(draft, command, environment);
-      own.push(result);
-      bytes += bytesIn(result);
-      steps += draft.takeSteps();
-      if (stopsAtError && isError(result)) break;
-    }
-    draft.applyDefaultTtl();
-    return own;
-  });
-  return { state: draft.finish(), results };
-};
+  const results: (readonly Result[])[] = [];
+  for (const operation of operations) {
+    const found = draft.useStamp(operation.stamp);
+    if (found === 'new') results.push(yield* resultsOf(draft, operation, environment));
+    else results.push([found === 'applied' ? OK : OVERTAKEN]);
+  }
+  return { state: yield* draft.finish(), results };
+}
+
+/** `applying`, for a key that has no segments. */
+export const applyOperations = (...args: Parameters<typeof applying>): Outcome =>
+  whole(applying(...args));
+
+function* resultsOf(
+  draft: Draft,
+  { commands, stopsAtError }: Operation,
+  environment: Environment,
+): Slices<readonly Result[]> {
+  const results: Result[] = [];
+  let [bytes, steps] = [0, 0];
+  let notRun: Result | undefined;
+  for (const command of commands) {
+    if (bytes >= draft.limits.resultBytesMax) notRun ??= RESULTS_TOO_LARGE;
+    if (steps > OPERATION_STEPS_MAX) notRun ??= TOO_MANY_STEPS;
+    const result = notRun ?? (yield* run(draft, command, environment));
+    results.push(result);
+    bytes += bytesIn(result);
+    steps += draft.takeSteps();
+    if (stopsAtError && isError(result)) break;
+  }
+  draft.applyDefaultTtl();
+  return results;
+}
 
 /** Whether the operation can change nothing, whatever the state. */
 export const isReadOnly = ({ commands }: Operation): boolean =>
@@ -96,12 +114,18 @@ export const isReadOnly = ({ commands }: Operation): boolean =>
 export const needsCollections = ({ commands }: Operation): boolean =>
   commands.some(({ name }) => COMMANDS.get(name)?.needsCollections === true);
 
-export const runCommand = (draft: Draft, command: Command, environment: Environment): Result => {
-  const { name, args } = command;
+function* run(draft: Draft, { name, args }: Command, environment: Environment): Slices<Result> {
   const spec = COMMANDS.get(name);
   if (spec === undefined) return { type: 'error', text: `ERR unknown command '${name}'` };
   if (args.length < spec.argsMin || args.length > spec.argsMax) {
     return { type: 'error', text: wrongArity(name) };
   }
-  return resultOf(() => spec.run(draft, args, environment));
-};
+  yield COMMAND_STEPS;
+  if (spec.isLookup !== true) yield* draft.prepare();
+  try {
+    const outcome = spec.run(draft, args, environment);
+    return isSliced(outcome) ? yield* outcome : outcome;
+  } catch (error) {
+    return resultOfError(error);
+  }
+}

@@ -1,4 +1,5 @@
 /** What a command answers. The kinds, and the words of the errors, are those of Redis. */
+import { Listing } from './listing.ts';
 
 /** An integer, bytes, nothing, or one of the others. The items of a `map` are name, value, name, … */
 export type Result =
@@ -20,6 +21,7 @@ export const bytesIn = (result: Result): number => {
   if (result === null || typeof result === 'bigint') return ITEM_BYTES;
   if (result instanceof Uint8Array) return ITEM_BYTES + result.length;
   if ('text' in result) return ITEM_BYTES + result.text.length;
+  if (result instanceof Listing) return ITEM_BYTES * (1 + result.count) + result.bytes;
   return result.items.reduce<number>((sum, item) => sum + bytesIn(item), ITEM_BYTES);
 };
 
@@ -35,9 +37,14 @@ export const resultOf = (run: () => Result): Result => {
   try {
     return run();
   } catch (error) {
-    if (error instanceof CommandError) return { type: 'error', text: error.message };
-    throw error;
+    return resultOfError(error);
   }
+};
+
+/** Throws `error` again unless it is a CommandError. */
+export const resultOfError = (error: unknown): ErrorResult => {
+  if (error instanceof CommandError) return { type: 'error', text: error.message };
+  throw error;
 };
 
 export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';

@@ -3,12 +3,13 @@
  * index of them by score. It never changes. Any method may throw MissingSegment.
  */
 import { byteString, bytesOfString } from '../base/ids.ts';
+import { ENTRY_STEPS, eachOf, whole } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import { baseOf, incremented, incrementsOf, removedField, withoutRuns } from './counter.ts';
 import { RANKING, SCORES } from './entry-bytes.ts';
 import { FLOAT_BYTES, exactOf, floatOfSortable, roundedOf, sortableOf } from './float-bits.ts';
-import { changesBetween, distanceBetween } from './segments/difference.ts';
-import type { Change } from './segments/difference.ts';
-import { SegmentedMap } from './segments/segmented-map.ts';
+import { distanceBetween, eachChange } from './segments/difference.ts';
+import { SegmentedMap, setOrDelete } from './segments/segmented-map.ts';
 import { NO_FIELD, isLive } from './state.ts';
 import type { Dotted, Field } from './state.ts';
 
@@ -19,9 +20,11 @@ type Ranking = SegmentedMap<true>;
 
 export class SortedSet {
   readonly scores: Scores;
-  #ranking: Ranking | (() => Ranking);
+  #ranking: Ranking | (() => Slices<Ranking>);
+  /** All who wait for the ranking advance the same computation. */
+  #correcting: Slices<Ranking> | undefined;
 
-  constructor(scores: Scores, ranking: Ranking | (() => Ranking)) {
+  constructor(scores: Scores, ranking: Ranking | (() => Slices<Ranking>)) {
     this.scores = scores;
     this.#ranking = ranking;
   }
@@ -38,14 +41,32 @@ export class SortedSet {
     merge: (a: Scores, b: Scores) => Scores,
   ): SortedSet {
     const scores = merge(a.scores, b.scores);
-    return new SortedSet(scores, () => {
+    return new SortedSet(scores, function* () {
+      yield* scores.merge();
       const closer = distanceBetween(a.scores, scores) <= distanceBetween(b.scores, scores) ? a : b;
-      return corrected(closer.ranking, changesBetween(closer.scores, scores));
+      const ranking = (yield* closer.ranked()).copy();
+      yield* eachChange(closer.scores, scores, (...change) => correct(ranking, ...change));
+      yield* ranking.applyChanges();
+      return ranking;
     });
   }
 
   get ranking(): Ranking {
-    if (typeof this.#ranking === 'function') this.#ranking = this.#ranking();
+    return typeof this.#ranking === 'function' ? whole(this.ranked()) : this.#ranking;
+  }
+
+  *ranked(): Slices<Ranking> {
+    while (typeof this.#ranking === 'function') {
+      const correcting = this.#correcting ?? this.#ranking();
+      // One that throws is begun anew.
+      this.#correcting = undefined;
+      const next = correcting.next();
+      if (next.done === true) this.#ranking = next.value;
+      else {
+        this.#correcting = correcting;
+        yield next.value;
+      }
+    }
     return this.#ranking;
   }
 
@@ -69,66 +90,87 @@ export class SortedSet {
 
   /** From rank `from` up to `to`. */
   slice(from: number, to: number): Scored[] {
-    return this.ranking
-      .slice(from, to)
-      .map(([key]) => [key.slice(FLOAT_BYTES), floatOfSortable(key)]);
+    return this.ranking.slice(from, to).map(([key]) => scoredOf(key));
   }
 
-  withScores(scores: ReadonlyMap<string, number>, dot: Dotted, time: number): SortedSet {
-    return this.#changed([...scores.keys()], (field, member) => ({
+  withScores(scores: ReadonlyMap<string, number>, dot: Dotted, time: number): Slices<SortedSet> {
+    return this.#changed(scores.keys(), (field, member) => ({
       values: [{ time, value: bytesOfString(sortableOf(scores.get(member)!)), ...dot }],
       counter: withoutRuns(field.counter, dot.writer),
     }));
   }
 
   /** With the increment that takes `member` to `score`. Its scores before and after are finite. */
-  incrementedTo(member: string, score: number, dot: Dotted): SortedSet {
+  incrementedTo(member: string, score: number, dot: Dotted): Slices<SortedSet> {
     return this.#changed([member], (field) => ({
       values: field.values,
       counter: incremented(field.counter, exactOf(score) - exactScoreOf(field), dot),
     }));
   }
 
-  without(members: readonly string[], { writer }: Dotted): SortedSet {
+  without(members: Iterable<string>, { writer }: Dotted): Slices<SortedSet> {
     return this.#changed(members, (field) => removedField(field, writer));
   }
 
+  /** Whole segments of the ranking are dropped. If few members stay, they are copied instead. */
+  *withoutRanks(from: number, to: number, { writer }: Dotted): Slices<SortedSet> {
+    const ranking = this.ranking.without(from, to);
+    const staying = ranking.total('count') + this.scores.total('counting');
+    const copiesRest = staying < to - from;
+    const scores = copiesRest ? SegmentedMap.of(SCORES, []) : this.scores.copy();
+    const remove = (member: string, field: Field): void =>
+      setOrDelete(scores, member, removedField(field, writer));
+    if (copiesRest) yield* eachOf(this.scores.entries('counting'), (entry) => remove(...entry));
+    const visit = (key: string): void => {
+      const member = key.slice(FLOAT_BYTES);
+      if (copiesRest) scores.set(member, this.scores.get(member)!);
+      else remove(member, this.scores.get(member)!);
+    };
+    yield* eachOf((copiesRest ? ranking : this.ranking.part(from, to)).keys(), visit, CHANGE_STEPS);
+    yield* scores.applyChanges();
+    return new SortedSet(scores, ranking);
+  }
+
   /** As a write stores it; undefined if it has no entries. */
-  settled(dotOf: () => Dotted, inlineBytesMax: number): SortedSet | undefined {
+  *settled(dotOf: () => Dotted, inlineBytesMax: number): Slices<SortedSet | undefined> {
     if (this.scores.total('length') === 0) return undefined;
     return new SortedSet(
-      this.scores.settled(dotOf, inlineBytesMax),
-      this.ranking.settled(dotOf, inlineBytesMax),
+      yield* this.scores.settled(dotOf, inlineBytesMax),
+      yield* (yield* this.ranked()).settled(dotOf, inlineBytesMax),
     );
   }
 
-  #changed(
-    members: readonly string[],
+  *#changed(
+    members: Iterable<string>,
     change: (field: Field, member: string) => Field | undefined,
-  ): SortedSet {
-    const scores = this.scores.copy();
-    const changes = members.map((member): Change<Field> => {
+  ): Slices<SortedSet> {
+    const [scores, ranking] = [this.scores.copy(), this.ranking.copy()];
+    const visit = (member: string): void => {
       const before = scores.get(member);
       const after = change(before ?? NO_FIELD, member);
-      if (after === undefined) scores.delete(member);
-      else scores.set(member, after);
-      return [member, before, after];
-    });
-    return new SortedSet(scores, corrected(this.ranking, changes));
+      setOrDelete(scores, member, after);
+      correct(ranking, member, before, after);
+    };
+    yield* eachOf(members, visit, CHANGE_STEPS);
+    yield* scores.applyChanges();
+    yield* ranking.applyChanges();
+    return new SortedSet(scores, ranking);
   }
 }
 
 export const EMPTY_SORTED_SET: SortedSet = SortedSet.withoutMembers([]);
 
-const corrected = (before: Ranking, changes: Iterable<Change<Field>>): Ranking => {
-  const ranking = before.copy();
-  for (const [member, ...fields] of changes) {
-    const [old, score] = fields.map(scoreOf);
-    if (old === score) continue;
-    if (old !== undefined) ranking.delete(sortableOf(old) + member);
-    if (score !== undefined) ranking.set(sortableOf(score) + member, true);
-  }
-  return ranking;
+/** A member is looked up, and changed in both maps. */
+const CHANGE_STEPS = 3 * ENTRY_STEPS;
+
+/** The member and the score that a name of the ranking stands for. */
+export const scoredOf = (key: string): Scored => [key.slice(FLOAT_BYTES), floatOfSortable(key)];
+
+const correct = (ranking: Ranking, member: string, before?: Field, after?: Field): void => {
+  const [old, score] = [scoreOf(before), scoreOf(after)];
+  if (old === score) return;
+  if (old !== undefined) ranking.delete(sortableOf(old) + member);
+  if (score !== undefined) ranking.set(sortableOf(score) + member, true);
 };
 
 const baseScoreOf = (field: Field): number => {

@@ -1,4 +1,5 @@
 /** How a typed state becomes a sibling, and what a plain put does to a typed record (RULES T4–T6). */
+import { whole } from '../base/slices.ts';
 import type { PutId } from '../base/ids.ts';
 import { knowsPut } from '../record/record.ts';
 import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
@@ -86,7 +87,7 @@ export const putOverTyped = (
   const replaced = record.siblings.filter((it) => it.isTyped).map((it) => it.putId);
   return {
     type: 'typed',
-    mint: { ...mint, ...typedValueOf(draft.finish()) },
+    mint: { ...mint, ...typedValueOf(whole(draft.finish())) },
     context: { ...context, shown: [...new Set([...context.shown, ...replaced])] },
   };
 };

@@ -1,5 +1,5 @@
 /** Lets the frames of one client connection take turns with all other work (RULES A19). */
-import { ENTRY_STEPS, SLICE_ENTRIES } from '../../core/base/slices.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StallCheck } from '../../wire/client-messages.ts';
 import type { Turns } from '../turns/turns.ts';
@@ -21,7 +21,7 @@ type Waiting = Pick<Wait, 'mark'> & { readonly frame: Uint8Array; readonly since
 /** What a request or a part of one costs, besides a step for each byte of it and of its reply. */
 export const REQUEST_STEPS: number = 4 * ENTRY_STEPS;
 /** A connection's steps are counted in amounts of this size, so that small requests seldom wait. */
-const SLICE_STEPS = SLICE_ENTRIES * ENTRY_STEPS;
+const SLICE_STEPS = 256 * ENTRY_STEPS;
 /** What a frame costs to keep, besides its bytes. */
 const FRAME_BYTES = 200;
 

@@ -1,15 +1,18 @@
 /**
  * Applies the operations that wait for a key, in their order (RULES T1). A round is one quorum
  * read, all the operations that were waiting when it began, and one write. The next round begins as
- * soon as this node's replica has that write, while the others are still being sent it.
+ * soon as this node's replica has that write, while the others are still being sent it. A long round
+ * is computed in slices, during which only the later operations of its key wait (L7).
  */
 import type { GetReply } from '../../../actors/get.ts';
 import type { OperationInput } from '../../../actors/operation.ts';
 import type { Minted } from '../../../actors/put.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
-import { applyOperations } from '../../core/datatypes/operation.ts';
+import { applying } from '../../core/datatypes/operation.ts';
+import type { Outcome } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
@@ -17,6 +20,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
+import type { StallCheck } from '../../wire/client-messages.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
@@ -25,10 +29,12 @@ import { TOO_LATE, crashed, failed, overloaded } from '../coordinator/refusals.t
 import type { Router } from '../coordinator/router.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { Completeness } from '../replica/completeness.ts';
+import type { OpenState } from '../replica/mints.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { Turns } from '../turns/turns.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
 
@@ -40,6 +46,8 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly random: Random;
   readonly scripts: ScriptEngine | undefined;
   readonly segmentFetches: Pick<SegmentFetches, 'isFetching'>;
+  readonly stalls: StallCheck;
+  readonly turns: Turns;
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
@@ -58,13 +66,15 @@ type Found = Extract<GetReply, { readonly type: 'value' }>;
 
 /** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
 const FIRST_READ_MS_MAX = 1000;
+/** A round takes no further operation once it has done the work of so many turns. */
+const ROUND_TURNS_MAX = 4;
 /** One key may take this share of the node's coordinators. */
 const QUEUE_SHARE = 0.5;
 
 export class KeyRounds {
   readonly #dependencies: KeyRoundsDependencies;
   readonly #isAwaited: (request: RequestId) => boolean;
-  /** The keys whose round is reading, each with that round's operations, then those that came since. */
+  /** The keys whose round is reading or computing, each with that round's operations, then those that came since. */
   readonly #queues = new Map<Key, Waiting[]>();
   readonly #counts = { rounds: 0, operations: 0 };
 
@@ -94,11 +104,11 @@ export class KeyRounds {
   /** For a key of which this node holds what a read would find. It overtakes no other operation. */
   addWithoutRead(waiting: Waiting): void {
     if (this.#queues.has(waiting.operation.key)) return this.add(waiting);
-    const round = [waiting];
-    this.#attempt(round, () => this.#apply(round, undefined));
+    this.#queues.set(waiting.operation.key, [waiting]);
+    this.#run([waiting], undefined);
   }
 
-  /** Whether the operation still waits for a read, and so has not been applied. */
+  /** Whether the operation still waits for a read or is being computed, and so has not been applied. */
   isQueued({ request, operation }: Waiting): boolean {
     return this.#queues.get(operation.key)?.some((each) => each.request === request) === true;
   }
@@ -129,9 +139,8 @@ export class KeyRounds {
       const isBehind = isShort && this.#dependencies.segmentFetches.isFetching(key);
       const suffices = read.type === 'value' && !this.#lacksOwnerInReach(key, read);
       if (!suffices && !isBehind && timeoutMs < leftMs) return this.#next(key, timeoutMs);
-      queue.splice(0, round.length);
+      if (suffices && !isBehind) return this.#run(round, read);
       if (isBehind) this.#failAll(round, STILL_FETCHING);
-      else if (suffices) this.#attempt(round, () => this.#apply(round, read));
       else this.#failAll(round, read.type === 'failed' ? refused(read) : UNREAD);
       this.#next(key);
     });
@@ -145,8 +154,22 @@ export class KeyRounds {
     return inReach.some((owner) => owner !== self && !answered.includes(owner));
   }
 
-  #apply(all: Round, read: Found | undefined): void {
-    const { self, config, nursery, prefixDefaults, random, replica, scripts } = this.#dependencies;
+  /** The queue of the key must go on even if the round throws. */
+  #run(round: Round, read: Found | undefined): void {
+    const { trace, turns } = this.#dependencies;
+    const { request, operation } = round[0]!;
+    const crash = (error: unknown): void => {
+      const isMissing = error instanceof MissingSegment;
+      if (!isMissing) trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+      const left = round.filter((each) => this.#isAwaited(each.request));
+      this.#failAll(left, isMissing ? failedReply(error) : crashed('unknown'));
+    };
+    turns.run(this.#apply(round, read), crash, () => this.#next(operation.key));
+  }
+
+  /** Those of `all` that it leaves in the queue get another round. */
+  *#apply(all: Round, read: Found | undefined): Slices<void> {
+    const { self, deadlines, nursery, random, replica } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const awaited = all.filter(({ request }) => this.#isAwaited(request));
     if (awaited.length === 0) return;
@@ -161,22 +184,14 @@ export class KeyRounds {
     const putId = hexOf(random.bytes(8)) as PutId;
     const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
     // Judged after the write has been dated, so that a freeze in between cannot date it later.
-    const beginMs = this.#dependencies.deadlines.nowMs();
+    const beginMs = deadlines.nowMs();
     const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
-    const round = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
-    const operations = round.map((each) => each.operation);
-    // Field by field: two spreads cost more than a SET itself.
-    const { nowMs, id, writer, mark } = open.write;
-    const write = {
-      nowMs,
-      id,
-      writer,
-      mark,
-      limits: limitsWith(config, this.#dependencies.features.enabled),
-      defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
-    };
-    const outcome = applyOperations(open.state, operations, write, { key, scripts, random });
+    const round: Waiting[] = [];
+    const timely = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
+    const outcome = yield* this.#computed(key, open, timely, round);
+    if (outcome === undefined) return;
     const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
+    this.#dequeue(round);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
     const answer = (): void =>
@@ -192,6 +207,61 @@ export class KeyRounds {
       this.#failAll(round, NO_OWNER);
     else answer();
     this.#failAll(late, TOO_LATE);
+  }
+
+  /**
+   * Computes the first of `timely`, and adds them to `round`. It changes nothing else. There is no
+   * outcome if it may not be written any more, because of what happened between its slices (L7).
+   */
+  *#computed(
+    key: Key,
+    open: OpenState,
+    timely: Round,
+    round: Waiting[],
+  ): Slices<Outcome | undefined> {
+    const { config, deadlines, features, nursery, prefixDefaults, random } = this.#dependencies;
+    const { ring, scripts, stalls, turns } = this.#dependencies;
+    // Field by field: two spreads cost more than a SET itself.
+    const { nowMs, id, writer, mark } = open.write;
+    const limits = limitsWith(config, features.enabled);
+    const write = {
+      nowMs,
+      id,
+      writer,
+      mark,
+      limits,
+      defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
+    };
+    const { partition } = ring.placeOf(key);
+    const [version, stallMark] = [ring.versionOf(partition), stalls.mark()];
+    const firstTurn = turns.counts.turns;
+    let [steps, turn] = [0, firstTurn];
+    function* operations(): Generator<OperationCommand> {
+      for (const waiting of timely) {
+        round.push(waiting);
+        yield waiting.operation;
+        if (steps > ROUND_TURNS_MAX * config.turnStepsMax) return;
+      }
+    }
+    const slices = applying(open.state, operations(), write, { key, scripts, random });
+    let next = slices.next();
+    for (; next.done !== true; next = slices.next()) {
+      steps += next.value;
+      yield next.value;
+      if (turn === turns.counts.turns) continue;
+      turn = turns.counts.turns;
+      const isOver = ({ request, beginByMs }: Waiting): boolean =>
+        !this.#isAwaited(request) || deadlines.hasPassed(beginByMs);
+      if (round.some(isOver)) return undefined;
+    }
+    if (turn === firstTurn) return next.value;
+    const refusal =
+      stalls.refusalSince(stallMark) ??
+      (nursery.isFull
+        ? overloaded(nursery.alive)
+        : writeRefusal(round[0]!.operation, this.#dependencies));
+    if (refusal !== undefined) return void this.#failAll(round, refusal);
+    return version === ring.versionOf(partition) && open.reopen() ? next.value : undefined;
   }
 
   #replicate(round: Round, putId: PutId, minted: Minted, answer: () => void): void {
@@ -216,28 +286,22 @@ export class KeyRounds {
     return ring.isOwner(partition) && completeness.isComplete(partition);
   }
 
-  /** The queue of the key must go on even if `step` throws. */
-  #attempt(round: Round, step: () => void): void {
-    try {
-      step();
-    } catch (error) {
-      if (error instanceof MissingSegment) return this.#failAll(round, failedReply(error));
-      const { request } = round[0]!;
-      this.#dependencies.trace.log('error', 'coordinator.crashed', {
-        request,
-        error: String(error),
-      });
-      this.#failAll(round, crashed('unknown'));
-    }
-  }
-
   /** Until the last deadline: each operation keeps its own. Whole, since equal delays share a timer. */
   #leftMs(round: Round): number {
     const dueMs = round.reduce((latest, each) => Math.max(latest, each.dueMs), 0);
     return Math.max(1, Math.floor(dueMs - this.#dependencies.clock.monotonicMs()));
   }
 
+  #dequeue(round: Round): void {
+    const queue = round.length === 0 ? [] : (this.#queues.get(round[0]!.operation.key) ?? []);
+    const gone = new Set(round);
+    let length = 0;
+    for (const waiting of queue) if (!gone.has(waiting)) queue[length++] = waiting;
+    queue.length = length;
+  }
+
   #failAll(round: Round, reply: FailedReply): void {
+    this.#dequeue(round);
     for (const waiting of round) this.#answer(waiting, reply);
   }
 

@@ -7,18 +7,23 @@
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { isList } from '../../core/datatypes/listing.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
 import type {
   ForwardedOperation,
+  OperatedReply,
   OperationCommand,
   OperationMessage,
   OperationReply,
 } from '../../wire/operation-messages.ts';
 import type { Late, RequestId } from '../../wire/peer-messages.ts';
+import { encodedAhead } from '../../wire/result-forms.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
 import {
   TOO_LATE,
+  crashed,
   failed,
   siteRefusal,
   sizeRefusal,
@@ -85,13 +90,15 @@ export class Operations {
     send: (message: OperationMessage | Late) => void,
   ): void {
     const { request, beginByMs } = operation;
+    const { forwarded, turns } = this.#dependencies;
+    const answer: Hear = (reply) => send({ type: 'operated', request, reply });
+    function* answerWith(reply: OperatedReply): Slices<void> {
+      answer({ ...reply, results: yield* encodedAhead(reply.results) });
+    }
     const hear: Hear = (reply) => {
-      const isLate = reply === TOO_LATE && beginByMs !== undefined;
-      send(
-        isLate
-          ? this.#dependencies.forwarded.giveBack(from, operation)
-          : { type: 'operated', request, reply },
-      );
+      if (reply === TOO_LATE && beginByMs !== undefined) send(forwarded.giveBack(from, operation));
+      else if (reply.type === 'failed' || !reply.results.some(isList)) answer(reply);
+      else turns.run(answerWith(reply), () => answer(crashed('unknown')));
     };
     const { ring, state } = this.#dependencies;
     const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);

@@ -1,15 +1,15 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
 import type { GetReply } from '../../../actors/get.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
-import { applyOperations } from '../../core/datatypes/operation.ts';
-import { stateOf } from '../../core/datatypes/record-state.ts';
-import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
+import { applying } from '../../core/datatypes/operation.ts';
+import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
-import { stateRefusal } from '../coordinator/refusals.ts';
+import { crashed, stateRefusal } from '../coordinator/refusals.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -18,7 +18,7 @@ import type { RecordStore } from '../storage/record-store.ts';
 
 export type ReadOnlyDependencies = Pick<
   NodeBasics,
-  'self' | 'config' | 'clock' | 'random' | 'state'
+  'self' | 'config' | 'clock' | 'random' | 'state' | 'trace' | 'turns'
 > & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly features: Pick<ClusterFeatures, 'enabled'>;
@@ -53,33 +53,42 @@ export const readOnly = (
     isPartial,
   } as const;
   router.get(get, (found) => {
-    const reply = found.type === 'failed' ? found : replyOf(dependencies, operation, found);
-    if (!(reply instanceof MissingSegment)) hear(reply);
-    else if (!isPartial) hear(failedReply(reply));
-    else fetchTouched(dependencies, { operation, found: found as Found, dueMs, hear }, reply.id);
+    if (found.type === 'failed') return hear(found);
+    compute(dependencies, operation, found, (reply) => {
+      if (!(reply instanceof MissingSegment)) hear(reply);
+      else if (!isPartial) hear(failedReply(reply));
+      else fetchTouched(dependencies, { operation, found, dueMs, hear }, reply.id);
+    });
   });
 };
 
-const replyOf = (
-  { self, clocks, config, features, random, scripts, store }: ReadOnlyDependencies,
+const compute = (
+  { self, clocks, config, features, random, scripts, store, trace, turns }: ReadOnlyDependencies,
   operation: OperationCommand,
   { record, degraded }: Found,
-): OperationReply | MissingSegment =>
-  orMissing(() => {
-    const { key } = operation;
-    const nowMs = clocks.nowMs();
-    const write = {
-      nowMs,
-      id: '',
-      writer: '',
-      mark: '',
-      limits: limitsWith(config, features.enabled),
-    };
-    const state = stateOf(record, nowMs, store.segments.sourceOf(key));
-    const results = applyOperations(state, [operation], write, { key, scripts, random })
-      .results[0]!;
-    return { type: 'operated', results, node: self, degraded: degraded === true };
-  });
+  done: (reply: OperationReply | MissingSegment) => void,
+): void => {
+  const { key } = operation;
+  const nowMs = clocks.nowMs();
+  const write = {
+    nowMs,
+    id: '',
+    writer: '',
+    mark: '',
+    limits: limitsWith(config, features.enabled),
+  };
+  let reply: OperationReply | MissingSegment;
+  function* slices(): Slices<void> {
+    const state = store.segments.stateOf(key, record, nowMs);
+    const { results } = yield* applying(state, [operation], write, { key, scripts, random });
+    reply = { type: 'operated', results: results[0]!, node: self, degraded: degraded === true };
+  }
+  const failed = (error: unknown): void => {
+    reply = error instanceof MissingSegment ? error : crashed('refused');
+    if (reply !== error) trace.log('error', 'coordinator.crashed', { error: String(error) });
+  };
+  turns.run(slices(), failed, () => done(reply));
+};
 
 type Reading = {
   readonly operation: OperationCommand;
@@ -112,10 +121,13 @@ const fetchTouched = (
       isOrdered: false,
       ended: (outcome) => {
         if (isOver) return;
-        const reply = outcome === 'complete' ? replyOf(dependencies, operation, found) : undefined;
-        if (!(reply instanceof MissingSegment)) end(reply);
-        else if (ids.length < SINGLE_FETCHES_MAX) fetch([...ids, reply.id]);
-        else end(undefined);
+        if (outcome !== 'complete') return end(undefined);
+        compute(dependencies, operation, found, (reply) => {
+          if (isOver) return;
+          if (!(reply instanceof MissingSegment)) end(reply);
+          else if (ids.length < SINGLE_FETCHES_MAX) fetch([...ids, reply.id]);
+          else end(undefined);
+        });
       },
     });
   fetch([first]);

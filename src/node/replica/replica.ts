@@ -28,7 +28,8 @@ import {
 } from '../../core/record/record.ts';
 import type { CausalContext, RecordOfKey } from '../../core/record/record.ts';
 import { entryOf } from '../../core/record/vector.ts';
-import { beginningOf, stateOf } from '../../core/datatypes/record-state.ts';
+import { expiryOf } from '../../core/datatypes/content.ts';
+import { beginningOf } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import {
@@ -37,7 +38,6 @@ import {
   stateWrite,
   typedValueOf,
 } from '../../core/datatypes/typed-writes.ts';
-import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -69,6 +69,8 @@ import type { Handed, RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { hasOnlyGained } from './mints.ts';
+import type { MintReply, MintedBatch, OpenState } from './mints.ts';
 import type { ReapRounds } from './reap-rounds.ts';
 import { storeWithHints } from './store-with-hints.ts';
 
@@ -92,22 +94,6 @@ export type ReplicaParts = {
   readonly missed?: (key: Key) => void;
   /** Why `key` gets no dot now, if so (S1). */
   readonly objectionTo?: (key: Key) => string | undefined;
-};
-
-export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
-
-export type OpenState = {
-  readonly state: State;
-  readonly write: StateWrite;
-  /** Buffers the next state as one write. Call it before anything else writes the key. */
-  readonly mintNext: (state: State) => MintReply;
-};
-
-export type MintedBatch = {
-  /** For each put that was taken, in order: the context for its client, or why it is refused. */
-  readonly outcomes: readonly (Uint8Array | MintRefusal)[];
-  /** The record with all of them, and the last context; undefined if every one is refused. */
-  readonly minted: Extract<MintReply, { readonly type: 'minted' }> | undefined;
 };
 
 /** `context`: what the writer had seen. `time`: the latest in the record's vector (A5). */
@@ -189,14 +175,30 @@ export class Replica {
    * it may throw MissingSegment, and then nothing is written.
    */
   openState(key: Key, putId: PutId, known: RecordOfKey): OpenState {
-    const { clocks, limits, store } = this.#parts;
-    const nowMs = clocks.nowMs();
+    const { clocks, limits, rounds, store } = this.#parts;
+    const [nowMs, round] = [clocks.nowMs(), rounds.current];
     // Not lent, since results may be views of the row.
-    const slot = this.#open(key);
+    let slot = this.#open(key);
     const { record: held, me } = slot.held === 'nothing' ? NOTHING : slot.held;
     const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
-    const state = stateOf(before, nowMs, store.segments.sourceOf(key));
+    const state = store.segments.stateOf(key, before, nowMs);
     const next = this.#nextDot(me, before);
+    let [stored, base] = [held, before];
+    const reopen = (): boolean => {
+      slot = this.#open(key);
+      const now = slot.held === 'nothing' ? NOTHING : slot.held;
+      stored = now.record;
+      base = merge(stored, before, limits.record);
+      const isNext = (entryOf(base.vector, next.actor)?.n ?? 0) === next.n - 1;
+      const hasExpired = nowMs < expiryOf(state) && expiryOf(state) <= clocks.nowMs();
+      const isFenced = round !== rounds.current;
+      return (
+        isNext &&
+        !hasExpired &&
+        !isFenced &&
+        hasOnlyGained({ record: held, me }, now, limits.record)
+      );
+    };
     const mintNext = (nextState: State): MintReply => {
       const objection = this.#parts.objectionTo?.(key);
       if (objection !== undefined) return refuse('NOT_READY', objection);
@@ -206,12 +208,12 @@ export class Replica {
       const { actor } = next;
       const writtenAt = beginningOf(before, state, nowMs);
       const mint = { actor, putId, writtenAt, nowMs, mode: 'causal', ...typed } as const;
-      const { record } = write(before, contextOf(before), mint, limits.record) as StoredRecord;
-      const how = { isNew: true, isMadeOfHeld: sameRecord(held, before), context: NO_CONTEXT };
+      const { record } = write(base, contextOf(before), mint, limits.record) as StoredRecord;
+      const how = { isNew: true, isMadeOfHeld: sameRecord(stored, base), context: NO_CONTEXT };
       return this.#keep(key, slot, { record, me: next }, how);
     };
     const last = this.#ownMe(me);
-    return { state, write: stateWrite(state, { nowMs, putId, next, last }), mintNext };
+    return { state, write: stateWrite(state, { nowMs, putId, next, last }), reopen, mintNext };
   }
 
   /** Buffers a record that was minted here, with hints if this node does not own it. */

@@ -8,10 +8,13 @@ import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
+import type { State } from '../../core/datatypes/state.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
 import { SEGMENT_ID_BYTES, segmentIdOf, segmentIdsIn } from '../../core/record/segment-list.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
+import { MergedStates } from './merged-states.ts';
 import type { RowParts } from './row-cursor.ts';
 import { SegmentCache } from './segment-cache.ts';
 import { eachEntry, isSegmentedRow, recordKey } from './stored.ts';
@@ -33,19 +36,26 @@ const NO_IDS: ReadonlySet<SegmentId> = new Set();
 export class SegmentStore {
   readonly #dependencies: Dependencies;
   readonly #cache: SegmentCache;
+  readonly #merges: MergedStates;
   #lastAdded: { readonly key: Key; readonly ids: readonly SegmentId[] } | undefined;
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
     this.#cache = new SegmentCache(dependencies.cacheBytes, dependencies.endOfTurn);
+    this.#merges = new MergedStates(dependencies.cacheBytes / 2);
   }
 
   get cacheBytes(): number {
-    return this.#cache.bytes;
+    return this.#cache.bytes + this.#merges.bytes;
   }
 
   sourceOf(key: Key): SegmentSource {
     return (id) => this.read(key, [id], Infinity)[0];
+  }
+
+  /** The state of a typed key. If it is a merge, its readers share what they have computed of it. */
+  stateOf(key: Key, record: RecordOfKey, nowMs: number): State {
+    return this.#merges.stateOf(key, record, nowMs, this.sourceOf(key));
   }
 
   /** Those of the segments that this node has, up to the one that reaches `bytesMax`. */
@@ -100,6 +110,7 @@ export class SegmentStore {
     const removed = [...before].filter((id) => !after.has(id));
     // Reads and messages that are under way may still name them.
     if (row !== undefined) for (const id of removed) this.#load(key, id);
+    if (removed.length > 0) this.#merges.forget(key);
     const prefix = prefixOf(digest, place.name);
     for (const id of added) memtable.putSegment(prefix + id, this.#cache.get(key, id)!);
     for (const id of removed) memtable.putSegment(prefix + id, 'removed');

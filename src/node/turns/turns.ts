@@ -2,12 +2,15 @@
  * The budget of one turn of the event loop (RULES A19). All work whose size a client chooses counts
  * against it, and what does not fit goes on in later turns. Small requests and pings pass in between.
  */
+import { AWAIT_BUDGET } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Config } from '../config/config.ts';
 
 /** A task that has waited gets at least this share of a turn, however many others wait. */
 const SHARE_MIN = 1 / 16;
+/** Anybody may do this share of a turn's work even when it is spent, so small requests never wait. */
+const FREE_SHARE = 1 / 64;
 /** Work beyond so many turns may hold much memory, so only one such goes on at a time. */
 const LONG_TURNS = 4;
 
@@ -16,8 +19,8 @@ function* ending<T>(slices: Slices<T>, done: (result: T) => void): Slices<void> 
 }
 
 export class Turns {
-  /** All steps so far, and how often work has had to wait. */
-  readonly counts = { steps: 0, waits: 0 };
+  /** All steps so far, the turns that had any, and how often work has had to wait. */
+  readonly counts = { steps: 0, turns: 0, waits: 0 };
   readonly #clock: Pick<Clock, 'endOfTurn'>;
   readonly #config: Pick<Config, 'turnStepsMax'>;
   /** In the order in which they go on. */
@@ -50,6 +53,19 @@ export class Turns {
     this.#awaitEnd();
   }
 
+  /** For one connection or computation: a function that spends steps, and says whether it may go on. */
+  meter(): (steps: number) => boolean {
+    let [turn, own] = [-1, 0];
+    return (steps) => {
+      if (turn !== this.counts.turns) [turn, own] = [this.counts.turns, 0];
+      own += steps;
+      this.spend(steps);
+      return (
+        !this.isSpent || (steps !== AWAIT_BUDGET && own <= FREE_SHARE * this.#config.turnStepsMax)
+      );
+    };
+  }
+
   /** Calls `task` once, in a later turn that is not spent, after those that wait. It must not throw. */
   later(task: () => void): void {
     this.counts.waits += 1;
@@ -57,25 +73,27 @@ export class Turns {
     this.#awaitEnd();
   }
 
-  /** Runs `slices` to their end, at once as far as the budget allows. `failed` must not throw. */
-  run(slices: Slices<void>, failed: (error: unknown) => void): void {
+  /** Runs `slices`, at once as far as the budget allows. `ended` also follows `failed`; neither may throw. */
+  run(slices: Slices<void>, failed: (error: unknown) => void, ended?: () => void): void {
     let steps = 0;
     let isLong = false;
+    const meter = this.meter();
     const advance = (): void => {
       try {
         for (let next = slices.next(); next.done !== true; next = slices.next()) {
-          this.spend(next.value);
+          const mayGoOn = meter(next.value);
           steps += next.value;
           if (!isLong && steps > LONG_TURNS * this.#config.turnStepsMax) {
             isLong = true;
             if (this.#long.push(advance) > 1) return;
           }
-          if (this.isSpent) return this.later(advance);
+          if (!mayGoOn) return this.later(advance);
         }
       } catch (error) {
         failed(error);
       }
       if (isLong) this.#endLong();
+      ended?.();
     };
     advance();
   }
@@ -98,12 +116,13 @@ export class Turns {
   #awaitEnd(): void {
     if (this.#isEndDue || this.#isStopped) return;
     this.#isEndDue = true;
-    this.#clock.endOfTurn(this.#nextTurn);
+    this.#clock.endOfTurn(this.#nextTurn, 'after work');
   }
 
   readonly #nextTurn = (): void => {
     const { turnStepsMax } = this.#config;
     const share = turnStepsMax * Math.max(SHARE_MIN, 1 / this.#waiting.size);
+    this.counts.turns += 1;
     this.#isEndDue = false;
     this.#spent = 0;
     let left = this.#waiting.size;

@@ -1,6 +1,8 @@
 /** Commands that name their keys. One of several keys is a batch: an operation for each key. */
 import { KEY_BYTES_MAX, keyOfBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { eachOf, mapped } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { DATA_COMMANDS } from '../../core/datatypes/commands/data.ts';
 import { SYNTAX_ERROR, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
@@ -8,8 +10,9 @@ import type { CommandSpec } from '../../core/datatypes/commands/table.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { CommandError, NO_INTEGER, OK, WRONG_TYPE, isError } from '../../core/datatypes/results.ts';
-import type { Result } from '../../core/datatypes/results.ts';
+import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
 import { UNKNOWN, errorOf, partlyApplied } from '../requests/failures.ts';
+import type { KeyCommands } from '../requests/key-queues.ts';
 import { arrayOf, failing, local, unknownSubcommand } from './plan.ts';
 import type { Plan, PortCommand, PortCommands } from './plan.ts';
 import { REPLY_SHAPES } from './reply-shapes.ts';
@@ -47,51 +50,75 @@ const oneKeyCommand = (name: string, { argsMin, argsMax, isWrite }: CommandSpec)
   };
 };
 
-/** Runs the command `name`, without arguments, on each of the keys. */
-export const manyKeysCommand = (
-  name: string,
-  reply: (results: Result[]) => Result,
-): PortCommand => {
+/** The command `name`, without arguments, for each of `keys`. */
+export const partsOf = (name: string, keys: Args): Slices<readonly KeyCommands[]> => {
   const commands = [{ name, args: [] }];
-  return {
-    argsMin: 1,
-    argsMax: Infinity,
-    flags: [DATA_COMMANDS.get(name)!.isWrite ? 'write' : 'readonly'],
-    keys: [1, -1, 1],
-    plan: (args) => ({
-      type: 'keys',
-      parts: args.map((key) => ({ key: keyOf(key), commands })),
-      reply: (results) => reply(results.flat()),
-    }),
-  };
+  return mapped(keys, (key) => ({ key: keyOf(key), commands }));
 };
 
-/** The error of a batch of writes. It is a refusal only if every key was refused. */
-const writeErrorIn = (results: readonly Result[]): Result | undefined => {
-  const errors = results.filter(isError);
+/** A command of many keys may be as large as a transaction. */
+const OF_MANY_KEYS = {
+  argsMax: Infinity,
+  bytesMax: ({ clientBufferBytesMax }) => clientBufferBytesMax,
+} satisfies Partial<PortCommand>;
+
+const manyKeysCommand = (
+  name: string,
+  reply: (results: Results) => Slices<Result>,
+): PortCommand => ({
+  ...OF_MANY_KEYS,
+  argsMin: 1,
+  flags: [DATA_COMMANDS.get(name)!.isWrite ? 'write' : 'readonly'],
+  keys: [1, -1, 1],
+  *plan(keys) {
+    return { type: 'keys', parts: yield* partsOf(name, keys), reply };
+  },
+});
+
+/** What it costs to look at the result of one key. */
+const RESULT_STEPS = 5;
+
+type Tally = { sum: bigint; errors: ErrorResult[] };
+
+function* tallyOf(results: Results): Slices<Tally> {
+  const tally: Tally = { sum: 0n, errors: [] };
+  const add = ([result]: Results[number]): void => {
+    if (typeof result === 'bigint') tally.sum += result;
+    else if (isError(result!)) tally.errors.push(result);
+  };
+  yield* eachOf(results, add, RESULT_STEPS);
+  return tally;
+}
+
+/** The reply to a batch of writes. Its error is a refusal only if every key was refused. */
+function* writtenOf(results: Results, success?: Result): Slices<Result> {
+  const { sum, errors } = yield* tallyOf(results);
   const error = errors.find(({ text }) => text.startsWith(UNKNOWN)) ?? errors[0];
-  return error !== undefined && errors.length < results.length ? partlyApplied(error) : error;
-};
+  if (error === undefined) return success ?? sum;
+  return errors.length < results.length ? partlyApplied(error) : error;
+}
 
-const sumOf = (results: readonly Result[]): bigint =>
-  results.reduce<bigint>((sum, each) => sum + (each as bigint), 0n);
+function* countOf(results: Results): Slices<Result> {
+  const { sum, errors } = yield* tallyOf(results);
+  return errors[0] ?? sum;
+}
 
-const valuesOf = (results: readonly Result[]): Result => {
-  const values = results.map((each) => (isError(each) && each.text === WRONG_TYPE ? null : each));
+function* valuesOf(results: Results): Slices<Result> {
+  const valueIn = ([each]: Results[number]): Result =>
+    isError(each!) && each.text === WRONG_TYPE ? null : each!;
+  const values = yield* mapped(results, valueIn, RESULT_STEPS);
   return values.find(isError) ?? arrayOf(values);
-};
+}
 
-const setMany = (args: Args): Plan => {
+function* setMany(args: Args): Slices<Plan> {
   if (args.length % 2 !== 0) return local(() => errorOf(wrongArity('mset')));
-  return {
-    type: 'keys',
-    parts: Array.from({ length: args.length / 2 }, (_, pair) => ({
-      key: keyOf(args[2 * pair]!),
-      commands: [{ name: 'set', args: [args[2 * pair + 1]!] }],
-    })),
-    reply: (results) => writeErrorIn(results.flat()) ?? OK,
-  };
-};
+  const parts: KeyCommands[] = [];
+  yield* eachOf(args, (key, at) => {
+    if (at % 2 === 0)
+      parts.push({ key: keyOf(key), commands: [{ name: 'set', args: [args[at + 1]!] }] });
+  });
+  return { type: 'keys', parts, reply: (results) => writtenOf(results, OK) };
+}
 
 /** Sizes are known without sampling, so `SAMPLES` is only checked. */
 const memoryUsage = ([subcommand, key, ...options]: Args): Plan => {
@@ -110,8 +137,8 @@ const memoryUsage = ([subcommand, key, ...options]: Args): Plan => {
   });
 };
 
-const deleteMany = manyKeysCommand('del', (results) => writeErrorIn(results) ?? sumOf(results));
-const countMany = manyKeysCommand('exists', (results) => results.find(isError) ?? sumOf(results));
+const deleteMany = manyKeysCommand('del', writtenOf);
+const countMany = manyKeysCommand('exists', countOf);
 
 export const KEY_COMMANDS: PortCommands = {
   ...Object.fromEntries(
@@ -122,7 +149,7 @@ export const KEY_COMMANDS: PortCommands = {
   exists: countMany,
   touch: countMany,
   mget: manyKeysCommand('get', valuesOf),
-  mset: { argsMin: 2, argsMax: Infinity, flags: ['write'], keys: [1, -1, 2], plan: setMany },
+  mset: { ...OF_MANY_KEYS, argsMin: 2, flags: ['write'], keys: [1, -1, 2], plan: setMany },
   memory: {
     argsMin: 1,
     argsMax: Infinity,

@@ -2,6 +2,7 @@
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString, showBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
@@ -23,6 +24,9 @@ import type { Transaction } from './transaction.ts';
 /** `isChannel`: it guards a channel, so its `write` changes no data. */
 export type PlanNeed = Need & { readonly isChannel?: true };
 
+/** It is sliced if a client chooses how much work it is. */
+export type Outcome = Result | Slices<Result>;
+
 /** Without `needs`, any client that was admitted may run it. */
 export type Plan = {
   /** Called once the token has allowed the plan, also if a transaction only queues it. */
@@ -33,18 +37,23 @@ export type Plan = {
       readonly type: 'keys';
       readonly parts: readonly KeyCommands[];
       /** Called when the plan is taken, before any later command of the connection runs. */
-      readonly begin?: () => void;
+      readonly begin?: (() => Slices<void>) | undefined;
       /** Runs like an `ordered` plan when the parts have been answered, and before `reply`. */
       readonly finish?: (() => Promise<void>) | undefined;
+      /**
+       * Takes the results of each part, in order, so that they need not be kept for `reply`. Returns
+       * the bytes that it holds instead. Within a transaction it is not called.
+       */
+      readonly fold?: (results: readonly Result[]) => Slices<number>;
       /** Makes the reply from the results of each part. */
-      readonly reply: (results: readonly (readonly Result[])[]) => Result;
+      readonly reply: (results: readonly (readonly Result[])[]) => Outcome;
       /** What it needs besides. */
       readonly needs?: readonly PlanNeed[];
     }
   | {
-      /** Answered by the port alone. */
+      /** Answered by the port alone, before any later command runs. */
       readonly type: 'local';
-      readonly run: () => Result;
+      readonly run: () => Outcome;
       readonly needs?: readonly Need[];
     }
   | {
@@ -53,13 +62,13 @@ export type Plan = {
        * one. A barrier also waits until those are written, and cannot be in a transaction.
        */
       readonly type: 'barrier' | 'ordered';
-      readonly run: () => Result | Promise<Result>;
+      readonly run: () => Outcome | Promise<Result>;
       readonly needs?: readonly PlanNeed[];
     }
   | {
       /** Like a barrier, except that several in a row do not wait for each other. */
       readonly type: 'subscribing';
-      readonly run: () => Result | Promise<Result>;
+      readonly run: () => Outcome | Promise<Result>;
       readonly needs?: readonly Need[];
     }
 );
@@ -71,8 +80,10 @@ export type PortCommand = {
   /** For COMMAND: its flags, and the first key, the last one and the step between them. */
   readonly flags?: readonly string[];
   readonly keys?: readonly [number, number, number];
+  /** If it may be larger than other commands: its size, with `WORD_BYTES` for each word. */
+  readonly bytesMax?: (config: Config) => number;
   /** Throws a CommandError for what also aborts a transaction. */
-  readonly plan: (args: Args, connection: RedisConnection) => Plan;
+  readonly plan: (args: Args, connection: RedisConnection) => Plan | Slices<Plan>;
 };
 
 export type PortCommands = Readonly<Record<string, PortCommand>>;
@@ -141,7 +152,7 @@ export type RedisServer = {
 
 export const ADMIN: readonly Need[] = [{ type: 'role', role: 'admin' }];
 
-export const local = (run: () => Result): Plan => ({ type: 'local', run });
+export const local = (run: () => Outcome): Plan => ({ type: 'local', run });
 
 /** Answers with an error, but does not abort a transaction. */
 export const failing = (text: string): Plan => local(() => ({ type: 'error', text }));

@@ -5,8 +5,10 @@
 import { byteString } from '../../core/base/ids.ts';
 import { optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { Listing, countOfItems, eachItemOf, isList } from '../../core/datatypes/listing.ts';
+import type { ListResult } from '../../core/datatypes/listing.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { RespLine } from '../resp/reply-writer.ts';
+import { RespLine, sizeOf } from '../resp/reply-writer.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
 import { arrayOf } from './plan.ts';
 
@@ -15,22 +17,30 @@ type Shape = (result: Result, args: Args, protocol: Protocol) => Result;
 
 const NULL_ARRAY = new RespLine('*-1');
 
-export const itemsOf = (result: Result): readonly Result[] | undefined =>
-  typeof result === 'object' && result !== null && 'items' in result ? result.items : undefined;
+/** `list` in another shape, which each item takes only as it is written. */
+const reshaped = (list: ListResult, count: number, each: () => Iterable<Result>): Listing => {
+  const bytes = sizeOf(list);
+  return new Listing({ type: 'array', count, bytes, heldBytes: bytes, each });
+};
 
 /** Turns all the bytes in `result` into doubles. */
 const doubles = (result: Result): Result => {
   if (result instanceof Uint8Array) return new RespLine(`,${byteString(result)}`);
-  const items = itemsOf(result);
-  return items === undefined ? result : arrayOf(items.map(doubles));
+  if (!isList(result)) return result;
+  return reshaped(result, countOfItems(result), function* () {
+    for (const item of eachItemOf(result)) yield doubles(item);
+  });
 };
 
 const pairs = (result: Result, second: (item: Result) => Result): Result => {
-  const items = itemsOf(result);
-  if (items === undefined) return result;
-  return arrayOf(
-    items.flatMap((item, at) => (at % 2 === 0 ? arrayOf([item, second(items[at + 1]!)]) : [])),
-  );
+  if (!isList(result)) return result;
+  return reshaped(result, countOfItems(result) / 2, function* () {
+    let first: Result | undefined;
+    for (const item of eachItemOf(result)) {
+      if (first !== undefined) yield arrayOf([first, second(item)]);
+      first = first === undefined ? item : undefined;
+    }
+  });
 };
 
 const scores: Shape = (result, _, protocol) => (protocol === 3 ? doubles(result) : result);
@@ -46,7 +56,7 @@ const scoredMembers = pairsWith('withscores', doubles);
 const poppedMembers: Shape = (result, [count], protocol) => {
   if (protocol === 2) return result;
   const all = pairs(result, doubles);
-  return count === undefined ? (itemsOf(all)?.[0] ?? all) : all;
+  return count === undefined && isList(all) ? (all.items[0] ?? all) : all;
 };
 
 const poppedElements: Shape = (result, [count], protocol) =>

@@ -1,9 +1,11 @@
 /** EVAL, EVALSHA and SCRIPT. A script travels as its source, so only this node has to know it. */
 import type { Need } from '../../core/access/access.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
+import { mapped } from '../../core/base/slices.ts';
 import {
   NO_ENGINE,
   evalWithoutKey,
+  inOneSlice,
   readOnlyEngine,
 } from '../../core/datatypes/commands/scripts.ts';
 import { flagOf, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
@@ -18,6 +20,9 @@ import type { Plan, PortCommand, PortCommands, RedisConnection, RedisServer } fr
 
 /** What a script may do. EVAL_RO and EVALSHA_RO only read. */
 type Role = 'read' | 'write';
+
+/** What it costs to compile one byte of a source. */
+const COMPILE_STEPS = 10;
 
 const onSomePrefix = (role: Role): readonly Need[] => [{ type: 'some-prefix', role }];
 
@@ -74,12 +79,18 @@ const script = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
   switch (optionOf(subcommand!)) {
     case 'load':
       if (args.length !== 1) throw new CommandError(wrongArity('script|load'));
-      return { type: 'local', needs: onSomePrefix('write'), run: () => load(args[0]!, server) };
+      return {
+        type: 'local',
+        needs: onSomePrefix('write'),
+        run: () => inOneSlice(server.engine, () => load(args[0]!, server)),
+      };
     case 'exists':
       if (args.length === 0) throw new CommandError(wrongArity('script|exists'));
-      return local(() =>
-        arrayOf(args.map((sha) => flagOf(scripts.get(optionOf(sha)) !== undefined))),
-      );
+      return local(function* () {
+        return arrayOf(
+          yield* mapped(args, (sha) => flagOf(scripts.get(optionOf(sha)) !== undefined)),
+        );
+      });
     case 'flush':
       checkFlushOptions(args);
       return {
@@ -103,12 +114,15 @@ const EVALUATING: Omit<PortCommand, 'plan'> = {
 
 const bySource = (name: string, role: Role): PortCommand => ({
   ...EVALUATING,
-  plan: (args, { server }) => ({
-    needs: onSomePrefix(role),
-    ...evaluate(name, role, args[0], args, server),
-    // Clients send the source once, and its digest from then on, even within one transaction.
-    allowed: () => void load(args[0]!, server),
-  }),
+  *plan(args, { server }) {
+    yield 1 + COMPILE_STEPS * args[0]!.length;
+    return {
+      needs: onSomePrefix(role),
+      ...evaluate(name, role, args[0], args, server),
+      // Clients send the source once, and its digest from then on, even within one transaction.
+      allowed: () => void load(args[0]!, server),
+    };
+  },
 });
 
 const byDigest = (name: string, role: Role): PortCommand => ({

@@ -1,40 +1,98 @@
-/** SUNION, SINTER, SDIFF and SINTERCARD. Each reads its sets whole, as a batch, and combines them here. */
-import { bytesOfString } from '../../core/base/ids.ts';
-import { SYNTAX_ERROR, namesOf, optionOf } from '../../core/datatypes/commands/spec.ts';
+/** SUNION, SINTER, SDIFF and SINTERCARD. Each reads its sets whole, and combines them as they arrive. */
+import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import { eachOf } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { SYNTAX_ERROR, optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
-import { isError } from '../../core/datatypes/results.ts';
+import { Listing, eachItemOf, isList } from '../../core/datatypes/listing.ts';
+import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
-import { manyKeysCommand } from './key-commands.ts';
+import { errorOf } from '../requests/failures.ts';
+import { partsOf } from './key-commands.ts';
 import { failing } from './plan.ts';
-import type { PortCommand, PortCommands } from './plan.ts';
-import { itemsOf } from './reply-shapes.ts';
+import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 
-/** It may change `members`. */
-type Combine = (members: Set<string>, other: readonly string[]) => Set<string>;
+type Operator = 'union' | 'intersection' | 'difference';
 
-const union: Combine = (members, other) => other.reduce((all, each) => all.add(each), members);
+/** What a member takes in a reply, and in memory, besides its bytes. */
+const [ITEM_BYTES, MEMBER_BYTES] = [16, 64];
 
-const intersection: Combine = (members, other) =>
-  new Set(other.filter((each) => members.has(each)));
+class Combination {
+  members = new Set<string>();
+  /** Of the members. */
+  bytes = 0;
+  error: Result | undefined;
+  readonly #operator: Operator;
+  readonly #replyBytesMax: number;
+  #isFirst = true;
 
-const difference: Combine = (members, other) => {
-  for (const each of other) members.delete(each);
-  return members;
+  constructor(operator: Operator, replyBytesMax: number) {
+    this.#operator = operator;
+    this.#replyBytesMax = replyBytesMax;
+  }
+
+  get heldBytes(): number {
+    return this.bytes + MEMBER_BYTES * this.members.size;
+  }
+
+  *add(set: Result): Slices<void> {
+    if (!isList(set)) this.error ??= set;
+    if (!isList(set) || this.error !== undefined) return;
+    const operator = this.#isFirst ? 'union' : this.#operator;
+    const before = this.members;
+    this.#isFirst = false;
+    if (operator !== 'union' && before.size === 0) return;
+    if (operator === 'intersection') [this.members, this.bytes] = [new Set(), 0];
+    yield* eachOf(eachItemOf(set), (item) => {
+      const member = byteString(item as Uint8Array);
+      if (operator === 'difference') this.bytes -= before.delete(member) ? member.length : 0;
+      else if (before.has(member) === (operator === 'intersection')) {
+        this.members.add(member);
+        this.bytes += member.length;
+      }
+    });
+    if (this.bytes + ITEM_BYTES * this.members.size <= this.#replyBytesMax) return;
+    this.error = errorOf(`${TOO_LARGE} the union is over ${this.#replyBytesMax} bytes`);
+    [this.members, this.bytes] = [new Set(), 0];
+  }
+}
+
+const setOf = ({ members, bytes, heldBytes }: Combination): Result => {
+  function* each(): Generator<Result> {
+    for (const member of members) yield bytesOfString(member);
+  }
+  return new Listing({ type: 'set', count: members.size, bytes, heldBytes, each });
 };
 
-const setOf = (members: ReadonlySet<string>): Result => ({
-  type: 'set',
-  items: [...members].map(bytesOfString),
-});
+function* combining(
+  operator: Operator,
+  keys: Args,
+  { server }: RedisConnection,
+  resultOf = setOf,
+): Slices<Plan> {
+  const combination = new Combination(operator, server.config.clientBufferBytesMax);
+  return {
+    type: 'keys',
+    parts: yield* partsOf('smembers', keys),
+    *fold([set]) {
+      yield* combination.add(set!);
+      return combination.heldBytes;
+    },
+    *reply(results) {
+      for (const [set] of results) yield* combination.add(set!);
+      return combination.error ?? resultOf(combination);
+    },
+  };
+}
 
-const combining = (combine: Combine, reply = setOf): PortCommand =>
-  manyKeysCommand('smembers', (results) => {
-    const error = results.find(isError);
-    if (error !== undefined) return error;
-    const [first, ...others] = results.map((each) => namesOf(itemsOf(each) as Args));
-    return reply(others.reduce(combine, new Set(first)));
-  });
+const commandOf = (operator: Operator): PortCommand => ({
+  argsMin: 1,
+  argsMax: Infinity,
+  flags: ['readonly'],
+  keys: [1, -1, 1],
+  plan: (keys, connection) => combining(operator, keys, connection),
+});
 
 const intersectionSize: PortCommand['plan'] = ([amount, ...args], connection) => {
   const count = Number(integerIn(amount!) ?? 0);
@@ -47,14 +105,15 @@ const intersectionSize: PortCommand['plan'] = ([amount, ...args], connection) =>
     limit = Number(integerIn(args[at + 1]!) ?? -1);
     if (limit < 0) return failing("ERR LIMIT can't be negative");
   }
-  const command = combining(intersection, ({ size }) => BigInt(Math.min(size, limit || size)));
-  return command.plan(args.slice(0, count), connection);
+  const sizeOf = ({ members: { size } }: Combination): Result =>
+    BigInt(Math.min(size, limit || size));
+  return combining('intersection', args.slice(0, count), connection, sizeOf);
 };
 
 export const SET_ALGEBRA_COMMANDS: PortCommands = {
-  sunion: combining(union),
-  sinter: combining(intersection),
-  sdiff: combining(difference),
+  sunion: commandOf('union'),
+  sinter: commandOf('intersection'),
+  sdiff: commandOf('difference'),
   sintercard: {
     argsMin: 2,
     argsMax: Infinity,

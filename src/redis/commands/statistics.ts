@@ -1,4 +1,5 @@
 /** What the Redis port has done since its start, for INFO and the metrics. */
+import { eachItemOf, isList } from '../../core/datatypes/listing.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 
@@ -42,6 +43,8 @@ export class Statistics {
   }
 }
 
-const isNothing = (result: Result): boolean =>
-  result === null ||
-  (typeof result === 'bigint' ? result === 0n : 'items' in result && result.items.every(isNothing));
+const isNothing = (result: Result): boolean => {
+  if (!isList(result)) return result === null || result === 0n;
+  for (const item of eachItemOf(result)) if (!isNothing(item)) return false;
+  return true;
+};

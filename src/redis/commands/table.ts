@@ -1,6 +1,8 @@
 /** All commands of the Redis port, and how the words of a client become a plan. */
 import type { Need } from '../../core/access/access.ts';
 import { DATABASE_COUNT, databaseKey } from '../../core/base/databases.ts';
+import { ENTRY_STEPS, isSliced, mapped } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { wrongArity } from '../../core/datatypes/commands/spec.ts';
 import { CommandError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
@@ -33,31 +35,50 @@ export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
 const QUEUED = local((): Result => ({ type: 'status', text: 'QUEUED' }));
 
 /** `name` is the first word in lower case. `denialOf` says why the token does not allow a plan. */
-export const planOf = (
+export function* planOf(
   name: string,
   words: readonly Uint8Array[],
   connection: RedisConnection,
   denialOf: (plan: Plan) => string | undefined,
-): Plan => {
+): Slices<Plan> {
   try {
     const command = checkedCommand(name, words, connection);
     checkSubscribed(name, connection);
-    const named = command.plan(words.slice(1), connection);
+    const made = command.plan(words.slice(1), connection);
+    const named = isSliced(made) ? yield* made : made;
     // The keys of EXEC got their databases when they were queued.
-    const plan = name === 'exec' ? named : inDatabase(named, connection.transaction ?? connection);
+    const { database } = connection.transaction ?? connection;
+    const plan = database === 0 || name === 'exec' ? named : yield* inDatabase(named, database);
     checkDatabase(command, plan, connection);
-    const denial = denialOf(plan);
+    const isLong = plan.type === 'keys' && plan.parts.length > CHECKED_AT_ONCE;
+    const denial = isLong ? yield* denialOfMany(plan, denialOf) : denialOf(plan);
     if (denial !== undefined) throw new CommandError(`NOPERM ${denial}: '${name}' was not run`);
     plan.allowed?.();
     if (connection.transaction === undefined || NEVER_QUEUED.has(name)) return plan;
-    connection.transaction.add(name, plan, words);
+    yield* connection.transaction.add(name, plan, words);
     // EXEC counts only its keys against the token's rate, so a plan with other needs counts here.
     return plan.needs === undefined ? QUEUED : { ...QUEUED, needs: plan.needs };
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
     return (name === 'exec' && words.length > 1 ? badExec : rejection)(error.message, connection);
   }
-};
+}
+
+/** So many keys are checked against a token in one slice. */
+const CHECKED_AT_ONCE = 256;
+
+function* denialOfMany(
+  plan: Plan & { readonly type: 'keys' },
+  denialOf: (plan: Plan) => string | undefined,
+): Slices<string | undefined> {
+  for (let at = 0; at < plan.parts.length; at += CHECKED_AT_ONCE) {
+    const parts = plan.parts.slice(at, at + CHECKED_AT_ONCE);
+    const denial = denialOf(at === 0 ? { ...plan, parts } : { ...plan, parts, needs: [] });
+    if (denial !== undefined) return denial;
+    yield ENTRY_STEPS * parts.length;
+  }
+  return undefined;
+}
 
 /** The plan for a command that cannot run. It aborts an open transaction. */
 export const rejection = (text: string, connection: RedisConnection): Plan => {
@@ -88,11 +109,14 @@ const checkedCommand = (
 };
 
 /** Turns the names in `plan` into keys of the selected database. */
-const inDatabase = (plan: Plan, { database }: { readonly database: number }): Plan => {
-  if (database === 0 || plan.type !== 'keys') return plan;
-  const parts = plan.parts.map((part) => ({ ...part, key: databaseKey(database, part.key) }));
+function* inDatabase(plan: Plan, database: number): Slices<Plan> {
+  if (plan.type !== 'keys') return plan;
+  const parts = yield* mapped(plan.parts, (part) => ({
+    ...part,
+    key: databaseKey(database, part.key),
+  }));
   return { ...plan, parts };
-};
+}
 
 /** Some clients ignore a refused SELECT, and would take database 0 for the one they asked for. */
 const checkDatabase = (

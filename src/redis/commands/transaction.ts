@@ -3,15 +3,26 @@
  * is only a batch of such operations: each of them may fail, and others see them one by one.
  */
 import type { Key } from '../../core/base/ids.ts';
+import { ENTRY_STEPS, isSliced, mapped, settled } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
-import { CommandError, OK, TOO_LARGE, resultOf } from '../../core/datatypes/results.ts';
+import { CommandError, OK, TOO_LARGE, resultOfError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
+import type { Turns } from '../../node/turns/turns.ts';
 import { errorOf } from '../requests/failures.ts';
 import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
 import { sizeOf } from '../resp/reply-writer.ts';
+import { WORD_BYTES } from '../resp/request-parser.ts';
 import { arrayOf, local, unsupported } from './plan.ts';
-import type { Plan, PlanNeed, PortCommands, RedisConnection } from './plan.ts';
+import type {
+  Outcome,
+  Plan,
+  PlanNeed,
+  PortCommands,
+  RedisConnection,
+  RedisServer,
+} from './plan.ts';
 
 /** The commands of one key. `index` is its place among the parts of EXEC. */
 type Part = {
@@ -20,28 +31,27 @@ type Part = {
   readonly index: number;
   bytes: number;
 };
-type Reply = (results: readonly (readonly Result[])[]) => Result;
-
-/** What a queued word costs to keep, besides its bytes. */
-const WORD_BYTES = 100;
+type Reply = (results: readonly (readonly Result[])[]) => Outcome;
 
 export class Transaction {
   /** The database of the next command. A queued SELECT changes the connection's only at EXEC. */
   database: number;
   readonly #config: Config;
+  readonly #turns: Turns;
   readonly #parts = new Map<Key, Part>();
   readonly #replies: Reply[] = [];
   /** The commands that the port answers alone, and their results once EXEC has begun. */
-  readonly #locals: { readonly run: () => Result; result: Result }[] = [];
+  readonly #locals: { readonly run: () => Outcome; result: Result }[] = [];
   /** The commands that follow those of all keys, as PUBLISH does. */
-  readonly #ordered: { readonly run: () => Result | Promise<Result>; result: Result }[] = [];
+  readonly #ordered: { readonly run: () => Outcome | Promise<Result>; result: Result }[] = [];
   readonly #needs = new Set<PlanNeed>();
   #isAborted = false;
   #bytes = 0;
 
-  constructor(config: Config, database: number) {
+  constructor({ config, node }: RedisServer, database: number) {
     this.database = database;
     this.#config = config;
+    this.#turns = node.turns;
   }
 
   /** The memory that it takes, roughly. */
@@ -60,7 +70,7 @@ export class Transaction {
   }
 
   /** `words` are those of the command that `plan` was made for. Throws CommandError. */
-  add(name: string, plan: Plan, words: readonly Uint8Array[]): void {
+  *add(name: string, plan: Plan, words: readonly Uint8Array[]): Slices<void> {
     const { clientBufferBytesMax: bytesMax } = this.#config;
     if (plan.type === 'barrier' || plan.type === 'subscribing') {
       throw new CommandError(unsupported(`'${name}' is not allowed inside a transaction`));
@@ -72,14 +82,15 @@ export class Transaction {
     }
     for (const need of plan.needs ?? []) this.#needs.add(need);
     if (plan.type !== 'keys') {
-      const queued = { run: plan.run, result: null };
+      const queued = { run: plan.run as () => Outcome, result: null };
       (plan.type === 'local' ? this.#locals : this.#ordered).push(queued);
       return void this.#replies.push(() => queued.result);
     }
-    const places = plan.parts.map(({ key, commands }) => this.#append(key, commands));
-    this.#replies.push((results) =>
-      plan.reply(places.map(({ index, from, to }) => results[index]!.slice(from, to))),
-    );
+    const places = yield* mapped(plan.parts, ({ key, commands }) => this.#append(key, commands));
+    this.#replies.push(function* (results) {
+      const own = yield* mapped(places, ({ index, from, to }) => results[index]!.slice(from, to));
+      return yield* settled(plan.reply(own));
+    });
   }
 
   /** The plan of EXEC. Throws CommandError. */
@@ -93,22 +104,38 @@ export class Transaction {
       needs: [...this.#needs],
       begin: () => this.#runLocals(),
       finish: this.#ordered.length === 0 ? undefined : () => this.#runOrdered(),
-      reply: (results) => arrayOf(this.#replies.map((reply) => reply(results))),
+      reply: (results) => this.#reply(results),
     };
   }
 
-  #runLocals(): void {
+  *#runLocals(): Slices<void> {
     const { clientBufferBytesMax: bytesMax } = this.#config;
     const tooLarge = errorOf(`${TOO_LARGE} not run: the reply is over ${bytesMax} bytes`);
     let bytes = 0;
     for (const queued of this.#locals) {
-      queued.result = bytes > bytesMax ? tooLarge : resultOf(queued.run);
+      yield ENTRY_STEPS;
+      try {
+        queued.result = bytes > bytesMax ? tooLarge : yield* settled(queued.run());
+      } catch (error) {
+        queued.result = resultOfError(error);
+      }
       bytes += sizeOf(queued.result);
     }
   }
 
   async #runOrdered(): Promise<void> {
-    for (const queued of this.#ordered) queued.result = await queued.run();
+    const meter = this.#turns.meter();
+    for (const queued of this.#ordered) {
+      if (!meter(ENTRY_STEPS)) await new Promise<void>((resolve) => this.#turns.later(resolve));
+      const outcome = queued.run();
+      queued.result = await (isSliced(outcome) ? this.#turns.promised(outcome) : outcome);
+    }
+  }
+
+  *#reply(results: readonly (readonly Result[])[]): Slices<Result> {
+    const replies: Result[] = [];
+    for (const reply of this.#replies) replies.push(yield* settled(reply(results)));
+    return arrayOf(replies);
   }
 
   /** Returns where the results of `commands` will be. */
@@ -131,7 +158,7 @@ const multi = (connection: RedisConnection): Result => {
   if (connection.transaction !== undefined) {
     throw new CommandError('ERR MULTI calls can not be nested');
   }
-  connection.transaction = new Transaction(connection.server.config, connection.database);
+  connection.transaction = new Transaction(connection.server, connection.database);
   return OK;
 };
 

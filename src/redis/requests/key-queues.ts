@@ -32,19 +32,26 @@ type Queue = { readonly key: Key; readonly entries: Entry[] };
 export type KeyQueuesLimits = {
   readonly inFlightMax: number;
   readonly valueBytesMax: number;
+  readonly collections: { readonly bytesMax: number };
   readonly replica: { readonly recordBytesMax: number };
   readonly links: { readonly clientFrameBytesMax: number };
 };
 
 /** So many commands with small replies count as one request in flight. */
 export const COMMANDS_PER_REQUEST = 8;
-/** Commands whose reply may be as large as a value. Each counts as a request in flight. */
-const LARGE_REPLIES: ReadonlySet<string> = new Set(
-  `get getdel getex getrange getset substr eval evalro lindex lpop lpos lrange rpop
-  hget hgetall hkeys hmget hrandfield hscan hvals smembers spop srandmember sscan
-  zpopmax zpopmin zrandmember zscan zrange zrangebylex zrangebyscore
+/** Commands whose reply may be as large as a whole collection. */
+const LISTINGS: ReadonlySet<string> = new Set(
+  `hgetall hkeys hvals smembers lrange zrange zrangebylex zrangebyscore
   zrevrange zrevrangebylex zrevrangebyscore`.split(/\s+/),
 );
+/** Commands whose reply may be as large as a value, or larger. Each counts as a request in flight. */
+const LARGE_REPLIES: ReadonlySet<string> = new Set([
+  ...LISTINGS,
+  ...`get getdel getex getrange getset substr eval evalro lindex lpop lpos rpop
+  hget hmget hrandfield hscan spop srandmember sscan zpopmax zpopmin zrandmember zscan`.split(
+    /\s+/,
+  ),
+]);
 export const OPERATION_COMMANDS_MAX = 1000;
 /** This bounds the work of one operation, and how much is sent again if its reply is full. */
 const OPERATION_LARGE_REPLIES_MAX = 8;
@@ -87,9 +94,13 @@ export class KeyQueues {
     return this.#reservedBytes;
   }
 
-  /** `done` gets a result for each command. After each call of it, `start` has more to do. */
-  add({ key, commands }: KeyCommands, done: Entry['done']): void {
-    const { valueBytesMax, replica } = this.#limits;
+  /**
+   * `done` gets a result for each command. After each call of it, `start` has more to do. A listing
+   * is taken to be as large as the last large reply, which had `lastBytes`.
+   */
+  add({ key, commands }: KeyCommands, lastBytes: number, done: Entry['done']): void {
+    const { valueBytesMax, collections, replica } = this.#limits;
+    const isListing = lastBytes > valueBytesMax && commands.some(({ name }) => LISTINGS.has(name));
     const largeReplies = sumOf(commands, (command) => Number(hasLargeReply(command)));
     const entry: Entry = {
       commands,
@@ -98,7 +109,10 @@ export class KeyQueues {
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
-      reservedBytes: Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
+      reservedBytes: Math.max(
+        Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
+        isListing ? Math.min(lastBytes, collections.bytesMax) : 0,
+      ),
     };
     this.#weight += entry.weight;
     this.#bytes += entry.bytes;

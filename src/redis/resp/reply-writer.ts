@@ -1,5 +1,9 @@
 /** Encodes results as RESP2 or RESP3, and gathers small ones into one write. */
 import { ByteWriter } from '../../core/base/byte-writer.ts';
+import { BYTES_PER_STEP, ENTRY_STEPS, SLICE_STEPS, whole } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { Listing, countOfItems, eachItemOf, isList } from '../../core/datatypes/listing.ts';
+import type { ListResult } from '../../core/datatypes/listing.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 
 export type Protocol = 2 | 3;
@@ -9,6 +13,8 @@ const AGGREGATE_SIGNS = { array: '*', set: '~', map: '%' } as const;
 const PUSH_SIGNS = { 2: '*', 3: '>' } as const;
 /** What a small reply costs to keep, roughly. */
 const REPLY_BYTES = 16;
+/** A field and its value are two items. */
+const ITEM_STEPS = ENTRY_STEPS / 2;
 const utf8 = new TextEncoder();
 const LINE_END = utf8.encode('\r\n');
 /** A longer payload is not copied into its push, since each pattern has a push of its own. */
@@ -71,16 +77,26 @@ export class ReplyWriter {
       this.#line('');
     } else if (result instanceof RespLine) this.#line(result.text);
     else if ('text' in result) this.#text(result.type === 'error' ? '-' : '+', result.text);
-    else if (result instanceof Pushes) {
-      for (const { items } of result.items) {
-        this.#line(`${PUSH_SIGNS[protocol]}${items.length}`);
-        for (const item of items) this.write(item, protocol);
-      }
-    } else {
-      const type = protocol === 3 ? result.type : 'array';
-      this.#line(`${AGGREGATE_SIGNS[type]}${result.items.length / (type === 'map' ? 2 : 1)}`);
-      for (const item of result.items) this.write(item, protocol);
+    else whole(this.writeList(result, protocol));
+  }
+
+  /** Whoever suspends it must `flush`, and write nothing else to this connection until it has ended. */
+  *writeList(list: ListResult, protocol: Protocol, sign?: string): Slices<void> {
+    const isPushes = list instanceof Pushes;
+    const type = protocol === 3 ? list.type : 'array';
+    const count = countOfItems(list) / (type === 'map' ? 2 : 1);
+    if (!isPushes) this.#line(`${sign ?? AGGREGATE_SIGNS[type]}${count}`);
+    let steps = 0;
+    for (const item of eachItemOf(list)) {
+      if (isList(item))
+        yield* this.writeList(item, protocol, isPushes ? PUSH_SIGNS[protocol] : undefined);
+      else this.write(item, protocol);
+      steps += item instanceof Uint8Array ? ITEM_STEPS + item.length / BYTES_PER_STEP : ITEM_STEPS;
+      if (steps < SLICE_STEPS) continue;
+      yield steps;
+      steps = 0;
     }
+    if (steps > 0) yield steps;
   }
 
   flush(): void {
@@ -113,10 +129,16 @@ export class ReplyWriter {
   }
 }
 
-/** About how many bytes the reply has. */
-export const sizeOf = (result: Result): number => {
+/** About how many bytes the reply holds until it is written, or how many are then written. */
+export const sizeOf = (result: Result, which: 'heldBytes' | 'bytes' = 'heldBytes'): number => {
   if (result === null || typeof result === 'bigint') return REPLY_BYTES;
   if (result instanceof Uint8Array) return REPLY_BYTES + result.length;
   if ('text' in result) return REPLY_BYTES + result.text.length;
-  return result.items.reduce<number>((sum, item) => sum + sizeOf(item), REPLY_BYTES);
+  if (result instanceof Listing) {
+    return (
+      REPLY_BYTES +
+      (which === 'bytes' ? REPLY_BYTES * result.count + result.bytes : result.heldBytes)
+    );
+  }
+  return result.items.reduce<number>((sum, item) => sum + sizeOf(item, which), REPLY_BYTES);
 };

@@ -13,6 +13,8 @@ export type ParserLimits = {
   /** Of one command: its name and its arguments. */
   readonly wordsMax: number;
   readonly bytesMax: number;
+  /** The size that the command `name` may have instead, with `WORD_BYTES` for each word. */
+  readonly largerBytesMaxOf?: (name: Uint8Array) => number;
   /** Whether a command beyond these is passed over. Otherwise it is invalid. */
   readonly skipsLarge: boolean;
 };
@@ -20,7 +22,7 @@ export type ParserLimits = {
 /** After `invalid` or `http` the parser must not be used any more. */
 export type Parsed =
   | { readonly type: 'command'; readonly words: readonly Uint8Array[] }
-  | { readonly type: 'too-large' }
+  | { readonly type: 'too-large'; readonly largerBytesMax: number }
   | { readonly type: 'invalid'; readonly why: string }
   | { readonly type: 'http' };
 
@@ -37,9 +39,9 @@ type Expected =
   | 'bulk-cr'
   | 'bulk-lf';
 
-export const INLINE_BYTES_MAX: number = 64 * 1024;
 /** What a word costs to keep, besides its bytes. */
-const WORD_BYTES = 100;
+export const WORD_BYTES = 100;
+export const INLINE_BYTES_MAX: number = 64 * 1024;
 /** Larger numbers are invalid, as they are for Redis. */
 const COUNT_MAX = 2 ** 31 - 1;
 const LENGTH_MAX = 512 * 1024 * 1024;
@@ -73,7 +75,10 @@ export class RequestParser {
   /** Undefined while a command that is too large is passed over. */
   #words: Uint8Array[] | undefined;
   #wordsLeft = 0;
+  #wordCount = 0;
   #bytes = 0;
+  #largerBytesMax = 0;
+  #steps = 0;
 
   constructor(limits: ParserLimits) {
     this.limits = limits;
@@ -91,6 +96,13 @@ export class RequestParser {
     return this.#bytes - missing + this.#words.length * WORD_BYTES;
   }
 
+  /** Its work since the last call: a step for each byte, but only one for a whole word. */
+  takeSteps(): number {
+    const steps = this.#steps;
+    this.#steps = 0;
+    return steps;
+  }
+
   /** The words of commands may be views of `chunk`. */
   push(chunk: Uint8Array): void {
     this.#later.push(chunk);
@@ -105,6 +117,7 @@ export class RequestParser {
       }
       while (this.#at < this.#chunk.length) {
         const parsed = this.#step();
+        this.#steps += 1;
         if (parsed === undefined) continue;
         this.#isFirst = false;
         return parsed;
@@ -180,15 +193,23 @@ export class RequestParser {
     // An empty or null array is no command, and gets no reply.
     this.#wordsLeft = this.#isNegative ? 0 : this.#number;
     this.#expected = this.#wordsLeft === 0 ? 'start' : 'dollar';
-    this.#bytes = 0;
-    this.#words = this.#wordsLeft > wordsMax ? undefined : [];
-    return this.#words !== undefined || skipsLarge ? undefined : BAD_COUNT;
+    [this.#wordCount, this.#bytes, this.#largerBytesMax] = [this.#wordsLeft, 0, 0];
+    this.#words = [];
+    return this.#wordCount <= wordsMax || skipsLarge ? undefined : BAD_COUNT;
+  }
+
+  get #fits(): boolean {
+    const { wordsMax, bytesMax, largerBytesMaxOf } = this.limits;
+    const name = this.#words![0];
+    if (this.#bytes <= bytesMax && (this.#wordCount <= wordsMax || name === undefined)) return true;
+    if (name !== undefined) this.#largerBytesMax ||= largerBytesMaxOf?.(name) ?? 0;
+    return this.#bytes + WORD_BYTES * this.#wordCount <= this.#largerBytesMax;
   }
 
   #beginBulk(): Parsed | undefined {
     const length = this.#number;
     this.#bytes += length;
-    if (this.#bytes > this.limits.bytesMax) {
+    if (this.#words !== undefined && !this.#fits) {
       if (!this.limits.skipsLarge) return BAD_LENGTH;
       this.#words = undefined;
     }
@@ -234,7 +255,8 @@ export class RequestParser {
     if (this.#wordsLeft > 0) return undefined;
     const words = this.#words;
     this.#words = undefined;
-    return words === undefined ? { type: 'too-large' } : { type: 'command', words };
+    if (words !== undefined) return { type: 'command', words };
+    return { type: 'too-large', largerBytesMax: this.#largerBytesMax };
   }
 
   #readInline(): Parsed | undefined {

@@ -98,6 +98,8 @@ type LifeTimer = { task: (() => void) | undefined; due: number };
 export class LifeClock implements Clock {
   readonly #world: WorldClock;
   readonly #bornMs: number;
+  /** How long a turn takes that has had work, so that other things can land between slices. */
+  workMs = 0;
   #alive = true;
   #pending = 0;
   #pausedUntil = 0;
@@ -196,8 +198,8 @@ export class LifeClock implements Clock {
     mine.task = undefined;
   }
 
-  endOfTurn(task: () => void): void {
-    this.setTimeout(task, 0);
+  endOfTurn(task: () => void, when?: 'after work'): void {
+    this.setTimeout(task, when === undefined ? 0 : this.workMs);
   }
 
   #run(timer: LifeTimer): void {

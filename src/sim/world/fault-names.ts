@@ -30,6 +30,7 @@ export type FaultName =
   | 'move-address'
   | 'clock-jump'
   | 'clock-drift'
+  | 'slow-turns'
   | 'slow-disk'
   | 'full-disk'
   | 'failing-disk'

@@ -206,6 +206,16 @@ export const FAULTS = {
       world.during(10_000, () => host.clock.drift(1));
     },
   },
+  /** Each turn with work takes long, so that messages and other faults land between slices. */
+  'slow-turns': {
+    perSecondMax: 1,
+    strike: (world, { where, size, chance }) => {
+      const { id, clock } = hostAt(world, where);
+      world.say(`${id}'s turns are slow`);
+      clock.workMs = 1 + chance * chance * 60;
+      world.during(1000 + size * 4000, () => (clock.workMs = 0));
+    },
+  },
   'slow-disk': {
     perSecondMax: 0.4,
     strike: (world, { where, size }) => {

@@ -350,6 +350,7 @@ const configOf = (
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
     collections: collectionsOf(seed),
+    turnStepsMax: pick(random, [DEFAULT_CONFIG.turnStepsMax, 20_000, 1000, 100]),
   };
 };
 
@@ -385,7 +386,7 @@ const linksOf = (seed: number, calm: boolean): Partial<Config> => {
 /** Faults after which hints alone still bring every write to every owner. */
 const LOSES_NOTHING: readonly FaultName[] = [
   ...(['cut', 'clog', 'partition', 'reset', 'congestion', 'narrow-link', 'pause'] as const),
-  ...(['clock-jump', 'clock-drift', 'slow-disk'] as const),
+  ...(['clock-jump', 'clock-drift', 'slow-turns', 'slow-disk'] as const),
   ...(['sleep', 'restart', 'flap'] as const),
 ];
 const NEVER_MS = 600_000;

@@ -45,8 +45,8 @@ export const strikesOf = (seed: number, possible: readonly FaultName[]): readonl
   return possible
     .flatMap((kind) => {
       const random = randomStream(seed, `fault ${kind}`);
-      // Few seeds have sites or strong keys, so the faults that aim at those are on more often.
-      const isAimed = kind in SITE_FAULTS || kind in STRONG_FAULTS;
+      // Faults that only few seeds can have, or that only let others land, are on more often.
+      const isAimed = kind in SITE_FAULTS || kind in STRONG_FAULTS || kind === 'slow-turns';
       return random.fraction() < Math.max(share, isAimed ? 0.5 : 0) ? atFullRate(kind, random) : [];
     })
     .toSorted((a, b) => a.atMs - b.atMs)

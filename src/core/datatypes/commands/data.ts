@@ -8,21 +8,21 @@ import { RANDOM_COMMANDS } from './random-picks.ts';
 import { SET_COMMANDS } from './sets.ts';
 import { SORTED_RANGE_COMMANDS } from './sorted-ranges.ts';
 import { SORTED_SET_COMMANDS } from './sorted-sets.ts';
-import { flagOf, ofCollections, reading, writing } from './spec.ts';
+import { flagOf, lookup, ofCollections, writing } from './spec.ts';
 import type { CommandSpec } from './spec.ts';
 import { STRING_COMMANDS } from './strings.ts';
 
 const REDIS_TYPES: Partial<Record<Datatype, string>> = { map: 'hash', 'sorted-set': 'zset' };
 
 const DELETE = writing(0, (draft) => flagOf(draft.delete()));
-const EXISTS = reading(0, (draft) => flagOf(draft.type !== 'none'));
+const EXISTS = lookup(0, (draft) => flagOf(draft.type !== 'none'));
 
 export const DATA_COMMANDS: ReadonlyMap<string, CommandSpec> = new Map(
   Object.entries({
     del: DELETE,
     unlink: DELETE,
     exists: EXISTS,
-    type: reading(0, ({ type }) => ({ type: 'status', text: REDIS_TYPES[type] ?? type })),
+    type: lookup(0, ({ type }) => ({ type: 'status', text: REDIS_TYPES[type] ?? type })),
     ...EXPIRY_COMMANDS,
     ...STRING_COMMANDS,
     ...MAP_COMMANDS,

@@ -46,11 +46,11 @@ export const DECIMAL_COMMANDS: CommandSpecs = {
     draft.setString(sum, 'keep');
     return sum;
   }),
-  hincrbyfloat: writing(2, (draft, [field, amount]) => {
+  hincrbyfloat: writing(2, function* (draft, [field, amount]) {
     const [name, by] = [byteString(field!), decimalOf(amount)];
     if (by === 'infinite') throw new CommandError('ERR value is NaN or Infinity');
     const sum = sumOf(decimalOf(draft.field(name), 'ERR hash value is not a float'), by);
-    draft.setFields([[name, sum]]);
+    yield* draft.setFields(new Map([[name, sum]]));
     return sum;
   }),
 };

@@ -2,7 +2,7 @@
 import type { Draft } from '../draft.ts';
 import { isInRange } from '../integers.ts';
 import { CommandError } from '../results.ts';
-import { flagOf, integerOf, optionOf, reading, writing } from './spec.ts';
+import { flagOf, integerOf, lookup, optionOf, writing } from './spec.ts';
 import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
 
 /** The last time that a Date can hold, in the year 275760. Later expiries are cut down to it. */
@@ -81,7 +81,7 @@ const setting = (command: string, form: TimeForm): CommandSpec =>
   });
 
 const showing = ({ unitMs, isRelative }: TimeForm): CommandSpec =>
-  reading(0, (draft) => {
+  lookup(0, (draft) => {
     if (draft.type === 'none') return -2n;
     if (draft.expiresAt === Infinity) return -1n;
     const ms = BigInt(Math.floor(draft.expiresAt)) - (isRelative ? nowOf(draft) : 0n);

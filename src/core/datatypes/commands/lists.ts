@@ -1,25 +1,27 @@
 /** The commands of lists. */
 import { sameBytes } from '../../base/bytes.ts';
-import { ENTRY_STEPS } from '../draft.ts';
+import { ENTRY_STEPS, eachOf } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import { checkEntry } from '../limits.ts';
-import type { End, Positioned } from '../list.ts';
+import type { End } from '../list.ts';
+import type { ListResult } from '../listing.ts';
 import { CommandError, OK } from '../results.ts';
 import type { Result } from '../results.ts';
+import { chargeListing, listed } from './listings.ts';
 import {
   SYNTAX_ERROR,
   arrayOf,
   countOf,
   indexSpanOf,
   integerOf,
-  listing,
   optionOf,
   reading,
   signedCountOf,
   writing,
   wrongArity,
 } from './spec.ts';
-import type { Args, ArrayResult, CommandSpec, CommandSpecs } from './spec.ts';
+import type { Args, CommandSpec, CommandSpecs, Span } from './spec.ts';
 
 /** A search reads so many elements at a time. */
 const SEARCH_PAGE = 128;
@@ -28,82 +30,85 @@ const ZERO_RANK =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
   'or use negative to start from the end of the list';
 
-const replyOf = (draft: Draft, found: readonly Positioned[]): ArrayResult =>
-  listing(
-    draft,
-    'list',
-    found.map(([, { value }]) => value),
-  );
-
-const remove = (draft: Draft, found: readonly Positioned[]): void => {
-  if (found.length > 0) draft.changeList((list) => list.without(found));
+/** The elements of `span`, beginning with the one nearest to `end`. */
+const replyOf = (draft: Draft, span: Span, end: End = 'head'): Slices<ListResult> => {
+  const part = draft.list().elements.part(...span);
+  const shape = { type: 'array', count: part.total('count'), bytes: part.total('bytes') } as const;
+  chargeListing(draft, 'list', shape.count, shape.bytes);
+  return listed(part, shape, function* () {
+    for (const [, { value }] of part.entries(end === 'head' ? 'all' : 'all, reversed')) yield value;
+  });
 };
 
+function* remove(draft: Draft, [from, to]: Span): Slices<void> {
+  if (from < to) yield* draft.changeList((list) => list.withoutIndexes(from, to));
+}
+
 const pushing = (end: End, condition?: 'if it exists'): CommandSpec =>
-  writing({ atLeast: 1 }, (draft, values) => {
+  writing({ atLeast: 1 }, function* (draft, values) {
     if (draft.count('list') === 0 && condition !== undefined) return 0n;
     for (const { length } of values) checkEntry(draft.limits, 'list', length);
-    draft.changeList((list, dot) => list.pushed(end, values, dot, draft.nowMs));
+    yield* draft.changeList((list, dot) => list.pushed(end, values, dot, draft.nowMs));
     return BigInt(draft.count('list'));
   });
 
 const popping = (name: string, end: End): CommandSpec =>
-  writing({ atLeast: 0 }, (draft, [amount, more]) => {
+  writing({ atLeast: 0 }, function* (draft, [amount, more]) {
     if (more !== undefined) throw new CommandError(wrongArity(name));
-    const count = amount === undefined ? 1 : countOf(amount);
-    if (draft.count('list') === 0) return null;
-    const found = draft.list().slice(0, count, end);
-    const reply = replyOf(draft, found);
-    remove(draft, found);
+    const wanted = amount === undefined ? 1 : countOf(amount);
+    const size = draft.count('list');
+    if (size === 0) return null;
+    const count = Math.min(size, wanted);
+    const span: Span = end === 'head' ? [0, count] : [size - count, size];
+    const reply = yield* replyOf(draft, span, end);
+    yield* remove(draft, span);
     return amount === undefined ? reply.items[0]! : reply;
   });
 
-const range = (draft: Draft, first: Uint8Array, last: Uint8Array): ArrayResult => {
-  const span = indexSpanOf(first, last)(draft.list());
-  return replyOf(draft, draft.list().slice(...span));
-};
+const range = (draft: Draft, first: Uint8Array, last: Uint8Array): Slices<ListResult> =>
+  replyOf(draft, indexSpanOf(first, last)(draft.list()));
 
-const trim = (draft: Draft, [first, last]: Args): Result => {
+function* trim(draft: Draft, [first, last]: Args): Slices<Result> {
   const [from, to] = indexSpanOf(first!, last!)(draft.list());
-  remove(draft, [...draft.list().slice(0, from), ...draft.list().slice(to, Infinity)]);
+  yield* remove(draft, [to, draft.count('list')]);
+  yield* remove(draft, [0, from]);
   return OK;
-};
+}
 
-type Match = { readonly index: number; readonly entry: Positioned };
+type Match = { readonly index: number; readonly position: string };
 
 /** The first `count` elements that equal `value`, among the `depth` nearest to `end`. */
-const search = (
+function* search(
   draft: Draft,
   value: Uint8Array,
   end: End,
   count: number,
   depth = Infinity,
-): readonly Match[] => {
+): Slices<readonly Match[]> {
   const [list, size] = [draft.list(), draft.count('list')];
   const matches: Match[] = [];
   for (let at = 0; at < Math.min(size, depth) && matches.length < count;) {
-    for (const entry of list.slice(at, Math.min(at + SEARCH_PAGE, depth), end)) {
-      const found = entry[1].value;
+    const page = list.slice(at, Math.min(at + SEARCH_PAGE, depth), end);
+    yield* eachOf(page, ([position, { value: found }]) => {
       draft.charge(ENTRY_STEPS + (found.length === value.length ? value.length : 0));
       if (sameBytes(found, value))
-        matches.push({ index: end === 'head' ? at : size - 1 - at, entry });
+        matches.push({ index: end === 'head' ? at : size - 1 - at, position });
       at += 1;
-    }
+    });
   }
   return matches.slice(0, count);
-};
+}
 
-const removeEqual = (draft: Draft, [amount, value]: Args): Result => {
+function* removeEqual(draft: Draft, [amount, value]: Args): Slices<Result> {
   const count = Number(integerOf(amount!));
-  const matches = search(draft, value!, count < 0 ? 'tail' : 'head', Math.abs(count) || Infinity);
-  remove(
-    draft,
-    matches.map(({ entry }) => entry),
-  );
-  return BigInt(matches.length);
-};
+  const end = count < 0 ? 'tail' : 'head';
+  const matches = yield* search(draft, value!, end, Math.abs(count) || Infinity);
+  const found = matches.map(({ position }) => position);
+  if (found.length > 0) yield* draft.changeList((list) => list.without(found));
+  return BigInt(found.length);
+}
 
-const positions = (draft: Draft, [value, ...args]: Args): Result => {
+function* positions(draft: Draft, [value, ...args]: Args): Slices<Result> {
   const options: { rank: number; count?: number; maxlen?: number } = { rank: 1 };
   for (let at = 0; at < args.length; at += 2) {
     const [name, arg] = [optionOf(args[at]!), args[at + 1]];
@@ -115,16 +120,24 @@ const positions = (draft: Draft, [value, ...args]: Args): Result => {
   }
   const { rank, count, maxlen } = options;
   const skipped = Math.abs(rank) - 1;
-  const matches = search(draft, value!, rank < 0 ? 'tail' : 'head', skipped + (count ?? 1), maxlen);
+  const matches = yield* search(
+    draft,
+    value!,
+    rank < 0 ? 'tail' : 'head',
+    skipped + (count ?? 1),
+    maxlen,
+  );
   const indexes = matches.slice(skipped).map(({ index }) => BigInt(index));
   return count === undefined ? (indexes[0] ?? null) : arrayOf(indexes);
-};
+}
 
 export const LIST_COMMANDS: CommandSpecs = {
   llen: reading(0, (draft) => BigInt(draft.count('list'))),
-  lindex: reading(1, (draft, [index]) =>
-    draft.count('list') === 0 ? null : (range(draft, index!, index!).items[0] ?? null),
-  ),
+  lindex: reading(1, function* (draft, [index]) {
+    return draft.count('list') === 0
+      ? null
+      : ((yield* range(draft, index!, index!)).items[0] ?? null);
+  }),
   lrange: reading(2, (draft, [first, last]) => range(draft, first!, last!)),
   lpos: reading({ atLeast: 1 }, positions),
   lpush: pushing('head'),

@@ -1,8 +1,10 @@
 /** SRANDMEMBER, HRANDFIELD, ZRANDMEMBER and SPOP. Each entry is picked with the same chance. */
 import { bytesOfString } from '../../base/ids.ts';
-import { ENTRY_STEPS } from '../draft.ts';
+import { ENTRY_STEPS, eachOf, mapped } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Environment } from '../operation.ts';
 import { CommandError, TOO_LARGE } from '../results.ts';
+import { listing } from './listings.ts';
 import { valueOf } from './named.ts';
 import type { NamedType } from './named.ts';
 import {
@@ -10,7 +12,6 @@ import {
   arrayOf,
   bounded,
   countOf,
-  listing,
   optionOf,
   reading,
   signedCountOf,
@@ -21,10 +22,13 @@ import type { CommandSpec, CommandSpecs } from './spec.ts';
 /** A negative count allows repeats, so the size of the key does not bound it. */
 const REPEATS_MAX = 100_000;
 
+/** An entry is found by counting through the directory. */
+const PICK_STEPS = 5 * ENTRY_STEPS;
+
 /** Up to `count` different indexes below `size`: a Fisher–Yates shuffle that stops early. */
-const sample = ({ random }: Environment, size: number, count: number): number[] => {
+const sample = ({ random }: Environment, size: number, count: number): Slices<number[]> => {
   const swapped = new Map<number, number>();
-  return Array.from({ length: Math.min(size, count) }, (_, at) => {
+  return mapped(Array.from({ length: Math.min(size, count) }), (_, at) => {
     const other = at + random.integer(size - at);
     const index = swapped.get(other) ?? other;
     swapped.set(other, swapped.get(at) ?? at);
@@ -34,7 +38,7 @@ const sample = ({ random }: Environment, size: number, count: number): number[] 
 
 /** `option` asks for the values or scores as well. */
 const picking = (type: NamedType, option?: string): CommandSpec =>
-  reading({ atLeast: 0 }, (draft, [amount, ...rest], environment) => {
+  reading({ atLeast: 0 }, function* (draft, [amount, ...rest], environment) {
     const hasValues = rest.length > 0;
     if (hasValues && option === undefined) throw new CommandError(SYNTAX_ERROR);
     const count = amount === undefined ? 1 : signedCountOf(amount);
@@ -48,30 +52,37 @@ const picking = (type: NamedType, option?: string): CommandSpec =>
       return hasValues ? [bytesOfString(name), valueOf(draft, name)] : [bytesOfString(name)];
     };
     if (count >= 0 || size === 0) {
-      const items = sample(environment, size, count).flatMap(entryAt);
+      const items: Uint8Array[] = [];
+      const indexes = yield* sample(environment, size, count);
+      yield* eachOf(indexes, (index) => items.push(...entryAt(index)), PICK_STEPS);
       return amount === undefined ? (items[0] ?? null) : listing(draft, type, items);
     }
     if (-count > REPEATS_MAX)
       throw new CommandError(`${TOO_LARGE} a negative count is at least -${REPEATS_MAX}`);
     draft.charge(-count * ENTRY_STEPS);
-    const indexes = Array.from({ length: -count }, () => environment.random.integer(size));
     // Repeats share their bytes, so a reply that is refused has not filled the memory.
-    const entries = new Map([...new Set(indexes)].map((index) => [index, entryAt(index)]));
-    return bounded(draft, arrayOf(indexes.flatMap((index) => entries.get(index)!)));
+    const entries = new Map<number, Uint8Array[]>();
+    const items: Uint8Array[] = [];
+    const pick = (): void => {
+      const index = environment.random.integer(size);
+      if (!entries.has(index)) entries.set(index, entryAt(index));
+      items.push(...entries.get(index)!);
+    };
+    yield* eachOf(Array.from({ length: -count }), pick, PICK_STEPS);
+    return bounded(draft, arrayOf(items));
   });
 
 export const RANDOM_COMMANDS: CommandSpecs = {
   srandmember: picking('set'),
   hrandfield: picking('map', 'withvalues'),
   zrandmember: picking('sorted-set', 'withscores'),
-  spop: writing({ atLeast: 0 }, (draft, [amount, more], environment) => {
+  spop: writing({ atLeast: 0 }, function* (draft, [amount, more], environment) {
     if (more !== undefined) throw new CommandError(SYNTAX_ERROR);
     const count = amount === undefined ? 1 : countOf(amount);
-    const members = sample(environment, draft.count('set'), count).map((index) =>
-      draft.nameAt('set', index),
-    );
-    const { items } = listing(draft, 'set', members.map(bytesOfString));
-    draft.removeMembers(members);
+    const indexes = yield* sample(environment, draft.count('set'), count);
+    const members = yield* mapped(indexes, (index) => draft.nameAt('set', index), PICK_STEPS);
+    const { items } = listing(draft, 'set', yield* mapped(members, bytesOfString));
+    yield* draft.removeMembers(members);
     return amount === undefined ? (items[0] ?? null) : { type: 'set', items };
   }),
 };

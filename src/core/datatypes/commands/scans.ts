@@ -1,5 +1,7 @@
 /** HSCAN, SSCAN and ZSCAN. A cursor is the hash of a name, so changes between pages skip nothing. */
 import { byteString, bytesOfString } from '../../base/ids.ts';
+import { ENTRY_STEPS, eachOf } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import { hashOfName } from '../entry-bytes.ts';
 import { CommandError, TOO_LARGE } from '../results.ts';
@@ -15,15 +17,13 @@ const PATTERN_BYTES_MAX = 1024;
 /** The names that a page looks at without a COUNT, and with the highest. */
 const [COUNT_DEFAULT, COUNT_MAX] = [10, 10_000];
 const HASH_MAX = 2 ** 32 - 1;
-/** What it costs to take one name of a page from its segment. */
-const NAME_STEPS = 100;
 
 type Options = { pattern: string; hasValues: boolean; count: number };
 
 /** `next` is the cursor of the next page, or 0 after the last one. */
 type Page = { readonly names: readonly string[]; readonly next: number };
 
-export const scanned = (draft: Draft, [cursor, ...args]: Args, type: NamedType): Result => {
+export function* scanned(draft: Draft, [cursor, ...args]: Args, type: NamedType): Slices<Result> {
   const digits = byteString(cursor!);
   if (!/^\d{1,20}$/.test(digits) || BigInt(digits) >= 2n ** 64n) {
     throw new CommandError('ERR invalid cursor');
@@ -32,17 +32,23 @@ export const scanned = (draft: Draft, [cursor, ...args]: Args, type: NamedType):
   // Redis does not look at the options if there is no key.
   const options = optionsOf(draft.type === 'none' ? [] : args, type);
   const { names, next } =
-    rest === undefined ? { names: draft.names(type), next: 0 } : pageOf(draft, rest, options);
+    rest === undefined
+      ? { names: draft.names(type), next: 0 }
+      : yield* pageOf(draft, rest, options);
   const items: Result[] = [];
-  for (const name of matching(draft, names, options.pattern)) {
+  yield* eachOf(yield* matching(draft, names, options.pattern), (name) => {
     items.push(bytesOfString(name));
     if (options.hasValues) items.push(valueOf(draft, name));
-  }
+  });
   return { type: 'array', items: [bytesOfString(String(next)), { type: 'array', items }] };
-};
+}
 
 /** A page never ends between two names with the same hash, which no cursor could tell apart. */
-const pageOf = (draft: Draft, rest: Iterable<string>, { count, hasValues }: Options): Page => {
+function* pageOf(
+  draft: Draft,
+  rest: Iterable<string>,
+  { count, hasValues }: Options,
+): Slices<Page> {
   const names: string[] = [];
   let bytes = 0;
   for (const name of rest) {
@@ -52,23 +58,33 @@ const pageOf = (draft: Draft, rest: Iterable<string>, { count, hasValues }: Opti
     }
     names.push(name);
     bytes += name.length + (hasValues ? valueOf(draft, name).length : 0);
-    draft.charge(NAME_STEPS);
+    draft.charge(ENTRY_STEPS);
+    yield 2 * ENTRY_STEPS;
   }
   return { names, next: 0 };
-};
+}
 
 /** The last match in each list of names, which a repeated scan of an unchanged key shares. */
 const lastMatches = new WeakMap<readonly string[], { pattern: string; found: readonly string[] }>();
 
-const matching = (draft: Draft, names: readonly string[], pattern: string): readonly string[] => {
+function* matching(
+  draft: Draft,
+  names: readonly string[],
+  pattern: string,
+): Slices<readonly string[]> {
   const last = lastMatches.get(names);
   if (last?.pattern === pattern) return last.found;
   const glob = new Glob(pattern);
-  const found = glob.filter(names);
+  const found: string[] = [];
+  for (const name of names) {
+    const { steps } = glob;
+    if (glob.matches(name)) found.push(name);
+    yield glob.steps - steps;
+  }
   draft.charge(glob.steps);
   lastMatches.set(names, { pattern, found });
   return found;
-};
+}
 
 const optionsOf = (args: Args, type: NamedType): Options => {
   const options = { pattern: '*', hasValues: type !== 'set', count: COUNT_DEFAULT };

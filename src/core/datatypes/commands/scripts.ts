@@ -1,6 +1,8 @@
 /** Lua scripts of one key, or of none: which commands they may call, and what those answer. */
 import { nameOfKey } from '../../base/databases.ts';
 import { byteString, bytesOfString } from '../../base/ids.ts';
+import { AWAIT_BUDGET, isSliced, whole } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import type { Environment } from '../operation.ts';
 import { CommandError, resultOf } from '../results.ts';
@@ -27,6 +29,8 @@ export type ScriptEngine = {
    * script that passes a limit is stopped, with a CommandError.
    */
   run(script: Script, call: Call): Result;
+  /** The steps that all checks and runs have taken so far. */
+  steps?(): number;
 };
 
 export const NO_ENGINE = 'ERR this node has no engine for scripts';
@@ -62,8 +66,20 @@ const called = (words: Args, caller: Caller, nowMs: number, target: Target | und
   if (target === undefined || nameOfKey(target.environment.key) !== byteString(key)) {
     throw new CommandError(OTHER_KEY);
   }
-  return spec.run(target.draft, args, target.environment);
+  const outcome = spec.run(target.draft, args, target.environment);
+  return isSliced(outcome) ? whole(outcome) : outcome;
 };
+
+/** Lua cannot be suspended. So a script may take a whole turn, and begins only in one that is not spent. */
+export function* inOneSlice<T>(engine: ScriptEngine | undefined, work: () => T): Slices<T> {
+  yield AWAIT_BUDGET;
+  const before = engine?.steps?.() ?? 0;
+  try {
+    return work();
+  } finally {
+    yield 1 + (engine?.steps?.() ?? 0) - before;
+  }
+}
 
 /**
  * Its arguments are the source, and then ARGV. As in Redis, what a script wrote before an error
@@ -78,7 +94,9 @@ const evaluate: CommandSpec['run'] = (draft, args, environment) => {
     caller.charge(draft.takeSteps());
     return result;
   };
-  return draft.allOrNothing(() => bounded(draft, scripts.run(script, call)));
+  return inOneSlice(scripts, () =>
+    draft.allOrNothing(() => bounded(draft, scripts.run(script, call))),
+  );
 };
 
 /** An engine whose scripts cannot write, whatever their first line says. */
@@ -103,7 +121,7 @@ export const evalWithoutKey = (
   source: Uint8Array,
   argv: Args,
   nowMs: number,
-): Result => {
+): Slices<Result> => {
   const call: Call = (words, caller) => resultOf(() => called(words, caller, nowMs, undefined));
-  return resultOf(() => engine.run({ source, keys: [], argv }, call));
+  return inOneSlice(engine, () => resultOf(() => engine.run({ source, keys: [], argv }, call)));
 };

@@ -1,18 +1,20 @@
 /** The commands that read, count or remove a range of a sorted set: by rank, by score or by name. */
 import { byteString, bytesOfString } from '../../base/ids.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import { floatIn } from '../floats.ts';
 import { CommandError } from '../results.ts';
 import type { Result } from '../results.ts';
 import { firstIndex } from '../segments/entries.ts';
+import { scoredOf } from '../sorted-set.ts';
 import type { Scored, SortedSet } from '../sorted-set.ts';
+import { chargeListing, listed } from './listings.ts';
 import { bytesOfScore } from './named.ts';
 import {
   SYNTAX_ERROR,
   countOf,
   indexSpanOf,
   integerOf,
-  listing,
   optionOf,
   reading,
   writing,
@@ -61,22 +63,35 @@ const spanOf = (draft: Draft, by: By, min: Uint8Array, max: Uint8Array): Span =>
 /** The same members, with their ranks counted from the other end. */
 const mirrored = ({ size }: SortedSet, [from, to]: Span): Span => [size - to, size - from];
 
-const sliceOf = (sorted: SortedSet, span: Span, direction: Direction): readonly Scored[] =>
-  direction === 'up' ? sorted.slice(...span) : sorted.slice(...mirrored(sorted, span)).toReversed();
+/** The ranks from the lowest, of a span that is counted in `direction`. */
+const upwards = (draft: Draft, span: Span, direction: Direction): Span =>
+  direction === 'up' ? span : mirrored(draft.sortedSet(), span);
 
-const replyOf = (draft: Draft, found: readonly Scored[], hasScores: boolean): Result => {
-  const items: Uint8Array[] = [];
-  for (const [member, score] of found) {
-    items.push(bytesOfString(member));
-    if (hasScores) items.push(bytesOfScore(score));
-  }
-  return listing(draft, 'sorted-set', items);
+/** What an entry of the ranking takes besides its member, at least. */
+const RANKED_BYTES = 11;
+
+const replyOf = (
+  draft: Draft,
+  span: Span,
+  direction: Direction,
+  hasScores: boolean,
+): Slices<Result> => {
+  const part = draft.sortedSet().ranking.part(...upwards(draft, span, direction));
+  const count = part.total('count') * (hasScores ? 2 : 1);
+  const bytes = part.total('length') - RANKED_BYTES * part.total('count');
+  chargeListing(draft, 'sorted-set', count, bytes);
+  return listed(part, { type: 'array', count, bytes }, function* () {
+    for (const [key] of part.entries(direction === 'up' ? 'all' : 'all, reversed')) {
+      const [member, score] = scoredOf(key);
+      yield bytesOfString(member);
+      if (hasScores) yield bytesOfScore(score);
+    }
+  });
 };
 
-const remove = (draft: Draft, found: readonly Scored[]): void => {
-  const members = found.map(([member]) => member);
-  if (members.length > 0) draft.changeSortedSet((sorted, dot) => sorted.without(members, dot));
-};
+function* remove(draft: Draft, [from, to]: Span): Slices<void> {
+  if (from < to) yield* draft.changeSortedSet((sorted, dot) => sorted.withoutRanks(from, to, dot));
+}
 
 /** What the name of a command has decided already. */
 type Given = { by?: By; direction?: Direction };
@@ -125,7 +140,7 @@ const ranging = (given: Given): CommandSpec =>
   reading({ atLeast: 2 }, (draft, args) => {
     const options = optionsOf(args.slice(2), given);
     const span = wantedSpan(draft, args, options);
-    return replyOf(draft, sliceOf(draft.sortedSet(), span, options.direction), options.hasScores);
+    return replyOf(draft, span, options.direction, options.hasScores);
   });
 
 const counting = (by: By): CommandSpec =>
@@ -135,19 +150,19 @@ const counting = (by: By): CommandSpec =>
   });
 
 const removing = (by: By): CommandSpec =>
-  writing(2, (draft, [min, max]) => {
+  writing(2, function* (draft, [min, max]) {
     const [from, to] = spanOf(draft, by, min!, max!);
-    remove(draft, draft.sortedSet().slice(from, to));
+    yield* remove(draft, [from, to]);
     return BigInt(to - from);
   });
 
 const popping = (direction: Direction): CommandSpec =>
-  writing({ atLeast: 0 }, (draft, [amount, more]) => {
+  writing({ atLeast: 0 }, function* (draft, [amount, more]) {
     if (more !== undefined) throw new CommandError(SYNTAX_ERROR);
     const count = amount === undefined ? 1 : countOf(amount);
-    const found = sliceOf(draft.sortedSet(), [0, count], direction);
-    const reply = replyOf(draft, found, true);
-    remove(draft, found);
+    const span: Span = [0, Math.min(count, draft.sortedSet().size)];
+    const reply = yield* replyOf(draft, span, direction, true);
+    yield* remove(draft, upwards(draft, span, direction));
     return reply;
   });
 

@@ -1,5 +1,7 @@
 /** The commands of sorted sets that name their members. */
 import { byteString } from '../../base/ids.ts';
+import { eachOf, mapped } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import { floatIn } from '../floats.ts';
 import { checkEntry } from '../limits.ts';
@@ -12,7 +14,7 @@ import {
   NO_FLOAT,
   SYNTAX_ERROR,
   arrayOf,
-  namesOf,
+  lookup,
   optionOf,
   reading,
   writing,
@@ -53,51 +55,60 @@ const isRefused = (flags: Flags, before: number | undefined, score: number): boo
       (flags.has('gt') && score <= before) ||
       (flags.has('lt') && score >= before);
 
-const increment = (draft: Draft, flags: Flags, [member, by]: Scored): Result => {
+function* increment(draft: Draft, flags: Flags, [member, by]: Scored): Slices<Result> {
   const before = draft.sortedSet().scoreOf(member);
   const score = before === undefined ? by : before + by;
   if (isRefused(flags, before, score)) return null;
   if (Number.isNaN(score)) throw new CommandError('ERR resulting score is not a number (NaN)');
-  draft.changeSortedSet((sorted, dot) =>
+  yield* draft.changeSortedSet((sorted, dot) =>
     Number.isFinite(score)
       ? sorted.incrementedTo(member, score, dot)
       : sorted.withScores(new Map([[member, score]]), dot, draft.nowMs),
   );
   return bytesOfScore(score);
-};
+}
 
 /** A member whose score stays is added again, which beats a concurrent remove. */
-const setScores = (draft: Draft, flags: Flags, pairs: readonly Scored[]): Result => {
+function* setScores(draft: Draft, flags: Flags, pairs: readonly Scored[]): Slices<Result> {
   const scores = new Map<string, number>();
-  let count = 0n;
-  for (const [member, score] of pairs) {
+  let count = 0;
+  yield* eachOf(pairs, ([member, score]) => {
     const before = scores.get(member) ?? draft.sortedSet().scoreOf(member);
-    if (isRefused(flags, before, score)) continue;
-    if (before === undefined || (flags.has('ch') && before !== score)) count += 1n;
+    if (isRefused(flags, before, score)) return;
+    if (before === undefined || (flags.has('ch') && before !== score)) count += 1;
     scores.set(member, score);
-  }
+  });
   if (scores.size > 0)
-    draft.changeSortedSet((sorted, dot) => sorted.withScores(scores, dot, draft.nowMs));
-  return count;
-};
+    yield* draft.changeSortedSet((sorted, dot) => sorted.withScores(scores, dot, draft.nowMs));
+  return BigInt(count);
+}
 
-const add = (draft: Draft, args: Args, flags: Set<string>): Result => {
-  let at = 0;
-  while (at < args.length && FLAGS.has(optionOf(args[at]!))) flags.add(optionOf(args[at++]!));
-  checkFlags(flags, (args.length - at) / 2);
+function* add(draft: Draft, args: Args, flags: Set<string>): Slices<Result> {
+  let first = 0;
+  while (first < args.length && FLAGS.has(optionOf(args[first]!)))
+    flags.add(optionOf(args[first++]!));
+  checkFlags(flags, (args.length - first) / 2);
+  const words = args.slice(first);
   const pairs: Scored[] = [];
-  for (; at < args.length; at += 2) pairs.push([byteString(args[at + 1]!), scoreIn(args[at]!)]);
-  for (const [member] of pairs) checkEntry(draft.limits, 'sorted-set', member.length);
-  return flags.has('incr') ? increment(draft, flags, pairs[0]!) : setScores(draft, flags, pairs);
-};
-
-const remove = (draft: Draft, args: Args): Result => {
-  const held = [...new Set(namesOf(args))].filter(
-    (member) => draft.sortedSet().scoreOf(member) !== undefined,
+  yield* eachOf(
+    words,
+    (word, at) => at % 2 === 0 && pairs.push([byteString(words[at + 1]!), scoreIn(word)]),
   );
-  if (held.length > 0) draft.changeSortedSet((sorted, dot) => sorted.without(held, dot));
-  return BigInt(held.length);
-};
+  for (const [member] of pairs) checkEntry(draft.limits, 'sorted-set', member.length);
+  return yield* flags.has('incr')
+    ? increment(draft, flags, pairs[0]!)
+    : setScores(draft, flags, pairs);
+}
+
+function* remove(draft: Draft, args: Args): Slices<Result> {
+  const held = new Set<string>();
+  yield* eachOf(args, (arg) => {
+    const member = byteString(arg);
+    if (draft.sortedSet().scoreOf(member) !== undefined) held.add(member);
+  });
+  if (held.size > 0) yield* draft.changeSortedSet((sorted, dot) => sorted.without(held, dot));
+  return BigInt(held.size);
+}
 
 const scoreOf = (draft: Draft, member: Uint8Array): Result => {
   const score = draft.sortedSet().scoreOf(byteString(member));
@@ -119,10 +130,10 @@ const ranking = (name: 'zrank' | 'zrevrank'): CommandSpec =>
 
 export const SORTED_SET_COMMANDS: CommandSpecs = {
   zcard: reading(0, (draft) => BigInt(draft.count('sorted-set'))),
-  zscore: reading(1, (draft, [member]) => scoreOf(draft, member!)),
-  zmscore: reading({ atLeast: 1 }, (draft, members) =>
-    arrayOf(members.map((member) => scoreOf(draft, member))),
-  ),
+  zscore: lookup(1, (draft, [member]) => scoreOf(draft, member!)),
+  zmscore: lookup({ atLeast: 1 }, function* (draft, members) {
+    return arrayOf(yield* mapped(members, (member) => scoreOf(draft, member)));
+  }),
   zrank: ranking('zrank'),
   zrevrank: ranking('zrevrank'),
   zscan: reading({ atLeast: 1 }, (draft, args) => scanned(draft, args, 'sorted-set')),

@@ -1,10 +1,9 @@
 /** What the table holds for each command, and how commands read their arguments. */
 import { byteString } from '../../base/ids.ts';
-import type { CollectionType } from '../content.ts';
-import { ENTRY_STEPS } from '../draft.ts';
+import { mapped } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
 import { INTEGER_MAX, integerIn } from '../integers.ts';
-import { checkReply } from '../limits.ts';
 import type { Environment } from '../operation.ts';
 import { CommandError, NO_INTEGER, TOO_LARGE, bytesIn } from '../results.ts';
 import type { Result } from '../results.ts';
@@ -21,8 +20,13 @@ export type CommandSpec = {
   readonly isWrite: boolean;
   /** Whether it belongs to the cluster feature `collections`. */
   readonly needsCollections?: true;
-  /** May throw a CommandError, but only before it has changed the draft. */
-  run(draft: Draft, args: Args, environment: Environment): Result;
+  /** Whether it reads only the entries that it names, and so needs no merge of the others. */
+  readonly isLookup?: true;
+  /**
+   * May throw a CommandError, but only before it has changed the draft. It is sliced if its work
+   * grows with its arguments or with the key.
+   */
+  run(draft: Draft, args: Args, environment: Environment): Result | Slices<Result>;
 };
 
 export type CommandSpecs = Readonly<Record<string, CommandSpec>>;
@@ -39,6 +43,8 @@ const specOf =
 
 export const reading = specOf(false);
 export const writing = specOf(true);
+
+export const lookup: typeof reading = (arity, run) => ({ ...reading(arity, run), isLookup: true });
 
 const NO_COLLECTIONS =
   "REFUSED this command needs the cluster feature 'collections': see `coterie features`";
@@ -107,7 +113,7 @@ const OPTION_BYTES_MAX = 128;
 export const optionOf = (arg: Uint8Array): string =>
   byteString(arg.subarray(0, OPTION_BYTES_MAX)).toLowerCase();
 
-export const namesOf = (args: Args): string[] => args.map((arg) => byteString(arg));
+export const namesOf = (args: Args): Slices<string[]> => mapped(args, (arg) => byteString(arg));
 
 /** For a result that the size of the key does not bound. */
 export const bounded = ({ limits: { resultBytesMax } }: Draft, result: Result): Result => {
@@ -118,20 +124,5 @@ export const bounded = ({ limits: { resultBytesMax } }: Draft, result: Result): 
 export type ArrayResult = { readonly type: 'array'; readonly items: readonly Result[] };
 
 export const arrayOf = (items: readonly Result[]): ArrayResult => ({ type: 'array', items });
-
-/** The reply that lists a part of a collection. */
-export const listing = (
-  draft: Draft,
-  type: CollectionType,
-  items: readonly Uint8Array[],
-): ArrayResult => {
-  draft.charge(ENTRY_STEPS * items.length);
-  checkReply(
-    draft.limits,
-    type,
-    items.reduce((sum, { length }) => sum + length, 0),
-  );
-  return arrayOf(items);
-};
 
 export const flagOf = (isSo: boolean): bigint => (isSo ? 1n : 0n);

@@ -10,9 +10,9 @@ import {
   SYNTAX_ERROR,
   flagOf,
   integerOf,
+  lookup,
   ofCollections,
   optionOf,
-  reading,
   writing,
 } from './spec.ts';
 import type { Args, CommandSpec, CommandSpecs } from './spec.ts';
@@ -153,9 +153,9 @@ const decrementBy = (draft: Draft, [amount]: Args): Result => {
 };
 
 export const STRING_COMMANDS: CommandSpecs = {
-  get: reading(0, (draft) => draft.string() ?? null),
-  strlen: reading(0, (draft) => BigInt(draft.string()?.length ?? 0)),
-  getrange: reading(2, getRange),
+  get: lookup(0, (draft) => draft.string() ?? null),
+  strlen: lookup(0, (draft) => BigInt(draft.string()?.length ?? 0)),
+  getrange: lookup(2, getRange),
   set: writing({ atLeast: 1 }, set),
   setex: setWithExpiry('setex', TIME_FORMS.ex),
   psetex: setWithExpiry('psetex', TIME_FORMS.px),
@@ -168,5 +168,5 @@ export const STRING_COMMANDS: CommandSpecs = {
   decr: writing(0, (draft) => draft.increment(-1n)),
   incrby: writing(1, (draft, [amount]) => draft.increment(integerOf(amount!))),
   decrby: writing(1, decrementBy),
-  ...ofCollections({ substr: reading(2, getRange), setrange: writing(2, setRange) }),
+  ...ofCollections({ substr: lookup(2, getRange), setrange: writing(2, setRange) }),
 };

@@ -1,4 +1,6 @@
 /** One range of a large collection, and how ranges are kept at a good size (RULES L1). */
+import { BYTES_PER_STEP } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import { CoterieError } from '../../base/errors.ts';
 import type { SegmentId } from '../../record/segment-list.ts';
 import type { Dotted } from '../state.ts';
@@ -34,27 +36,39 @@ export const orMissing = <T>(read: () => T): T | MissingSegment => {
 export class Segment {
   /** Undefined until it is stored. */
   readonly id: SegmentId | undefined;
-  #entries: Entries | (() => Entries);
+  /** A stored segment is first loaded, and then indexed. */
+  #entries: Entries | Uint8Array | (() => Entries | Uint8Array);
   #totals: Totals | undefined;
 
-  constructor(entries: Entries | (() => Entries), id?: SegmentId, totals?: Totals) {
+  constructor(entries: Entries | (() => Entries | Uint8Array), id?: SegmentId, totals?: Totals) {
     this.#entries = entries;
     this.id = id;
     this.#totals = totals;
   }
 
   static stored(id: SegmentId, totals: Totals, source: SegmentSource): Segment {
-    const load = (): Entries => {
+    const load = (): Uint8Array => {
       const bytes = source(id);
       if (bytes === undefined) throw new MissingSegment(id);
-      return new Entries(bytes);
+      return bytes;
     };
     return new Segment(load, id, totals);
   }
 
-  get entries(): Entries {
+  /** Whether it is the merge of two others, and has not been computed yet. */
+  get isUnmerged(): boolean {
+    return this.id === undefined && typeof this.#entries === 'function';
+  }
+
+  /** From now on it needs its source no more. */
+  hold(): void {
     if (typeof this.#entries === 'function') this.#entries = this.#entries();
-    return this.#entries;
+  }
+
+  get entries(): Entries {
+    this.hold();
+    if (this.#entries instanceof Uint8Array) this.#entries = new Entries(this.#entries);
+    return this.#entries as Entries;
   }
 
   get totals(): Totals {
@@ -89,26 +103,34 @@ export const joinedEntries = (segments: readonly Segment[]): Entries =>
     : Entries.of(segments.map(({ entries }) => entries.bytes));
 
 /** Splits the changed ranges above `lengthMax`, and joins those far below it to a neighbour. */
-export const balanced = (ranges: readonly Range[], lengthMax: number): readonly Range[] => {
+export function* balanced(ranges: readonly Range[], lengthMax: number): Slices<readonly Range[]> {
   const isSmall = ({ id, totals }: Segment): boolean =>
     id === undefined && totals.length < lengthMax / 4;
   const belongTogether = (a: Segment, b: Segment): boolean =>
     Math.min(a.totals.length, b.totals.length) === 0 ||
     ((isSmall(a) || isSmall(b)) && a.totals.length + b.totals.length <= lengthMax);
   const result: Range[] = [];
-  const add = (range: Range): void => {
+  const left = ranges.toReversed();
+  for (let range = left.pop(); range !== undefined; range = left.pop()) {
     const { segment } = range;
     const last = result.at(-1);
+    if (segment.id === undefined) yield copyStepsOf(segment);
     const isLarge = segment.id === undefined && segment.totals.length > lengthMax;
     const parts = isLarge ? halves(range) : undefined;
-    if (parts !== undefined) parts.forEach(add);
+    if (parts !== undefined) left.push(...parts.toReversed());
     else if (last === undefined || !belongTogether(last.segment, segment)) result.push(range);
     else
       result[result.length - 1] = changedRange(last.from, joinedEntries([last.segment, segment]));
-  };
-  ranges.forEach(add);
+  }
   return result;
-};
+}
+
+/** What it costs to find one entry in a segment, without decoding it. */
+const INDEX_STEPS = 4;
+
+/** What it costs to copy and index a segment. */
+export const copyStepsOf = ({ totals }: Segment): number =>
+  1 + totals.length / BYTES_PER_STEP + INDEX_STEPS * (totals.count + totals.removed);
 
 /** A longer bound is at most this share of the range that it splits, to keep directories small. */
 const [SHORT_BOUND_BYTES, BOUND_SHARE_MAX] = [256, 1 / 32];

@@ -3,10 +3,19 @@
  * segments. Only a draft changes one, and only its own copy. Any method may throw MissingSegment.
  */
 import type { ByteReader } from '../../base/byte-reader.ts';
+import { BYTES_PER_STEP, ENTRY_STEPS, eachOf, sorted, whole } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
 import type { Dotted } from '../state.ts';
 import { Entries, firstIndex } from './entries.ts';
 import type { Totals } from './entries.ts';
-import { balanced, changedRange, joinedEntries } from './segment.ts';
+import {
+  Segment,
+  balanced,
+  changedRange,
+  copyStepsOf,
+  joinedEntries,
+  orMissing,
+} from './segment.ts';
 import type { Range } from './segment.ts';
 
 /** How the entries of one kind of collection are ordered and encoded. */
@@ -42,8 +51,31 @@ export class SegmentedMap<T> {
   }
 
   get ranges(): readonly Range[] {
-    if (this.#changes.size > 0) this.#applyChanges();
+    if (this.#changes.size > 0) whole(this.applyChanges());
     return this.#ranges;
+  }
+
+  /** Of the changes that are not in the ranges yet. */
+  get changeCount(): number {
+    return this.#changes.size;
+  }
+
+  /** L2: computes the merged ranges whose segments are at hand. */
+  *merge(): Slices<void> {
+    for (const { segment } of this.#ranges) {
+      if (!segment.isUnmerged) continue;
+      const totals = orMissing(() => segment.totals);
+      yield ENTRY_STEPS * (1 + ('count' in totals ? totals.count : 0));
+    }
+  }
+
+  /** L6: loads all segments in one slice, so that no write can take one away afterwards. */
+  *held(): Slices<this> {
+    yield* this.applyChanges();
+    yield* this.merge();
+    yield 1 + this.total('length') / BYTES_PER_STEP;
+    for (const { segment } of this.#ranges) segment.hold();
+    return this;
   }
 
   /** Whether any entry is live. The directory alone mostly tells that. */
@@ -91,12 +123,14 @@ export class SegmentedMap<T> {
   }
 
   /** Removed entries are included. */
-  *entries(which: 'all' | 'counting' = 'all'): Generator<[string, T]> {
+  *entries(which: 'all' | 'counting' | 'all, reversed' = 'all'): Generator<[string, T]> {
     const { kind } = this;
-    for (const { segment } of this.ranges) {
+    const isReversed = which === 'all, reversed';
+    for (const { segment } of isReversed ? this.ranges.toReversed() : this.ranges) {
       if (which === 'counting' && segment.totals.counting === 0) continue;
       const { entries } = segment;
-      for (let at = 0; at < entries.length; at++) {
+      for (let nth = 0; nth < entries.length; nth++) {
+        const at = isReversed ? entries.length - 1 - nth : nth;
         if (which === 'counting' && !entries.isCountingAt(at)) continue;
         yield [entries.keyAt(at, kind.prefixBytes), kind.decode(entries.bodyAt(at))];
       }
@@ -133,69 +167,129 @@ export class SegmentedMap<T> {
     return found;
   }
 
+  /** The entries from rank `from` up to `to`. Only for a kind that has no removed entries. */
+  part(from: number, to: number): SegmentedMap<T> {
+    const [head, ...rest] = this.#cutAt(from, to).flatMap(({ range, first, end, count }) => {
+      if (end - first === count) return range;
+      if (end === first) return [];
+      return changedRange(range.from, Entries.of([range.segment.entries.slice(first, end)]));
+    });
+    const segment = head?.segment ?? new Segment(NO_ENTRIES);
+    return new SegmentedMap(this.kind, [{ from: '', dot: undefined, segment }, ...rest]);
+  }
+
+  /** All but that `part`. It reads only the segments at its ends. */
+  without(from: number, to: number): SegmentedMap<T> {
+    const ranges = this.#cutAt(from, to).map(({ range, first, end, count }) => {
+      if (end === first) return range;
+      if (end - first === count) return changedRange(range.from, NO_ENTRIES);
+      const { entries } = range.segment;
+      return changedRange(range.from, Entries.of([entries.slice(0, first), entries.slice(end)]));
+    });
+    // Empty ranges in a row become one.
+    const kept: Range[] = [];
+    for (const range of ranges) {
+      const last = kept.at(-1)?.segment;
+      if (last?.totals.length !== 0 || range.segment.totals.length > 0) kept.push(range);
+    }
+    return new SegmentedMap(this.kind, kept);
+  }
+
   /** All entries, as one segment would hold them. */
   joined(): Entries {
     return joinedEntries(this.ranges.map(({ segment }) => segment));
   }
 
   /** L5: in segments, or as one range without a dot, which its state embeds. */
-  settled(dotOf: () => Dotted, inlineBytesMax: number): SegmentedMap<T> {
+  *settled(dotOf: () => Dotted, inlineBytesMax: number): Slices<SegmentedMap<T>> {
+    yield* this.applyChanges();
     const lengthMax = this.ranges.length > 1 ? inlineBytesMax / 2 : inlineBytesMax;
-    if (this.total('length') > lengthMax) return this.sealed(dotOf(), inlineBytesMax);
+    if (this.total('length') > lengthMax) return yield* this.sealed(dotOf(), inlineBytesMax);
     return new SegmentedMap(this.kind, [changedRange('', this.joined())]);
   }
 
   /** The map as the write `dot` stores it. Segments may have `lengthMin` bytes at any size. */
-  sealed(dot: Dotted, lengthMin: number): SegmentedMap<T> {
+  *sealed(dot: Dotted, lengthMin: number): Slices<SegmentedMap<T>> {
+    yield* this.applyChanges();
     // A write costs one segment and the directory, which is least if both grow with the square root.
     const lengthMax = Math.max(lengthMin, Math.sqrt(this.total('length') * lengthMin) / 8);
-    const ranges = balanced(this.ranges, lengthMax).map((range) =>
+    const ranges = (yield* balanced(this.ranges, lengthMax)).map((range) =>
       range.dot === undefined ? { from: range.from, dot, segment: range.segment } : range,
     );
     return new SegmentedMap(this.kind, ranges);
+  }
+
+  /** Writes the changes into their ranges. Nothing else may use the map until that has ended. */
+  *applyChanges(): Slices<void> {
+    if (this.#changes.size === 0) return;
+    const byRange = new Map<number, string[]>();
+    yield* eachOf(this.#changes.keys(), (name) => {
+      const sortKey = this.kind.sortKeyOf(name);
+      const index = this.#indexOf(sortKey);
+      if (byRange.has(index)) byRange.get(index)!.push(sortKey);
+      else byRange.set(index, [sortKey]);
+    });
+    const ranges = [...this.#ranges];
+    let excess = totalOf(ranges, 'removed') - REMOVED_FIELDS_MAX;
+    for (const [index, sortKeys] of [...byRange].toSorted(([a], [b]) => b - a)) {
+      const { from, segment, isRewritten } = ranges[index]!;
+      yield copyStepsOf(segment);
+      const forgotten = Math.min(excess, segment.totals.removed);
+      const entries = forgotten > 0 ? withoutRemoved(segment.entries, forgotten) : segment.entries;
+      excess -= Math.max(0, forgotten);
+      const range = changedRange(from, yield* this.#changed(entries, yield* sorted(sortKeys)));
+      if (isRewritten !== true) ranges[index] = { isRewritten: true, ...range };
+      else ranges.splice(index, 1, ...(yield* balanced([range], REWRITTEN_BYTES_MAX)));
+    }
+    this.#ranges = ranges;
+    this.#changes.clear();
+  }
+
+  /** Which of the `count` entries of each range have a rank from `from` up to `to`. */
+  #cutAt(from: number, to: number): readonly Cut[] {
+    let rank = 0;
+    return this.ranges.map((range) => {
+      const { count } = range.segment.totals;
+      const first = Math.min(count, Math.max(0, from - rank));
+      const end = Math.min(count, Math.max(first, to - rank));
+      rank += count;
+      return { range, first, end, count };
+    });
   }
 
   #indexOf(sortKey: string): number {
     return firstIndex(this.#ranges.length, (index) => this.#ranges[index]!.from > sortKey) - 1;
   }
 
-  #applyChanges(): void {
-    const byRange = new Map<number, string[]>();
-    for (const name of this.#changes.keys()) {
-      const sortKey = this.kind.sortKeyOf(name);
-      const index = this.#indexOf(sortKey);
-      if (byRange.has(index)) byRange.get(index)!.push(sortKey);
-      else byRange.set(index, [sortKey]);
-    }
-    const ranges = [...this.#ranges];
-    let excess = totalOf(ranges, 'removed') - REMOVED_FIELDS_MAX;
-    for (const [index, sortKeys] of [...byRange].toSorted(([a], [b]) => b - a)) {
-      const { from, segment, isRewritten } = ranges[index]!;
-      const forgotten = Math.min(excess, segment.totals.removed);
-      const entries = forgotten > 0 ? withoutRemoved(segment.entries, forgotten) : segment.entries;
-      excess -= Math.max(0, forgotten);
-      const range = changedRange(from, this.#changed(entries, sortKeys.toSorted()));
-      if (isRewritten === true) ranges.splice(index, 1, ...balanced([range], REWRITTEN_BYTES_MAX));
-      else ranges[index] = { isRewritten: true, ...range };
-    }
-    this.#ranges = ranges;
-    this.#changes.clear();
-  }
-
-  #changed(entries: Entries, sortKeys: readonly string[]): Entries {
+  *#changed(entries: Entries, sortKeys: readonly string[]): Slices<Entries> {
     const parts: Uint8Array[] = [];
     let next = 0;
-    for (const sortKey of sortKeys) {
+    const change = (sortKey: string): void => {
       const at = entries.seek(sortKey);
       const name = sortKey.slice(this.kind.prefixBytes);
       const entry = this.#changes.get(name);
       if (at > next) parts.push(entries.slice(next, at));
       if (entry !== undefined) parts.push(this.kind.encode(name, entry));
       next = entries.hasAt(at, sortKey) ? at + 1 : at;
-    }
-    return Entries.of([...parts, entries.slice(next)]);
+    };
+    yield* eachOf(sortKeys, change, 2 * ENTRY_STEPS);
+    parts.push(entries.slice(next));
+    return Entries.of(parts);
   }
 }
+
+export const setOrDelete = <T>(
+  entries: Map<string, T> | SegmentedMap<T>,
+  name: string,
+  entry: T | undefined,
+): void => {
+  if (entry === undefined) entries.delete(name);
+  else entries.set(name, entry);
+};
+
+type Cut = { readonly range: Range } & Readonly<Record<'first' | 'end' | 'count', number>>;
+
+const NO_ENTRIES = Entries.of([]);
 
 const totalOf = (ranges: readonly Range[], name: keyof Totals): number =>
   ranges.reduce((sum, { segment }) => sum + segment.totals[name], 0);

@@ -41,7 +41,12 @@ const ofSortedSet = fc.oneof(
   names.map((all) => ['zrem', ...all]),
   fc.tuple(fc.constant('zincrby'), fc.constantFrom(0.1, -3, 'inf'), name),
   fc.tuple(fc.constantFrom('zrank', 'zscore'), name),
-  fc.tuple(fc.constantFrom('zrevrange', 'zcount', 'zremrangebyscore'), index, index),
+  fc.tuple(fc.constantFrom('zpopmin', 'zpopmax'), fc.nat(12)),
+  fc.tuple(
+    fc.constantFrom('zrevrange', 'zcount', 'zremrangebyscore', 'zremrangebyrank'),
+    index,
+    index,
+  ),
 );
 const ofList = fc.oneof(
   fc.tuple(fc.constantFrom('lpush', 'rpush'), names).map((words) => words.flat()),

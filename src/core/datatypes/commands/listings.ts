@@ -1,0 +1,99 @@
+/** The replies that list a collection, or a part of it (RULES L6). */
+import { bytesOfString } from '../../base/ids.ts';
+import { ENTRY_STEPS, eachOf, mapped } from '../../base/slices.ts';
+import type { Slices } from '../../base/slices.ts';
+import type { CollectionType } from '../content.ts';
+import type { Draft } from '../draft.ts';
+import { checkReply } from '../limits.ts';
+import { Listing } from '../listing.ts';
+import type { ListResult } from '../listing.ts';
+import type { Result } from '../results.ts';
+import type { SegmentedMap } from '../segments/segmented-map.ts';
+
+type Shape = Pick<Listing, 'type' | 'count' | 'bytes'>;
+
+/** What a segment's index takes for each entry, once it has been read. */
+const INDEX_BYTES = 24;
+
+/** `each` gives the items of `entries`, which no later command may change. */
+export function* listed<T>(
+  entries: SegmentedMap<T>,
+  shape: Shape,
+  each: () => Iterable<Result>,
+): Slices<ListResult> {
+  const { ranges } = yield* entries.held();
+  if (ranges.length === 1)
+    return { type: shape.type, items: yield* mapped(each(), (item) => item) };
+  const heldBytes = entries.total('length') + INDEX_BYTES * entries.total('count');
+  return new Listing({ ...shape, heldBytes, each });
+}
+
+/** Call before `count` items of together `bytes` are listed. */
+export const chargeListing = (
+  draft: Draft,
+  type: CollectionType,
+  count: number,
+  bytes: number,
+): void => {
+  draft.charge(ENTRY_STEPS * count);
+  checkReply(draft.limits, type, bytes);
+};
+
+/** The reply of items that are at hand. */
+export const listing = (
+  draft: Draft,
+  type: CollectionType,
+  items: readonly Uint8Array[],
+): ListResult => {
+  chargeListing(
+    draft,
+    type,
+    items.length,
+    items.reduce((sum, { length }) => sum + length, 0),
+  );
+  return { type: 'array', items };
+};
+
+/** All members of a set, or all fields of a map: their names, their values, or both in turn. */
+export function* allOf<T>(
+  draft: Draft,
+  type: 'set' | 'map',
+  {
+    reply,
+    valueIn,
+    hasNames,
+  }: {
+    readonly reply: Shape['type'];
+    readonly hasNames: boolean;
+    readonly valueIn?: (entry: T) => Uint8Array | undefined;
+  },
+): Slices<Result> {
+  const segmented = draft.segmented<T>(type)?.copy();
+  if (segmented === undefined) {
+    const items: Uint8Array[] = [];
+    yield* eachOf(draft.names(type), (name) => {
+      if (hasNames) items.push(bytesOfString(name));
+      if (valueIn !== undefined) items.push(draft.field(name)!);
+    });
+    return { type: reply, items };
+  }
+  const count = segmented.total('count') * (Number(hasNames) + Number(valueIn !== undefined));
+  let bytes = valueIn === undefined && type === 'map' ? 0 : segmented.total('bytes');
+  if (type === 'map' && reply !== 'map') {
+    // The directory gives only the size of names and values together.
+    const sign = hasNames ? 1 : -1;
+    yield* eachOf((yield* segmented.held()).keys(), ({ length }) => (bytes += sign * length));
+  }
+  return yield* listed(segmented, { type: reply, count, bytes }, function* () {
+    if (valueIn === undefined) {
+      for (const name of segmented.keys()) yield bytesOfString(name);
+      return;
+    }
+    for (const [name, entry] of segmented.entries()) {
+      const value = valueIn(entry);
+      if (value === undefined) continue;
+      if (hasNames) yield bytesOfString(name);
+      yield value;
+    }
+  });
+}

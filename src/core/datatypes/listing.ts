@@ -1,0 +1,40 @@
+/** A long result whose items are decoded only as they are sent (RULES L6). */
+import type { Result } from './results.ts';
+
+export type ListResult = Extract<Result, { readonly items: unknown }>;
+
+export class Listing {
+  readonly type: ListResult['type'];
+  readonly count: number;
+  /** About the size of its items together. */
+  readonly bytes: number;
+  /** The memory that it keeps from being freed. */
+  readonly heldBytes: number;
+  /** Gives the same items at each call. */
+  readonly each: () => Iterable<Result>;
+
+  constructor({ type, count, bytes, heldBytes, each }: Omit<Listing, 'items'>) {
+    this.type = type;
+    this.count = count;
+    this.bytes = bytes;
+    this.heldBytes = heldBytes;
+    this.each = each;
+  }
+
+  /** Decodes all items at once, which only a script or a test may do. */
+  get items(): readonly Result[] {
+    return [...this.each()];
+  }
+}
+
+export const isList = (result: Result): result is ListResult =>
+  typeof result === 'object' && result !== null && 'items' in result;
+
+export const countOfItems = (list: ListResult): number =>
+  list instanceof Listing ? list.count : list.items.length;
+
+export const eachItemOf = (list: ListResult): Iterable<Result> =>
+  list instanceof Listing ? list.each() : list.items;
+
+/** Whether a list of `count` items is too long to be encoded or decoded at once. */
+export const isLong = (count: number): boolean => count > 1024;

@@ -1,0 +1,78 @@
+/** Brings collections into the form that commands read, and into the one that a write stores (RULES L). */
+import { eachOf } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
+import type { Size } from './content.ts';
+import { MissingSegment } from './segments/segment.ts';
+import { SegmentedMap } from './segments/segmented-map.ts';
+import type { EntryKind } from './segments/segmented-map.ts';
+import type { Collection, Dotted, Field, State } from './state.ts';
+
+export type StoredFormTerms = {
+  readonly dotOf: () => Dotted;
+  readonly inlineBytesMax: number;
+  /** Undefined if the key has another type. */
+  readonly size: () => Size | undefined;
+};
+
+/** About what a member or field takes in a state besides its name and value. */
+const ENTRY_BYTES = 16;
+/** About what each further run of increments adds to a field (RULES T3). */
+const RUN_BYTES = 5;
+/** So many changes are few enough for any command to write them into their segments at once. */
+const CHANGES_KEPT_MAX = 64;
+
+export const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
+
+/** Computes a merge as far as its segments are at hand (L2), and writes many changes into theirs. */
+export function* prepared({ members, fields, sorted, list }: State): Slices<void> {
+  for (const entries of [members, fields, sorted?.scores, list?.elements]) {
+    if (!(entries instanceof SegmentedMap)) continue;
+    yield* entries.merge();
+    if (entries.changeCount > CHANGES_KEPT_MAX) yield* entries.applyChanges();
+  }
+  try {
+    if (sorted !== undefined) yield* sorted.ranked();
+  } catch (error) {
+    if (!(error instanceof MissingSegment)) throw error;
+  }
+}
+
+/** L1: members or fields as a write stores them, in segments or in the state. */
+export function* storedForm<T extends Field | readonly Dotted[]>(
+  kind: EntryKind<T>,
+  entries: Collection<T>,
+  { dotOf, inlineBytesMax, size }: StoredFormTerms,
+): Slices<Collection<T>> {
+  if (entries instanceof SegmentedMap) {
+    yield* entries.applyChanges();
+    const [count, bytes] = [entries.total('count'), entries.total('bytes')];
+    // The directory counts no runs, but they are part of the segments' length.
+    const hasManyRuns = entries.total('counting') > 0 && entries.total('length') > inlineBytesMax;
+    const isSmall =
+      count === 0 || (inlineBytesOf({ count, bytes }) <= inlineBytesMax / 2 && !hasManyRuns);
+    if (!isSmall) return yield* entries.sealed(dotOf(), inlineBytesMax);
+    const inline = new Map<string, T>();
+    yield* eachOf(entries.entries(), ([name, entry]) => inline.set(name, entry));
+    return inline;
+  }
+  const own = size();
+  if (
+    own === undefined ||
+    inlineBytesOf(own) + RUN_BYTES * furtherRunsIn(entries) <= inlineBytesMax
+  ) {
+    return entries;
+  }
+  const segmented = SegmentedMap.of(kind, []);
+  yield* eachOf(entries, ([name, entry]) => segmented.set(name, entry));
+  return yield* segmented.sealed(dotOf(), inlineBytesMax);
+}
+
+/** The runs, removed ones included, beyond the first of each field. */
+const furtherRunsIn = (entries: ReadonlyMap<string, Field | readonly Dotted[]>): number => {
+  let count = 0;
+  for (const entry of entries.values()) {
+    if (!('counter' in entry)) return 0;
+    count += Math.max(0, entry.counter.runs.length + entry.counter.removed.length - 1);
+  }
+  return count;
+};
