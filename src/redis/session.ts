@@ -7,7 +7,7 @@
  *
  * A command that was taken runs to its end, also if the connection is lost.
  */
-import { BYTES_PER_STEP, ENTRY_STEPS } from '../core/base/slices.ts';
+import { ENTRY_STEPS } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
@@ -309,7 +309,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #takeCommands(): void {
     const chunk = this.#parser.hasInput ? undefined : this.#input.take();
     if (chunk !== undefined) this.#parser.push(chunk);
-    let mayGoOn = this.#isUsedUp || this.#mayGoOn(1 + (chunk?.length ?? 0) / BYTES_PER_STEP);
+    let mayGoOn = this.#isUsedUp || this.#mayGoOn(COMMAND_STEPS);
     while (mayGoOn && this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
       if (this.#slowed?.timer !== undefined) break;
       const plan = this.#slowed?.plan ?? this.#nextPlan();

@@ -34,6 +34,7 @@ import type { Replica } from '../replica/replica.ts';
 import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
+import type { RecordStore } from '../storage/record-store.ts';
 import type { Turns } from '../turns/turns.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
@@ -47,6 +48,7 @@ export type KeyRoundsDependencies = TermsDependencies & {
   readonly scripts: ScriptEngine | undefined;
   readonly segmentFetches: Pick<SegmentFetches, 'isFetching'>;
   readonly stalls: StallCheck;
+  readonly store: Pick<RecordStore, 'segments'>;
   readonly turns: Turns;
   readonly trace: Trace;
   readonly nursery: Nursery;
@@ -169,7 +171,7 @@ export class KeyRounds {
 
   /** Those of `all` that it leaves in the queue get another round. */
   *#apply(all: Round, read: Found | undefined): Slices<void> {
-    const { self, deadlines, nursery, random, replica } = this.#dependencies;
+    const { self, deadlines, nursery, random, replica, store } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const awaited = all.filter(({ request }) => this.#isAwaited(request));
     if (awaited.length === 0) return;
@@ -188,7 +190,8 @@ export class KeyRounds {
     const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
     const round: Waiting[] = [];
     const timely = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
-    const outcome = yield* this.#computed(key, open, timely, round);
+    const computing = this.#computed(key, open, timely, round);
+    const outcome = yield* store.segments.pinning(key, open.record, computing);
     if (outcome === undefined) return;
     const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
     this.#dequeue(round);

@@ -87,7 +87,7 @@ const compute = (
     reply = error instanceof MissingSegment ? error : crashed('refused');
     if (reply !== error) trace.log('error', 'coordinator.crashed', { error: String(error) });
   };
-  turns.run(slices(), failed, () => done(reply));
+  turns.run(store.segments.pinning(key, record, slices()), failed, () => done(reply));
 };
 
 type Reading = {

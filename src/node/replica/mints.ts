@@ -3,7 +3,7 @@ import type { Minted } from '../../../actors/put.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
 import { merge, sameRecord } from '../../core/record/record.ts';
-import type { RecordLimits } from '../../core/record/record.ts';
+import type { RecordLimits, RecordOfKey } from '../../core/record/record.ts';
 import type { StoredRecord } from '../storage/stored.ts';
 import type { MintRefusal } from './mint-refusals.ts';
 
@@ -17,6 +17,7 @@ export type MintedBatch = {
 };
 
 export type OpenState = {
+  readonly record: RecordOfKey;
   readonly state: State;
   readonly write: StateWrite;
   /**

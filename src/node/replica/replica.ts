@@ -213,7 +213,8 @@ export class Replica {
       return this.#keep(key, slot, { record, me: next }, how);
     };
     const last = this.#ownMe(me);
-    return { state, write: stateWrite(state, { nowMs, putId, next, last }), reopen, mintNext };
+    const own = stateWrite(state, { nowMs, putId, next, last });
+    return { record: before, state, write: own, reopen, mintNext };
   }
 
   /** Buffers a record that was minted here, with hints if this node does not own it. */

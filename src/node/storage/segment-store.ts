@@ -6,11 +6,17 @@
  */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { SEGMENT_ID_BYTES, segmentIdOf, segmentIdsIn } from '../../core/record/segment-list.ts';
+import {
+  SEGMENT_ID_BYTES,
+  hasSegments,
+  segmentIdOf,
+  segmentIdsIn,
+} from '../../core/record/segment-list.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage } from '../../ports/storage.ts';
@@ -56,6 +62,16 @@ export class SegmentStore {
   /** The state of a typed key. If it is a merge, its readers share what they have computed of it. */
   stateOf(key: Key, record: RecordOfKey, nowMs: number): State {
     return this.#merges.stateOf(key, record, nowMs, this.sourceOf(key));
+  }
+
+  /** Runs `slices`, which keep what this node has of the segments of `record`, whatever is written. */
+  *pinning<T>(key: Key, record: RecordOfKey, slices: Slices<T>): Slices<T> {
+    const release = record.siblings.some(hasSegments) ? this.#cache.pin(key, record) : undefined;
+    try {
+      return yield* slices;
+    } finally {
+      release?.();
+    }
   }
 
   /** Those of the segments that this node has, up to the one that reaches `bytesMax`. */
