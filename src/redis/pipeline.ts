@@ -203,7 +203,7 @@ export class Pipeline {
       return true;
     }
     const isLong = this.#slots.first!.bytes > STREAMED_FROM_BYTES;
-    if (this.#writing !== undefined && !this.#owner.mayWriteOn(1, isLong)) return false;
+    if (this.#writing !== undefined && !this.#owner.mayWriteOn(0, isLong)) return false;
     const writing = (this.#writing ??= writer.writeList(result, protocol));
     for (let next = writing.next(); next.done !== true; next = writing.next()) {
       if (!this.#owner.mayWriteOn(next.value, isLong)) return false;

@@ -99,6 +99,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #quitsAfterInput = false;
   #isReading = true;
   #isStepDue = false;
+  /** It has had its share of a turn, and takes no command before the next one. */
+  #awaitsTurn = false;
 
   constructor(stream: ByteStream, id: number, server: SessionHost) {
     this.server = server;
@@ -112,7 +114,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
       progressed: () => this.#stepSoon(),
       allowance: () => this.#allowance(),
       mayWriteOn: (steps, isStreamed) =>
-        this.#mayGoOn(steps) && !(isStreamed && stream.bufferedBytes() > STREAMED_FROM_BYTES),
+        !(isStreamed && stream.bufferedBytes() > STREAMED_FROM_BYTES) &&
+        (steps === 0 || this.#mayGoOn(steps)),
     });
     this.#meter = server.node.turns.meter();
     this.subscriptions = new Subscriptions(server, {
@@ -271,9 +274,15 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** Counts work against the turn (RULES A19). If that is spent, a later turn takes the next step. */
   #mayGoOn(steps: number): boolean {
     if (this.#meter(steps)) return true;
-    this.server.node.turns.later(this.#step);
+    this.#awaitsTurn = true;
+    this.server.node.turns.later(this.#resume);
     return false;
   }
+
+  readonly #resume = (): void => {
+    this.#awaitsTurn = false;
+    this.#step();
+  };
 
   #stepSoon(): void {
     if (this.#isStepDue) return;
@@ -307,11 +316,10 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   /** It parses one chunk at most, so that a long queue of input does not hold up the node. */
   #takeCommands(): void {
-    const chunk = this.#parser.hasInput ? undefined : this.#input.take();
+    const chunk = this.#parser.hasInput || this.#awaitsTurn ? undefined : this.#input.take();
     if (chunk !== undefined) this.#parser.push(chunk);
-    let mayGoOn = this.#isUsedUp || this.#mayGoOn(COMMAND_STEPS);
-    while (mayGoOn && this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
-      if (this.#slowed?.timer !== undefined) break;
+    while (this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
+      if (this.#awaitsTurn || this.#slowed?.timer !== undefined) break;
       const plan = this.#slowed?.plan ?? this.#nextPlan();
       if (plan === undefined) break;
       this.#slowed = this.#pipeline.accepts(plan) ? undefined : { plan, timer: undefined };
@@ -319,12 +327,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
       const waitMs = this.#waitMsOf(plan);
       if (waitMs === 0) this.#pipeline.add(this.#commandName, this.#unlessStalled(plan));
       else this.#slow(plan, waitMs);
-      mayGoOn = this.#isUsedUp || this.#mayGoOn(COMMAND_STEPS);
+      this.#mayGoOn(COMMAND_STEPS);
     }
-    if (chunk !== undefined) this.#meter(this.#parser.takeSteps());
+    if (chunk !== undefined) this.#mayGoOn(1 + this.#parser.takeSteps());
     this.#pipeline.advance();
     this.#recordUsage();
-    if (!this.#parser.hasInput && !this.#input.isEmpty) this.#stepSoon();
+    if (!this.#parser.hasInput && !this.#input.isEmpty && !this.#awaitsTurn) this.#stepSoon();
     this.#regulateInput();
   }
 
