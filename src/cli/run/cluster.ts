@@ -3,8 +3,10 @@ import { relative, sep } from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { DroppedLines, standardOutput } from '../../adapters/log-output.ts';
+import { containerBytes } from '../../adapters/process-memory.ts';
 import { connect } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
+import { MEMORY_BYTES_MIN } from '../../node/config/memory.ts';
 import { LOG_LEVELS } from '../../node/config/options.ts';
 import { SETTINGS, parsed } from '../../node/config/settings.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
@@ -67,6 +69,13 @@ export const addClusterCommand = (program: Command): void => {
     .action(runCluster);
 };
 
+/** Each node would otherwise take the whole limit of the container for its own. */
+const containerShare = (nodes: number): string | undefined => {
+  const bytes = containerBytes();
+  if (bytes === undefined || process.env['COTERIE_MEMORY'] !== undefined) return undefined;
+  return `${Math.floor(Math.max(bytes / nodes, MEMORY_BYTES_MIN) / 2 ** 20)}MiB`;
+};
+
 const runCluster = async (given: ClusterFlags): Promise<void> => {
   const { sites = [], siteDelay = 0 } = given;
   const flags = sites.length === 0 ? given : { ...given, nodes: sites.length };
@@ -78,7 +87,7 @@ const runCluster = async (given: ClusterFlags): Promise<void> => {
   if (flags.port < 0 || flags.port + flags.nodes > 65536) {
     throw usage(`--port is 0-65535 with room for ${flags.nodes} nodes, found ${flags.port}`);
   }
-  const { memory } = flags;
+  const memory = flags.memory ?? containerShare(flags.nodes);
   const setting = SETTINGS.find(({ name }) => name === 'memory')!;
   if (memory !== undefined) asUsage(() => parsed(setting, memory, '--memory'));
   const log = standardOutput('stderr');

@@ -15,12 +15,13 @@ export const MEMORY_BYTES_MIN: number = 384 * MiB;
  */
 const SHARES: ReadonlyMap<string, readonly [part: number, bytesMax: number]> = new Map([
   ['replica.rowCacheBytes', [1 / 16, Infinity]],
-  ['collections.cacheBytes', [1 / 16, Infinity]],
+  // Part of this and of the clients' memory is in the heap, whose limit does not grow beyond 4 GiB.
+  ['collections.cacheBytes', [1 / 16, 1024 * MiB]],
   ['replica.bufferedBytesMax', [1 / 16, 256 * MiB]],
   // A start reads the whole log.
   ['replica.logBytes', [1 / 32, 40 * MiB]],
   ['allPeersBytesMax', [1 / 8, Infinity]],
-  ['allClientsBytesMax', [1 / 4, Infinity]],
+  ['allClientsBytesMax', [1 / 4, 1024 * MiB]],
 ]);
 
 export const SIZED_BY_MEMORY: readonly string[] = [...SHARES.keys()];
