@@ -31,6 +31,7 @@ export class Turns {
   /** While a task runs that has waited: where its share of the turn ends. */
   #shareEndsAt = Infinity;
   #isEndDue = false;
+  #isResting = false;
   #isStopped = false;
 
   constructor(clock: Pick<Clock, 'endOfTurn'>, config: Pick<Config, 'turnStepsMax'>) {
@@ -124,6 +125,9 @@ export class Turns {
     const share = turnStepsMax * Math.max(SHARE_MIN, 1 / this.#waiting.size);
     this.counts.turns += 1;
     this.#isEndDue = false;
+    // Work that overran its turn, as a script may, is followed by a turn for small requests alone.
+    this.#isResting = !this.#isResting && this.#spent > LONG_TURNS * turnStepsMax;
+    if (this.#isResting) return this.#awaitEnd();
     this.#spent = 0;
     let left = this.#waiting.size;
     for (const task of this.#waiting) {

@@ -1,6 +1,6 @@
 /** PUBLISH, SUBSCRIBE and their relatives (RULES P). */
 import { KEY_BYTES_MAX, byteString, bytesOfString } from '../../core/base/ids.ts';
-import { eachOf, mapped, whole } from '../../core/base/slices.ts';
+import { eachOf, mapped } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { TOPIC_KINDS, prefixOf } from '../../core/base/topics.ts';
 import type { Message, TopicKind } from '../../core/base/topics.ts';
@@ -102,7 +102,7 @@ const pubsub = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
         const found = yield* topics.namesInSite(kind, pattern);
         return arrayOf(yield* mapped(found, (each) => bytesOfString(each)));
       };
-      return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run: () => whole(run()) };
+      return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run };
     }
     case 'numsub':
     case 'shardnumsub': {
@@ -113,14 +113,14 @@ const pubsub = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
         );
         return arrayOf(items);
       };
-      return { type: 'local', needs: needsOfTopics(kind, names), run: () => whole(run()) };
+      return { type: 'local', needs: needsOfTopics(kind, names), run };
     }
     case 'numpat': {
       if (names.length > 0) throw new CommandError(wrongArity('pubsub|numpat'));
       const run = function* (): Slices<Result> {
         return BigInt((yield* topics.namesInSite('pattern', '*')).length);
       };
-      return { type: 'local', needs: needsOfTopics('pattern', ['*']), run: () => whole(run()) };
+      return { type: 'local', needs: needsOfTopics('pattern', ['*']), run };
     }
     default:
       throw unknownSubcommand('pubsub', subcommand!);

@@ -1,6 +1,8 @@
 /** What clients and tools ask about the server. They are told of one primary without replicas. */
 import { DATABASE_COUNT } from '../../core/base/databases.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { patternOf } from '../../core/datatypes/commands/scans.ts';
 import { REDIS_VERSION, optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
@@ -96,17 +98,20 @@ const parametersOf = ({ config }: RedisServer): Fields => ({
   timeout: 0,
 });
 
-const configGet = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
+function* configGet([subcommand, ...args]: Args, { server }: RedisConnection): Slices<Plan> {
   if (optionOf(subcommand!) !== 'get') throw unknownSubcommand('config', subcommand!);
   if (args.length === 0) throw new CommandError(wrongArity('config|get'));
   const parameters = parametersOf(server);
   const names = Object.keys(parameters);
-  const wanted = new Set(
-    args.flatMap((arg) => new Glob(patternOf(arg).toLowerCase()).filter(names)),
-  );
+  const wanted = new Set<string>();
+  for (const arg of args) {
+    const glob = new Glob(patternOf(arg).toLowerCase());
+    for (const name of glob.filter(names)) wanted.add(name);
+    yield ENTRY_STEPS + glob.steps;
+  }
   const found = Object.entries(parameters).filter(([name]) => wanted.has(name));
   return local(() => mapOf(found.map(([name, value]) => [name, String(value)])));
-};
+}
 
 const NONE: Result = { type: 'set', items: [] };
 

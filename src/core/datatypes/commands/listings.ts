@@ -1,11 +1,13 @@
 /** The replies that list a collection, or a part of it (RULES L6). */
+import { ByteReader } from '../../base/byte-reader.ts';
+import { ByteWriter } from '../../base/byte-writer.ts';
 import { bytesOfString } from '../../base/ids.ts';
 import { ENTRY_STEPS, eachOf, mapped } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import type { CollectionType } from '../content.ts';
 import type { Draft } from '../draft.ts';
 import { checkReply } from '../limits.ts';
-import { Listing } from '../listing.ts';
+import { Listing, isLong } from '../listing.ts';
 import type { ListResult } from '../listing.ts';
 import type { Result } from '../results.ts';
 import type { SegmentedMap } from '../segments/segmented-map.ts';
@@ -39,20 +41,29 @@ export const chargeListing = (
   checkReply(draft.limits, type, bytes);
 };
 
-/** The reply of items that are at hand. */
-export const listing = (
+/** The reply of items that are at hand. Many share one buffer, which takes a fraction of the memory. */
+export function* listing(
   draft: Draft,
   type: CollectionType,
   items: readonly Uint8Array[],
-): ListResult => {
-  chargeListing(
-    draft,
-    type,
-    items.length,
-    items.reduce((sum, { length }) => sum + length, 0),
-  );
-  return { type: 'array', items };
-};
+  reply: Shape['type'],
+): Slices<ListResult> {
+  const bytes = items.reduce((sum, { length }) => sum + length, 0);
+  chargeListing(draft, type, items.length, bytes);
+  if (!isLong(items.length)) return { type: reply, items };
+  const writer = new ByteWriter();
+  yield* eachOf(items, (item) => {
+    writer.varint(item.length);
+    writer.raw(item);
+  });
+  const all = writer.take();
+  const each = (): Iterable<Result> => itemsIn(all);
+  return new Listing({ type: reply, count: items.length, bytes, heldBytes: all.length, each });
+}
+
+function* itemsIn(all: Uint8Array): Iterable<Result> {
+  for (const reader = new ByteReader(all); !reader.atEnd;) yield reader.raw(reader.varint());
+}
 
 /** All members of a set, or all fields of a map: their names, their values, or both in turn. */
 export function* allOf<T>(

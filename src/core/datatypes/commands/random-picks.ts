@@ -55,7 +55,9 @@ const picking = (type: NamedType, option?: string): CommandSpec =>
       const items: Uint8Array[] = [];
       const indexes = yield* sample(environment, size, count);
       yield* eachOf(indexes, (index) => items.push(...entryAt(index)), PICK_STEPS);
-      return amount === undefined ? (items[0] ?? null) : listing(draft, type, items);
+      return amount === undefined
+        ? (items[0] ?? null)
+        : yield* listing(draft, type, items, 'array');
     }
     if (-count > REPEATS_MAX)
       throw new CommandError(`${TOO_LARGE} a negative count is at least -${REPEATS_MAX}`);
@@ -81,8 +83,9 @@ export const RANDOM_COMMANDS: CommandSpecs = {
     const count = amount === undefined ? 1 : countOf(amount);
     const indexes = yield* sample(environment, draft.count('set'), count);
     const members = yield* mapped(indexes, (index) => draft.nameAt('set', index), PICK_STEPS);
-    const { items } = listing(draft, 'set', yield* mapped(members, bytesOfString));
+    const items = yield* mapped(members, bytesOfString);
+    const reply = yield* listing(draft, 'set', items, 'set');
     yield* draft.removeMembers(members);
-    return amount === undefined ? (items[0] ?? null) : { type: 'set', items };
+    return amount === undefined ? (items[0] ?? null) : reply;
   }),
 };

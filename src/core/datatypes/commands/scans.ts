@@ -31,6 +31,8 @@ export function* scanned(draft: Draft, [cursor, ...args]: Args, type: NamedType)
   const rest = draft.namesFrom(type, Math.min(Number(digits), HASH_MAX));
   // Redis does not look at the options if there is no key.
   const options = optionsOf(draft.type === 'none' ? [] : args, type);
+  // A key that fits one page is listed at once.
+  if (rest === undefined) yield draft.count(type) * ENTRY_STEPS;
   const { names, next } =
     rest === undefined
       ? { names: draft.names(type), next: 0 }
