@@ -56,6 +56,8 @@ export type SessionHost = PipelineParts &
 const WORDS_MAX = 100_000;
 /** What it costs to parse and plan a small command. */
 const COMMAND_STEPS = 3 * ENTRY_STEPS;
+/** One smaller command is part of what any connection costs. */
+const COMMAND_COUNTED_FROM = 1024;
 /** Enough for HELLO with a token and a name. */
 const STRANGER_LIMITS: ParserLimits = { wordsMax: 10, bytesMax: 16 * 1024, skipsLarge: false };
 /** More commands than these before a valid token end the connection. */
@@ -84,6 +86,8 @@ export class Session implements ByteStreamEvents, RedisConnection {
   #strangerCommands = 0;
   /** The name of the command that was parsed last, or '' if that was no command. */
   #commandName = '';
+  /** Its memory, with the transaction that it runs, until the pipeline has room for the next one. */
+  #commandBytes = 0;
   /** Runs until the client has shown a token. */
   #silence: Timer | undefined;
   /** The making of that command's plan, while it waits for a later turn. */
@@ -259,13 +263,20 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return budget.allowanceOf(this, limit) - unread;
   }
 
+  get #isCommandWaiting(): boolean {
+    return this.#planning !== undefined || this.#slowed !== undefined || !this.#pipeline.hasRoom;
+  }
+
   #recordUsage(): void {
+    if (this.#commandBytes < COMMAND_COUNTED_FROM || !this.#isCommandWaiting)
+      this.#commandBytes = 0;
     const held = this.isClosed
       ? 0
       : this.#owedBytes -
         this.subscriptions.settle() +
         this.#input.bytes +
         this.#parser.heldBytes +
+        this.#commandBytes +
         REQUEST_COPIES * this.#pipeline.queuedBytes +
         (this.transaction?.bytes ?? 0);
     this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
@@ -398,6 +409,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (this.isClosed) return undefined;
     this.server.statistics.commands += 1;
     this.#commandName = parsed.type === 'command' ? optionOf(parsed.words[0]!) : '';
+    this.#commandBytes = this.#commandName === 'exec' ? (this.transaction?.bytes ?? 0) : 0;
+    if (parsed.type === 'command')
+      for (const { length } of parsed.words) this.#commandBytes += WORD_BYTES + length;
     if (!this.isAuthenticated && ++this.#strangerCommands > STRANGER_COMMANDS_MAX) {
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
     }

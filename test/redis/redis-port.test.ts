@@ -547,6 +547,21 @@ redis('a long word is whole, however its pieces are cut', () => {
   }
 });
 
+redis('a command or transaction of many keys counts until all of them are under way', () => {
+  const value = 'x'.repeat(10_000);
+  const mset = [['MSET', ...keys(50).flatMap((key) => [key, value])]];
+  for (const commands of [
+    mset,
+    ['MULTI', ...keys(50).map((key) => `SET ${key} ${value}`), 'EXEC'],
+  ]) {
+    const { client, asked, budget } = portWith({ inFlightMax: 2 });
+    client.send(...commands);
+    assert.ok(asked.length === 2 && budget.heldBytes > 500_000, `${budget.heldBytes} bytes`);
+    for (const each of asked) each.answer(null);
+    assert.deepEqual([asked.length, budget.heldBytes], [50, 0]);
+  }
+});
+
 redis('commands in flight count, and while memory is short their connection is not read', () => {
   const { client, asked } = portWith({ clientBufferBytesMax: 10_000, allClientsBytesMax: 90_000 });
   client.send(`SET a ${'x'.repeat(10_000)}`);
