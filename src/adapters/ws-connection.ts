@@ -6,7 +6,7 @@ import { WebSocket } from 'ws';
 import { TLS_REFUSED } from '../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
 import { tlsRefusalOf } from './tls.ts';
-import { framesOf } from './ws-frames.ts';
+import { framesOf, headOf } from './ws-frames.ts';
 
 /** Where frames go. */
 export type Outlet = {
@@ -98,6 +98,21 @@ export class WsConnection implements Connection {
     this.#gatheredBytes += frame.length;
     if (this.#outlet?.pace === 'at-once') this.#flush();
     else if (this.#gathered.length === 1) setImmediate(() => this.#flush());
+  }
+
+  sendShared(parts: readonly Uint8Array[]): boolean {
+    // TLS encrypts into a buffer of its own.
+    if (this.#outlet?.end !== 'accepted' || 'encrypted' in this.#outlet.socket) return false;
+    if (this.#ws.readyState !== WebSocket.OPEN) return true;
+    this.#flush();
+    const { socket } = this.#outlet;
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#sent += bytes;
+    socket.cork();
+    for (const part of [headOf(bytes), ...parts.slice(0, -1)]) socket.write(part);
+    socket.write(parts.at(-1), this.#buffersChanged);
+    socket.uncork();
+    return true;
   }
 
   #flush(): void {

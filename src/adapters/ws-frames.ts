@@ -30,6 +30,13 @@ export const framesOf = (messages: readonly Uint8Array[], end: 'dialled' | 'acce
   return frames;
 };
 
+/** What precedes a message of `length` bytes from the accepting side. */
+export const headOf = (length: number): Buffer => {
+  const head = Buffer.allocUnsafe(headBytes(length));
+  writeHead(head, 0, length, 0);
+  return head;
+};
+
 const headBytes = (length: number): number => (length <= SHORT_MAX ? 2 : length <= 0xffff ? 4 : 10);
 
 const writeHead = (into: Buffer, from: number, length: number, masked: number): number => {

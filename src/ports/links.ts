@@ -28,6 +28,8 @@ export type Connection = {
   readonly distrust?: string | undefined;
   /** Sends a frame, whose bytes must not change afterwards. Dropped if the connection is closing. */
   send(frame: Uint8Array): void;
+  /** Like `send` for a frame in parts, without a copy. Where it would need one, it sends nothing and returns false. */
+  sendShared?(parts: readonly Uint8Array[]): boolean;
   /** Tells that the other side has identified itself; until then it may send only small frames. */
   greeted(): void;
   /**

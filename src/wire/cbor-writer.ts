@@ -43,6 +43,12 @@ export class CborWriter {
     this.#writer.raw(bytes);
   }
 
+  /** The head of a byte string whose bytes the caller puts in later. Returns where they belong. */
+  gap(length: number): number {
+    writeHead(this.#writer, BYTES, length);
+    return this.#writer.length;
+  }
+
   /** Bytes, one for each char 0-255 of `text`. */
   byteString(text: string): void {
     writeHead(this.#writer, BYTES, text.length);

@@ -1,6 +1,6 @@
 /** CHANGES, the batches of a watch (protocol.md). */
 import { byteString } from '../core/base/ids.ts';
-import type { CborWriter } from './cbor-writer.ts';
+import { CborWriter } from './cbor-writer.ts';
 import { encodeCbor } from './cbor.ts';
 import { OPS } from './client-messages.ts';
 import type { ChangedRow, ChangesReply } from './client-messages.ts';
@@ -9,7 +9,31 @@ import { badArgument, bytesAt, bytesListAt, flagOf, nodeAt, optionsAt, stateAt }
 import type { Fields } from './fields.ts';
 import { contentIn } from './operation-codec.ts';
 
-export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply): void => {
+/** Shorter values cost less to copy than to send as parts of their own. */
+const SHARED_BYTES_MIN = 1024;
+
+/** The frame of a batch in parts. Those at odd indexes are its long values themselves. */
+export const partsOfChanges = (id: number, reply: ChangesReply): readonly Uint8Array[] => {
+  const writer = new CborWriter();
+  const gaps: (readonly [offset: number, value: Uint8Array])[] = [];
+  writeChanges(writer, id, reply, (value) => {
+    if (value.length < SHARED_BYTES_MIN) writer.bytes(value);
+    else gaps.push([writer.gap(value.length), value]);
+  });
+  const rest = writer.take();
+  const parts = gaps.flatMap(([offset, value], at) => [
+    rest.subarray(gaps[at - 1]?.[0], offset),
+    value,
+  ]);
+  return [...parts, rest.subarray(gaps.at(-1)?.[0])];
+};
+
+export const writeChanges = (
+  writer: CborWriter,
+  id: number,
+  reply: ChangesReply,
+  writeValue = (value: Uint8Array): void => writer.bytes(value),
+): void => {
   const { rows, node, caughtUp, degraded } = reply;
   writer.array(4);
   writer.uint(OPS.changes);
@@ -19,7 +43,7 @@ export const writeChanges = (writer: CborWriter, id: number, reply: ChangesReply
     writer.array(content === undefined ? 4 : 5);
     writer.byteString(sort);
     writer.array(values.length);
-    for (const value of values) writer.bytes(value);
+    for (const value of values) writeValue(value);
     writer.bytes(context);
     writer.ascii(state);
     if (content !== undefined) writer.item(bytesOfContent(content));

@@ -305,6 +305,8 @@ export type ChangesReply = {
   readonly caughtUp: boolean;
   /** Fewer than R owners are in reach. */
   readonly degraded: boolean;
+  /** Set if other clients get the same values. The node counts their memory until it calls `task`. */
+  readonly whenUncounted?: (task: () => void) => void;
   /** Comes with the first batch, and is not sent. Whoever gets it has to cancel it in the end. */
   readonly watch?: OpenWatch | undefined;
 };

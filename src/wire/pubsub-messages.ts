@@ -8,7 +8,12 @@ import { start } from './event-form.ts';
 import type { Caused } from './peer-messages.ts';
 
 /** Answered with `operated`, whose one result is the number of subscribers in the site. */
-export type PublishRequest = Message & { readonly type: 'publish'; readonly timeoutMs: number };
+export type PublishRequest = Message & {
+  readonly type: 'publish';
+  readonly timeoutMs: number;
+  /** For a port in the node's process that takes more than `valueBytesMax`. */
+  readonly payloadBytesMax?: number;
+};
 
 /** Answered like a watch. The first batch is empty, and each row of the others is a message. */
 export type SubscribeRequest = {

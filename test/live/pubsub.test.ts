@@ -1,13 +1,17 @@
 /** Pub/sub on real nodes, with coterie's client and through the Redis port. */
 import * as assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { WebSocket } from 'ws';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
+import { encodeCbor } from '../../src/wire/cbor.ts';
+import { OPS } from '../../src/wire/client-messages.ts';
+import { decodeServerReply } from '../../src/wire/reply-codec.ts';
 import { eventually } from '../eventually.ts';
 import { startNodes } from '../redis/nodes.ts';
 import { CLOSED, encoded } from '../redis/resp-client.ts';
@@ -26,6 +30,29 @@ pubsub.after(async () => {
   await cluster?.end();
   rmSync(folder, { recursive: true, force: true });
 });
+
+const MiB = 2 ** 20;
+
+/** A subscriber of the channel c that has asked for one batch, and can stop reading. */
+const rawSubscriber = async (url) => {
+  const socket = new WebSocket(`${url}/v1`, 'coterie.1.cbor');
+  const upgraded = once(socket, 'upgrade');
+  await once(socket, 'open');
+  const frames = on(socket, 'message');
+  const replyOf = async (type) => {
+    const { reply } = decodeServerReply(new Uint8Array((await frames.next()).value[0]));
+    assert.notEqual(reply.type, 'failed', reply.message);
+    return reply.type === type ? reply : replyOf(type);
+  };
+  const send = (...fields) => socket.send(encodeCbor(fields));
+  send(OPS.hello, 1, 1, 1, 'test', {});
+  send(OPS.subscribe, 2, [Buffer.from('c')], { timeout: 60_000 });
+  await replyOf('changes');
+  send(OPS.more, 2, {});
+  send(OPS.ping, 3, {});
+  await replyOf('pong');
+  return { socket, tcp: (await upgraded)[0].socket, changes: () => replyOf('changes') };
+};
 
 const next = async (messages) => (await messages.next()).value;
 
@@ -159,6 +186,53 @@ pubsub('the prefixes of a token guard channels and patterns, also when they chan
   own.nodes[0].reload();
   await assert.rejects(messages.next(), { code: 'FORBIDDEN' });
   assert.equal(await redis.next(), CLOSED);
+});
+
+pubsub('a message of 8 MiB crosses nodes to both kinds of client, and no larger one', async () => {
+  await using db = connect(cluster.nodes[2].url, PATIENT);
+  const [publisher, listener, own] = [
+    cluster.connect(0),
+    cluster.connect(1),
+    await db.subscribe('big'),
+  ];
+  await listener.call('SUBSCRIBE big');
+  const text = '0123456789abcdef'.repeat(MiB / 2);
+  const replies = await publisher.pipeline(
+    [`${text}x`, text, 'end'].map((each) => ['PUBLISH', 'big', each]),
+  );
+  assert.deepEqual(replies, [
+    '-TOOLARGE a message is at most 8388608 bytes, found 8388609',
+    ':2',
+    ':2',
+  ]);
+  for (const expected of [text, 'end']) {
+    assert.ok((await listener.next())[3] === `$${expected}`);
+    assert.ok((await next(own)).text() === expected);
+  }
+  await assert.rejects(db.publish('big', text.slice(0, MiB + 1)), { code: 'VALUE_TOO_LARGE' });
+  listener.close();
+});
+
+pubsub('subscribers on the client port that do not read share one copy of a message', async () => {
+  await using single = await startNodes(1, {
+    config: { allClientsBytesMax: 96 * MiB },
+  });
+  const [node] = single.nodes;
+  const crowd = await Promise.all(Array.from({ length: 40 }, () => rawSubscriber(node.url)));
+  try {
+    for (const { socket } of crowd) socket.pause();
+    const text = 'x'.repeat(8 * MiB);
+    assert.equal(await single.connect().call(['PUBLISH', 'c', text]), ':40');
+    await eventually('all frames', () => crowd.every(({ tcp }) => tcp.readableLength > 0));
+    const { uses, cuts } = node.status().memory;
+    assert.ok(uses.clients > 8 * MiB && uses.clients < 10 * MiB, `${uses.clients} bytes`);
+    assert.equal(cuts, 0);
+    crowd[0].socket.resume();
+    const { rows } = await crowd[0].changes();
+    assert.ok(Buffer.from(text).equals(rows[0].values[0]));
+  } finally {
+    for (const { socket } of crowd) socket.terminate();
+  }
 });
 
 pubsub('a client whose node stops subscribes again at another, and says so', async () => {

@@ -339,4 +339,45 @@ pubsub('many names are subscribed and unsubscribed in slices, within the limits'
   check(4 * 3000 * 100);
 });
 
+pubsub('small buffers lower the largest message, but not below the largest value', async () => {
+  const { pass, connect } = setUp();
+  for (const [config, bytesMax] of [
+    [{ peerBufferBytesMax: 6 * MiB }, 1.5 * MiB],
+    [{ clientBufferBytesMax: MiB }, MiB],
+  ]) {
+    const client = connect(0, config);
+    client.send(...[bytesMax, bytesMax + 1].map((bytes) => `PUBLISH c ${'x'.repeat(bytes)}`));
+    await pass(50);
+    assert.deepEqual(client.heard(), [':0', '-TOOLARGE']);
+  }
+});
+
+pubsub('pipelined lists of many channels are made in slices', async () => {
+  const { world, pass, connect } = setUp(SHORT_TURNS);
+  const [client, names] = [connect(0), namesOf(3000, 'c')];
+  connect(1).send(['SUBSCRIBE', ...names]);
+  await pass(200);
+  const check = metered(world.hosts[0]);
+  client.send(...Array(5).fill('PUBSUB CHANNELS'), 'PUBSUB CHANNELS c299?', 'PUBSUB NUMPAT');
+  client.send(['PUBSUB', 'NUMSUB', ...names]);
+  await pass(300);
+  const sizes = client.heard().map((reply) => (Array.isArray(reply) ? reply.length - 1 : reply));
+  assert.deepEqual(sizes, [...Array(5).fill(3000), 10, ':0', 6000]);
+  check(6 * 3000 * 100);
+});
+
+pubsub('no message overtakes a confirmation that waits for its turn to be written', async () => {
+  const { pass, connect } = setUp({ config: { turnStepsMax: 200 } });
+  const [client, publisher, names] = [connect(0), connect(0), namesOf(20, 'c')];
+  client.send(...names.map((name) => `SUBSCRIBE ${name}`));
+  publisher.send(...Array(200).fill('PUBLISH c19 m'));
+  await pass(2000, 2);
+  const count = publisher.heard().filter((reply) => reply === ':1').length;
+  assert.ok(count > 0);
+  assert.deepEqual(client.heard(), [
+    ...names.map((name, at) => confirmation('subscribe', name, at + 1)),
+    ...Array(count).fill(message('c19', 'm')),
+  ]);
+});
+
 pubsub.run();

@@ -16,6 +16,7 @@ import { Rate } from '../../core/load/rate.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import type { Trace } from '../../ports/trace.ts';
+import { partsOfChanges } from '../../wire/changes-codec.ts';
 import { PROTOCOL_VERSION, PUSH_ID } from '../../wire/client-messages.ts';
 import type {
   ChangesReply,
@@ -160,6 +161,8 @@ class Session implements ConnectionEvents, Reader {
   #requestBytes = 0;
   /** As last recorded in the budget. */
   #heldBytes = 0;
+  /** Unread bytes of messages that other subscribers share. They are counted elsewhere. */
+  #sharedBytes = 0;
   #isReading = true;
   #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
   readonly #silence: Timer;
@@ -228,7 +231,8 @@ class Session implements ConnectionEvents, Reader {
     if (this.#state === 'closing') return;
     const partBytes = connection.partBytes?.() ?? 0;
     const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
-    this.#hold(connection.bufferedBytes() + inputBytes);
+    this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
+    this.#hold(connection.bufferedBytes() - this.#sharedBytes + inputBytes);
     const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
     if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
     budget.enforce();
@@ -466,9 +470,14 @@ class Session implements ConnectionEvents, Reader {
 
   #send(id: number, reply: ServerReply): void {
     if (this.#state === 'closing') return;
-    const frame = encodeServerReply(id, reply);
-    const { length } = frame;
-    this.#frames.spend(length);
+    const isShared = reply.type === 'changes' && reply.whenUncounted !== undefined;
+    const parts = isShared ? partsOfChanges(id, reply) : [encodeServerReply(id, reply)];
+    let [length, sharedBytes] = [0, 0];
+    parts.forEach((part, at) => {
+      length += part.length;
+      if (at % 2 === 1) sharedBytes += part.length;
+    });
+    this.#frames.spend(length - sharedBytes);
     const { clientBufferBytesMax: bytesMax } = this.#parts.config;
     if (length >= LARGE_BYTES) {
       const error = replyRefusal(reply, length, this.#connection.bufferedBytes(), bytesMax);
@@ -476,7 +485,13 @@ class Session implements ConnectionEvents, Reader {
       if (error !== undefined) return this.#send(id, inPlaceOf(reply, failedReply(error)));
       this.push({ type: 'coming', bytes: length });
     }
-    this.#connection.send(frame);
+    if (isShared && sharedBytes > 0 && this.#connection.sendShared?.(parts) === true) {
+      this.#sharedBytes += sharedBytes;
+      reply.whenUncounted(() => {
+        this.#sharedBytes = Math.max(0, this.#sharedBytes - sharedBytes);
+        this.review();
+      });
+    } else this.#connection.send(sharedBytes === 0 ? parts[0]! : encodeServerReply(id, reply));
     if (this.#connection.bufferedBytes() > bytesMax) this.cut();
     else this.review();
   }

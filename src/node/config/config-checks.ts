@@ -47,6 +47,18 @@ const FRAME_OVERHEAD_BYTES = 64 * 1024;
 export const batchBytesThatFit = ({ links, replica }: Config): number =>
   Math.max(1, links.peerFrameBytesMax - 3 * replica.recordBytesMax - FRAME_OVERHEAD_BYTES);
 
+const MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
+
+/** The largest message of the Redis port. A link and a subscriber each have room for a few of them. */
+export const messageBytesMaxOf = (config: Config): number => {
+  const { links, peerBufferBytesMax, clientBufferBytesMax, valueBytesMax } = config;
+  const fits = Math.min(
+    links.peerFrameBytesMax - FRAME_OVERHEAD_BYTES,
+    Math.floor(Math.min(peerBufferBytesMax, clientBufferBytesMax) / 4),
+  );
+  return Math.max(valueBytesMax, Math.min(MESSAGE_BYTES_MAX, fits));
+};
+
 type Sum = readonly [name: string, value: number];
 
 const notAbove = ([a, aValue]: Sum, [b, bValue]: Sum) =>

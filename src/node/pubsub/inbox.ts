@@ -35,6 +35,8 @@ export class Inbox implements MailboxReader, OpenWatch {
   #hear: Hear | undefined;
   #holdBack: HoldBack | undefined;
   #failure: FailedReply | undefined;
+  /** Tells the connection that it has to count what is still unread of the last batch. */
+  #uncounted: (() => void) | undefined;
 
   constructor(dependencies: InboxDependencies, request: SubscribeRequest, overflowed: () => void) {
     this.#dependencies = dependencies;
@@ -52,6 +54,7 @@ export class Inbox implements MailboxReader, OpenWatch {
     if (this.#failure !== undefined) return hear(this.#failure);
     this.#hear = hear;
     this.#holdBack = holdBack;
+    this.#release();
     if (this.#dependencies.turns.isSpent) this.mailbox.schedule();
     else this.read();
   }
@@ -67,6 +70,7 @@ export class Inbox implements MailboxReader, OpenWatch {
     for (const name of names) this.#dependencies.topics.delete(this.mailbox, kind, name);
     this.mailbox.close();
     this.#failure = failure;
+    this.#release();
     this.#reply(failure);
   }
 
@@ -79,11 +83,21 @@ export class Inbox implements MailboxReader, OpenWatch {
     }
     if (this.#hear === undefined || bytes === 0) return;
     if (this.#holdBack?.(() => mailbox.schedule()) === true) return;
-    const deliveries = mailbox.take(BATCH_BYTES);
+    const deliveries = mailbox.lend(BATCH_BYTES);
     this.#dependencies.turns.spend(
       BATCH_STEPS + deliveries.length * ENTRY_STEPS + (bytes - mailbox.bytes) / BYTES_PER_STEP,
     );
-    this.#reply(this.#batchOf(deliveries));
+    this.#reply({
+      ...this.#batchOf(deliveries),
+      whenUncounted: (task) => (this.#uncounted = task),
+    });
+  }
+
+  #release(): void {
+    const uncounted = this.#uncounted;
+    this.#uncounted = undefined;
+    this.mailbox.release();
+    uncounted?.();
   }
 
   #batchOf(deliveries: readonly Delivery[]): ChangesReply {

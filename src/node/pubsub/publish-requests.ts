@@ -38,8 +38,9 @@ export class PublishRequests {
     this.#replies = new Replies(dependencies.nursery, (request) => this.#unsent.delete(request));
   }
 
-  start({ kind, channel, payload, timeoutMs }: PublishRequest, hear: Answer): void {
-    const { valueBytesMax } = this.#dependencies.config;
+  start(publish: PublishRequest, hear: Answer): void {
+    const { kind, channel, payload, timeoutMs } = publish;
+    const valueBytesMax = publish.payloadBytesMax ?? this.#dependencies.config.valueBytesMax;
     if (payload.length > valueBytesMax) {
       const message = `a message is at most ${valueBytesMax} bytes, found ${payload.length}`;
       return hear(failed('VALUE_TOO_LARGE', message, { valueBytesMax }));

@@ -8,6 +8,7 @@ import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { messageBytesMaxOf } from '../../node/config/config-checks.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import { failureOf } from '../requests/failures.ts';
 import { LETTERS } from './message-writer.ts';
@@ -16,6 +17,8 @@ import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts
 import { FEW_NAMES_MAX, needsOfTopics } from './subscriptions.ts';
 
 const flags = ['pubsub'];
+/** Room for the command's name and the channel. */
+const BYTES_BESIDE_MESSAGE = 2 * KEY_BYTES_MAX;
 
 const nameOf = (bytes: Uint8Array): string => {
   if (bytes.length <= KEY_BYTES_MAX) return byteString(bytes);
@@ -39,7 +42,12 @@ const receiptOf = (reply: OperationReply, connection: RedisConnection): Result =
 const published = (message: Message, connection: RedisConnection): Result | Promise<Result> => {
   let result: Result | undefined;
   let settle = (early: Result): void => void (result = early);
-  connection.server.requests.publish(message, (reply) => settle(receiptOf(reply, connection)));
+  const { requests, config } = connection.server;
+  const { kind, channel, payload } = message;
+  requests.publish(
+    { kind, channel, payload, payloadBytesMax: messageBytesMaxOf(config) },
+    (reply) => settle(receiptOf(reply, connection)),
+  );
   return result ?? new Promise((resolve) => (settle = resolve));
 };
 
@@ -47,6 +55,7 @@ const publish = (kind: Message['kind']): PortCommand => ({
   argsMin: 2,
   argsMax: 2,
   flags,
+  bytesMax: (config) => messageBytesMaxOf(config) + BYTES_BESIDE_MESSAGE,
   plan: ([name, payload], connection) => {
     const channel = nameOf(name!);
     return {
@@ -64,8 +73,8 @@ const subscribe = (kind: TopicKind): PortCommand => ({
   argsMin: 1,
   argsMax: Infinity,
   flags,
-  plan: (args, { subscriptions }) => {
-    const names = args.map(nameOf);
+  *plan(args, { subscriptions }) {
+    const names = yield* mapped(args, nameOf);
     return {
       type: typeOfChange(names.length),
       needs: needsOfTopics(kind, names),
@@ -78,17 +87,20 @@ const unsubscribe = (kind: TopicKind): PortCommand => ({
   argsMin: 0,
   argsMax: Infinity,
   flags,
-  plan: (args, { subscriptions }) => ({
-    type: typeOfChange(args.length || subscriptions.size),
-    run: () => subscriptions.unsubscribe(kind, args.map(nameOf)),
-  }),
+  *plan(args, { subscriptions }) {
+    const names = yield* mapped(args, nameOf);
+    return {
+      type: typeOfChange(names.length || subscriptions.size),
+      run: () => subscriptions.unsubscribe(kind, names),
+    };
+  },
 });
 
-const pubsub = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan => {
+function* pubsub([subcommand, ...args]: Args, { server }: RedisConnection): Slices<Plan> {
   const { topics } = server.node;
   const name = optionOf(subcommand!);
   const kind = name.startsWith('shard') ? 'shard' : 'channel';
-  const names = args.map(nameOf);
+  const names = yield* mapped(args, nameOf);
   switch (name) {
     case 'channels':
     case 'shardchannels': {
@@ -125,7 +137,7 @@ const pubsub = ([subcommand, ...args]: Args, { server }: RedisConnection): Plan 
     default:
       throw unknownSubcommand('pubsub', subcommand!);
   }
-};
+}
 
 const SUBSCRIBING: PortCommands = Object.fromEntries(
   TOPIC_KINDS.flatMap((kind) => [

@@ -4,7 +4,6 @@
  * overloaded or not ready waits here and is sent again, until the time of a request is up.
  */
 import { CoterieError, marksOf } from '../../core/base/errors.ts';
-import type { Message } from '../../core/base/topics.ts';
 import { Line } from '../../core/collections/line.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -77,9 +76,12 @@ export class NodeRequests {
   }
 
   /** `done` may be called within this call. A message that has waited through a stall is sent late. */
-  publish({ kind, channel, payload }: Message, done: (reply: OperationReply) => void): void {
+  publish(
+    message: Omit<PublishRequest, 'type' | 'timeoutMs'>,
+    done: (reply: OperationReply) => void,
+  ): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
-    this.#send({ type: 'publish', kind, channel, payload, timeoutMs }, done as Pending['done']);
+    this.#send({ type: 'publish', timeoutMs, ...message }, done as Pending['done']);
   }
 
   subscribe(topics: Omit<SubscribeRequest, 'type' | 'timeoutMs'>): Promise<HandledReply> {
