@@ -38,6 +38,7 @@ import {
 import type { Fields } from './fields.ts';
 import { GATE_LIMITS, readCbor } from './gate.ts';
 import { contentIn, itemOfResult, resultOf } from './operation-codec.ts';
+import { bytesOfResults } from './result-bytes.ts';
 import type { FailedReply } from './peer-messages.ts';
 import { rowsOf, writeRows } from './range-codec.ts';
 
@@ -106,6 +107,19 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       write(writer, id, reply.answer);
       writer.map(0);
       return;
+    case 'operated': {
+      const { results, node, degraded } = reply;
+      writer.array(4);
+      writer.uint(OPS.operated);
+      writer.uint(id);
+      writer.item(bytesOfResults(results) ?? encodeCbor(results.map(itemOfResult)));
+      writer.map(1 + Number(degraded));
+      writer.ascii('node');
+      writer.ascii(node);
+      if (!degraded) return;
+      writer.ascii('degraded');
+      return writer.item(encodeCbor(true));
+    }
     default:
       writer.item(encodeCbor(fieldsOf(id, reply)));
   }
@@ -119,7 +133,10 @@ const writeVersion = (writer: CborWriter, version: number | undefined): void => 
 
 const fieldsOf = (
   id: number,
-  reply: Exclude<ServerReply, { type: 'value' | 'applied' | 'rows' | 'changes' | 'part' }>,
+  reply: Exclude<
+    ServerReply,
+    { type: 'value' | 'applied' | 'rows' | 'changes' | 'part' | 'operated' }
+  >,
 ): readonly unknown[] => {
   switch (reply.type) {
     case 'welcome': {
@@ -170,10 +187,6 @@ const fieldsOf = (
     case 'replica-is': {
       const { role, record = null, context } = reply;
       return [OPS['replica-is'], id, role, record, context, {}];
-    }
-    case 'operated': {
-      const { results, node, degraded } = reply;
-      return [OPS.operated, id, results.map(itemOfResult), { node, ...(degraded && { degraded }) }];
     }
     case 'ring-changed':
       return [

@@ -277,12 +277,14 @@ export class Draft {
     return entries as SegmentedMap<T>;
   }
 
-  /** One of `names`, found without listing a large collection. */
-  nameAt(type: CollectionType, index: number): string {
+  /** One of `names`, or any if `index` draws one. It does not list a large collection. */
+  nameAt(type: CollectionType, index: number | ((bound: number) => number)): string {
     const entries = entriesOf(this.#state, type);
-    if (!(entries instanceof SegmentedMap)) return this.names(type)[index]!;
-    this.charge(ENTRY_STEPS + entries.ranges.length);
-    return entries.slice(index, index + 1)[0]![0];
+    const isDrawn = typeof index !== 'number';
+    if (!(entries instanceof SegmentedMap))
+      return this.names(type)[isDrawn ? index(this.count(type)) : index]!;
+    this.charge(ENTRY_STEPS + entries.rangeCount);
+    return isDrawn ? entries.anyName(index) : entries.slice(index, index + 1)[0]![0];
   }
 
   hasMember(member: string): boolean {

@@ -25,6 +25,10 @@ export const bytesIn = (result: Result): number => {
   return result.items.reduce<number>((sum, item) => sum + bytesIn(item), ITEM_BYTES);
 };
 
+/** About the memory that it keeps from being freed. */
+export const heldBytesIn = (result: Result): number =>
+  result instanceof Listing ? result.heldBytes : bytesIn(result);
+
 const ITEM_BYTES = 8;
 
 /** Ends a command that has changed nothing. The message begins with a code such as `ERR`. */

@@ -10,8 +10,10 @@
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
+import { heldBytesIn } from '../../core/datatypes/results.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
@@ -29,13 +31,16 @@ import type {
   RequestLimits,
   ServerReply,
 } from '../../wire/client-messages.ts';
+import type { OperatedReply } from '../../wire/operation-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
+import { encodeResults, isLongList } from '../../wire/result-bytes.ts';
 import type { ServedRequest } from '../capability/client-requests.ts';
 import type { Config } from '../config/config.ts';
-import { ALWAYS_ANSWERED, TOO_LATE } from '../coordinator/refusals.ts';
+import { ALWAYS_ANSWERED, crashed, TOO_LATE } from '../coordinator/refusals.ts';
 import { REQUEST_COPIES } from '../memory/memory-budget.ts';
 import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
+import { TurnQueue } from '../turns/turn-queue.ts';
 import type { Turns } from '../turns/turns.ts';
 import { tooFast } from './client-access.ts';
 import type { Admit, ClientAccess } from './client-access.ts';
@@ -154,6 +159,9 @@ class Session implements ConnectionEvents, Reader {
   readonly #parts: ClientPortParts;
   readonly #port: Pick<ClientPort, 'state'>;
   readonly #gone: () => void;
+  #long: TurnQueue | undefined;
+  /** What the long replies hold that wait to be encoded. */
+  #longBytes = 0;
   readonly #inFlight = new NumberMap<HandledRequest>();
   readonly #watches: ConnectionWatches;
   readonly #frames: FrameQueue;
@@ -232,7 +240,7 @@ class Session implements ConnectionEvents, Reader {
     const partBytes = connection.partBytes?.() ?? 0;
     const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
     this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
-    this.#hold(connection.bufferedBytes() - this.#sharedBytes + inputBytes);
+    this.#hold(connection.bufferedBytes() - this.#sharedBytes + this.#longBytes + inputBytes);
     const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
     if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
     budget.enforce();
@@ -395,6 +403,9 @@ class Session implements ConnectionEvents, Reader {
       // The request may be cancelled, and its id in use again.
       const watch = reply.type === 'changes' ? reply.watch : undefined;
       if (this.#inFlight.get(id) !== request) return watch?.cancel();
+      const isLong = reply.type === 'operated' && reply.results.some(isLongList);
+      if (isLong && this.#paced(request, reply) === reply)
+        return this.#sendLong(id, request, reply);
       if (reply.type !== 'part') this.#inFlight.delete(id);
       if (watch === undefined) this.#send(id, this.#paced(request, reply));
       else this.#keep(id, request, watch, reply as ChangesReply);
@@ -406,6 +417,26 @@ class Session implements ConnectionEvents, Reader {
       this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
       answer(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
     }
+  }
+
+  /** Long replies are encoded in slices, one after another. Each stays in flight until then. */
+  #sendLong(id: number, request: HandledRequest, reply: OperatedReply): void {
+    const heldBytes = reply.results.reduce<number>((sum, each) => sum + heldBytesIn(each), 0);
+    const isAwaited = (): boolean => this.#inFlight.get(id) === request;
+    const end = (last: ServerReply): void => {
+      this.#longBytes -= heldBytes;
+      if (!isAwaited()) return this.review();
+      this.#inFlight.delete(id);
+      this.#send(id, last);
+    };
+    function* encoding(): Slices<void> {
+      if (isAwaited()) yield* encodeResults(reply.results);
+      end(reply);
+    }
+    this.#longBytes += heldBytes;
+    this.review();
+    this.#long ??= new TurnQueue(this.#parts.turns);
+    this.#long.add(encoding, () => end(crashed('unknown')));
   }
 
   /** From its first batch on, a watch does not count as a request in flight. */
@@ -446,7 +477,7 @@ class Session implements ConnectionEvents, Reader {
   /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
   get #isOwedMuch(): boolean {
     const { budget } = this.#parts;
-    const bytes = this.#connection.bufferedBytes();
+    const bytes = this.#connection.bufferedBytes() + this.#longBytes;
     return bytes > budget.shareBytes || (bytes > 0 && budget.holdsTooMuch(this));
   }
 

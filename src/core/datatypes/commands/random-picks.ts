@@ -81,8 +81,12 @@ export const RANDOM_COMMANDS: CommandSpecs = {
   spop: writing({ atLeast: 0 }, function* (draft, [amount, more], environment) {
     if (more !== undefined) throw new CommandError(SYNTAX_ERROR);
     const count = amount === undefined ? 1 : countOf(amount);
-    const indexes = yield* sample(environment, draft.count('set'), count);
-    const members = yield* mapped(indexes, (index) => draft.nameAt('set', index), PICK_STEPS);
+    const size = draft.count('set');
+    const any = (bound: number): number => environment.random.integer(bound);
+    // A script may pop one member after another.
+    const indexes = count === 1 && size > 0 ? [any] : yield* sample(environment, size, count);
+    const nameAt = (index: number | typeof any): string => draft.nameAt('set', index);
+    const members = yield* mapped(indexes as (number | typeof any)[], nameAt, PICK_STEPS);
     const items = yield* mapped(members, bytesOfString);
     const reply = yield* listing(draft, 'set', items, 'set');
     yield* draft.removeMembers(members);

@@ -38,6 +38,7 @@ export class SegmentedMap<T> {
   #ranges: readonly Range[];
   /** Changes by name that are not in the ranges yet. Undefined stands for a delete. */
   readonly #changes = new Map<string, T | undefined>();
+  #hasOnlyDeletes = true;
 
   constructor(kind: EntryKind<T>, ranges: readonly Range[]) {
     this.kind = kind;
@@ -53,6 +54,10 @@ export class SegmentedMap<T> {
   get ranges(): readonly Range[] {
     if (this.#changes.size > 0) whole(this.applyChanges());
     return this.#ranges;
+  }
+
+  get rangeCount(): number {
+    return this.#ranges.length;
   }
 
   /** Of the changes that are not in the ranges yet. */
@@ -106,6 +111,7 @@ export class SegmentedMap<T> {
 
   set(name: string, entry: T): void {
     this.#changes.set(name, entry);
+    this.#hasOnlyDeletes = false;
   }
 
   delete(name: string): void {
@@ -165,6 +171,17 @@ export class SegmentedMap<T> {
       }
     }
     return found;
+  }
+
+  /** The name of a random live entry. A few deletes are skipped, so that no segment is rewritten. */
+  anyName(integerBelow: (bound: number) => number): string {
+    const maySkip = this.#hasOnlyDeletes && 2 * this.#changes.size < totalOf(this.#ranges, 'count');
+    const written = new SegmentedMap(this.kind, maySkip ? this.#ranges : this.ranges);
+    for (const count = written.total('count'); ;) {
+      const index = integerBelow(count);
+      const [name] = written.slice(index, index + 1)[0]!;
+      if (!this.#changes.has(name)) return name;
+    }
   }
 
   /** The entries from rank `from` up to `to`. Only for a kind that has no removed entries. */
@@ -243,6 +260,7 @@ export class SegmentedMap<T> {
     }
     this.#ranges = ranges;
     this.#changes.clear();
+    this.#hasOnlyDeletes = true;
   }
 
   /** Which of the `count` entries of each range have a rank from `from` up to `to`. */
