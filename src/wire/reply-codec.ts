@@ -113,7 +113,7 @@ const write = (writer: CborWriter, id: number, reply: ServerReply): void => {
       writer.uint(OPS.operated);
       writer.uint(id);
       writer.item(bytesOfResults(results) ?? encodeCbor(results.map(itemOfResult)));
-      writer.map(1 + Number(degraded));
+      writer.map(degraded ? 2 : 1);
       writer.ascii('node');
       writer.ascii(node);
       if (!degraded) return;

@@ -155,7 +155,7 @@ export const LIMITS = {
     membersMax: live.count(
       150_000,
       [10_000, 250_000],
-      'Most entries of a set, map, sorted set or list. With higher values, reading a whole one blocks the node for longer.',
+      'Most entries of a set, map, sorted set or list. With higher values, reading a whole one takes more memory.',
     ),
     bytesMax: live.bytes(
       8 * MiB,

@@ -16,7 +16,7 @@ const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repea
 export const operating = (
   dependencies: OperationsDependencies & ClientStampsDependencies,
 ): Capability => {
-  const { ring } = dependencies;
+  const { ring, turns } = dependencies;
   const open = new OpenOperations(dependencies);
   const operations = new Operations(dependencies, open);
   return {
@@ -48,6 +48,11 @@ export const operating = (
       handOverAsked: (peer, done) => open.afterHandOver(peer, done),
     },
     metrics: () => [
+      one(
+        'coterie_sliced_work_waiting',
+        'Long requests and busy connections that wait for a later turn of the event loop.',
+        turns.waiting,
+      ),
       one(
         'coterie_operations_held',
         'Operations on typed keys that wait here, mostly for an owner that does not answer.',

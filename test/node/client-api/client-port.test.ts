@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { CoterieError } from '../../../src/core/base/errors.ts';
 import { keyOfText, nodeId, putId } from '../../../src/core/base/ids.ts';
+import { Listing } from '../../../src/core/datatypes/listing.ts';
 import { ClientPort } from '../../../src/node/client-api/client-port.ts';
 import type { ClientPortParts } from '../../../src/node/client-api/client-port.ts';
 import { MemoryBudget } from '../../../src/node/memory/memory-budget.ts';
@@ -569,7 +570,7 @@ port('answers with an error in place of a reply that would end the connection', 
     return [code, details.outcome, state.end];
   };
   const value = (bytes) => ({ ...VALUE, values: [new Uint8Array(bytes)] });
-  const results = { type: 'operated', results: [new Uint8Array(200_000)] };
+  const results = { type: 'operated', results: [new Uint8Array(200_000)], node: 'n1' };
   const huge = { ...ROOMY, clientBufferBytesMax: 2 ** 30 };
   assert.deepEqual(outcomeOf(ROOMY, 0, value(300_000)), ['VALUE_TOO_LARGE', 'refused', 'open']);
   assert.deepEqual(outcomeOf(huge, 0, value(2 ** 25)), ['VALUE_TOO_LARGE', 'refused', 'open']);
@@ -655,5 +656,39 @@ port('tells the greeted of a new ring, and where its nodes are', () => {
   assert.deepEqual(serving.inbox, [[0, { type: 'ring-changed', ringVersion: 5, addresses }]]);
   assert.deepEqual(waiting.inbox, []);
 });
+
+port(
+  'long results are encoded in slices, and reads beyond its share are told to come again',
+  () => {
+    const { clock, turns, handled, greeted } = world({ config: ROOMY });
+    const { inbox, say } = greeted();
+    const items = Array.from({ length: 5000 }, (_, at) => Uint8Array.of(at & 255, at >> 8));
+    const listing = new Listing({
+      type: 'set',
+      count: 5000,
+      bytes: 10_000,
+      heldBytes: 100_000,
+      each: () => items,
+    });
+    const commands = [{ name: 'smembers', args: [] }];
+    for (const id of [2, 3, 4]) say(id, { ...GET, type: 'operate', commands, stopsAtError: true });
+    for (const { reply } of handled)
+      reply({ type: 'operated', results: [listing], node: 'n1', degraded: false });
+    assert.deepEqual(
+      inbox.map(([id, { code }]) => [id, code]),
+      [[4, 'OVERLOADED']],
+    );
+    while (clock.pending > 0 && inbox.length < 3) clock.advance(0);
+    const whole = [{ type: 'set', items }];
+    assert.deepEqual(
+      inbox.slice(1).map(([id, { results }]) => [id, results]),
+      [
+        [2, whole],
+        [3, whole],
+      ],
+    );
+    assert.ok(turns.counts.turns >= 9, `${turns.counts.turns} turns`);
+  },
+);
 
 port.run();
