@@ -129,7 +129,7 @@ export function* contentInSlices(state: State, nowMs: number): Slices<Content> {
       bytesOfString(key.slice(FLOAT_BYTES)),
       floatOfSortable(key),
     ];
-    return { type, scores: yield* mapped(state.sorted!.ranking.keys(), pairOf) };
+    return { type, scores: yield* mapped((yield* state.sorted!.ranked()).keys(), pairOf) };
   }
   if (type === 'list') {
     return {

@@ -1,4 +1,5 @@
 /** A long result whose items are decoded only as they are sent (RULES L6). */
+import { bytesOfString } from '../base/ids.ts';
 import type { Result } from './results.ts';
 
 export type ListResult = Extract<Result, { readonly items: unknown }>;
@@ -26,6 +27,22 @@ export class Listing {
     return [...this.each()];
   }
 }
+
+/** What a name takes in memory besides its bytes. */
+export const NAME_BYTES = 64;
+
+/** A listing of `count` byte strings, which have `bytes` together. */
+export const listingOfNames = (
+  type: Listing['type'],
+  names: Iterable<string>,
+  count: number,
+  bytes: number,
+): Listing => {
+  function* each(): Generator<Result> {
+    for (const name of names) yield bytesOfString(name);
+  }
+  return new Listing({ type, count, bytes, heldBytes: bytes + NAME_BYTES * count, each });
+};
 
 export const isList = (result: Result): result is ListResult =>
   typeof result === 'object' && result !== null && 'items' in result;

@@ -1,11 +1,12 @@
 /** PUBLISH, SUBSCRIBE and their relatives (RULES P). */
-import { KEY_BYTES_MAX, byteString, bytesOfString } from '../../core/base/ids.ts';
+import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
 import { eachOf, mapped } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { TOPIC_KINDS, prefixOf } from '../../core/base/topics.ts';
 import type { Message, TopicKind } from '../../core/base/topics.ts';
 import { optionOf, wrongArity } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { listingOfNames } from '../../core/datatypes/listing.ts';
 import { CommandError, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { messageBytesMaxOf } from '../../node/config/config-checks.ts';
@@ -112,7 +113,12 @@ function* pubsub([subcommand, ...args]: Args, { server }: RedisConnection): Slic
       const [pattern = '*'] = names;
       const run = function* (): Slices<Result> {
         const found = yield* topics.namesInSite(kind, pattern);
-        return arrayOf(yield* mapped(found, (each) => bytesOfString(each)));
+        return listingOfNames(
+          'array',
+          found,
+          found.length,
+          found.reduce((sum, { length }) => sum + length, 0),
+        );
       };
       return { type: 'local', needs: needsOfTopics('pattern', [pattern]), run };
     }

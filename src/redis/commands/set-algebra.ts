@@ -1,11 +1,11 @@
 /** SUNION, SINTER, SDIFF and SINTERCARD. Each reads its sets whole, and combines them as they arrive. */
-import { byteString, bytesOfString } from '../../core/base/ids.ts';
+import { byteString } from '../../core/base/ids.ts';
 import { eachOf } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { SYNTAX_ERROR, optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
 import { integerIn } from '../../core/datatypes/integers.ts';
-import { Listing, eachItemOf, isList } from '../../core/datatypes/listing.ts';
+import { NAME_BYTES, eachItemOf, isList, listingOfNames } from '../../core/datatypes/listing.ts';
 import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
@@ -15,8 +15,8 @@ import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts
 
 type Operator = 'union' | 'intersection' | 'difference';
 
-/** What a member takes in a reply, and in memory, besides its bytes. */
-const [ITEM_BYTES, MEMBER_BYTES] = [16, 64];
+/** What a member takes in a reply besides its bytes. */
+const ITEM_BYTES = 16;
 
 class Combination {
   members = new Set<string>();
@@ -33,7 +33,7 @@ class Combination {
   }
 
   get heldBytes(): number {
-    return this.bytes + MEMBER_BYTES * this.members.size;
+    return this.bytes + NAME_BYTES * this.members.size;
   }
 
   *add(set: Result): Slices<void> {
@@ -58,12 +58,8 @@ class Combination {
   }
 }
 
-const setOf = ({ members, bytes, heldBytes }: Combination): Result => {
-  function* each(): Generator<Result> {
-    for (const member of members) yield bytesOfString(member);
-  }
-  return new Listing({ type: 'set', count: members.size, bytes, heldBytes, each });
-};
+const setOf = ({ members, bytes }: Combination): Result =>
+  listingOfNames('set', members, members.size, bytes);
 
 function* combining(
   operator: Operator,
