@@ -1,0 +1,26 @@
+/**
+ * The stated limits, and the budget of a turn, all divided by one number. At their real sizes the
+ * cases would take 32 times as long. A limit that is no setting is kept by the cases themselves.
+ */
+import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+
+export const SCALE = 32;
+
+export const scaled = (limit) => Math.floor(limit / SCALE);
+
+const withScaled = (settings, names) => ({
+  ...settings,
+  ...Object.fromEntries(names.split(' ').map((name) => [name, scaled(settings[name])])),
+});
+
+const { collections, links, replica, watches } = DEFAULT_CONFIG;
+
+export const CONFIG = {
+  ...withScaled(DEFAULT_CONFIG, 'turnStepsMax valueBytesMax clientBufferBytesMax'),
+  collections: withScaled(collections, 'membersMax bytesMax cacheBytes'),
+  links: withScaled(links, 'clientFrameBytesMax'),
+  replica: withScaled(replica, 'recordBytesMax'),
+  watches: withScaled(watches, 'perConnectionMax perNodeMax'),
+  // A pipeline of 16 has to fit.
+  inFlightMax: 16,
+};
