@@ -82,8 +82,16 @@ type OperationContext = {
 
 export const NO_ATTEMPTS: Attempts = { passedOver: [] };
 
-/** How long another node has to begin an operation. It doubles each time that it was too short. */
-const FIRST_WINDOW_MS = 1000;
+/** How long another node has to compute and begin an operation, and as long again for so many arguments. */
+const [WINDOW_MS, WINDOW_ARGUMENTS] = [1000, 10_000];
+/** The work of a window that was too short is lost, so the next one is far longer. */
+const WINDOW_GROWTH = 4;
+
+const firstWindowMsOf = ({ commands }: OperationCommand): number => {
+  let count = 0;
+  for (const { args } of commands) count += args.length;
+  return WINDOW_MS * (1 + Math.floor(count / WINDOW_ARGUMENTS));
+};
 
 /** Not overload: were a busy owner passed over, two nodes would order the key's operations. */
 const PASSED_OVER: ReadonlySet<ErrorCode> = new Set([
@@ -167,7 +175,7 @@ export const operationMachine = setup({
     submit: ({ context: { input, route, windowMs } }) =>
       input.ports.submit(input, route!.node, windowMs, route!.stamp),
     widenWindow: assign(({ context: { input, windowMs } }) => ({
-      windowMs: Math.min(2 * windowMs, input.operation.timeoutMs),
+      windowMs: Math.min(WINDOW_GROWTH * windowMs, input.operation.timeoutMs),
     })),
     recordAttempt: assign(({ context, event }) => ({ attempts: attemptsAfter(context, event)! })),
     recordLapse: assign(({ event }) => ('lapseMs' in event ? { lapseMs: event.lapseMs } : {})),
@@ -189,7 +197,7 @@ export const operationMachine = setup({
     input,
     route: input.route,
     attempts: NO_ATTEMPTS,
-    windowMs: FIRST_WINDOW_MS,
+    windowMs: firstWindowMsOf(input.operation),
     lapseMs: 0,
   }),
   initial: 'starting',

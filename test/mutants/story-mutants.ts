@@ -198,6 +198,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/operations/key-rounds', 'round.some(isOver)', 'false']],
     story: ['test/sim/slice-stories', 'never written'],
   },
+  // It must share a round with a longer one, and time out before it is taken up.
+  {
+    name: 'an operation that is taken into a long round after its time (L7)',
+    changes: [['src/node/operations/key-rounds', '&& isOver(waiting)', '&& false']],
+    story: ['test/sim/slice-stories', 'behind a long one in its round'],
+  },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',

@@ -228,7 +228,8 @@ stories('a burst waits for the idle link to a site, and leaves room for other me
   const { world, sendOff, subscribe, pass } = setUp({
     nodes: 5,
     sites: [...'abcde'],
-    config: FEW_LINKS,
+    // One turn takes the whole burst. Otherwise it would wait in more coordinators than a node has.
+    config: { ...FEW_LINKS, turnStepsMax: 1e9 },
   });
   const all = [1, 2, 3, 4].map((at) => subscribe(at));
   pass(12_000);

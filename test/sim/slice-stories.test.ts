@@ -101,6 +101,35 @@ stories('a change that times out in its slices is refused, and never written', (
   assert.deepEqual(run(second, 'smembers', { r: 3 }), ['old']);
 });
 
+stories('a change that times out behind a long one in its round is not written either', () => {
+  const { world, run, first } = typed({ config: { turnStepsMax: 20_000, collections } });
+  world.hosts[first].clock.workMs = 100;
+  const ask = (line, timeoutMs) => send(world, first, requestOf(line, { timeoutMs }));
+  const all = [
+    ask('sadd first', 3000),
+    ask(`smismember ${namesOf('m', 500).join(' ')}; persist`, 3000),
+    ask('del', 50),
+  ];
+  world.clock.advance(3000);
+  assert.deepEqual([all[1].reply.type, all[2].reply.details.outcome], ['operated', 'refused']);
+  assert.deepEqual(run(first, 'smembers'), ['first']);
+});
+
+stories('a forwarded change that takes seconds is given the time', () => {
+  for (const [turnStepsMax, count] of [
+    [1000, 300],
+    [500_000, 30_000],
+  ]) {
+    const { world, first, second } = typed({ config: { turnStepsMax } });
+    world.hosts[first].clock.workMs = 50;
+    const line = `sadd ${namesOf('m', count).join(' ')}`;
+    const sent = send(world, second, requestOf(line, { timeoutMs: 5000 }));
+    world.clock.advance(5100);
+    assert.equal(lastOf(sent.reply), count);
+    assert.ok(sent.atMs - sent.sentMs > 2000, `${sent.atMs - sent.sentMs} ms`);
+  }
+});
+
 stories('many long changes of one key take a round each, so that some end in time', () => {
   const { world, run, first, second } = typed({ config: { turnStepsMax: 1000, collections } });
   world.hosts[first].clock.workMs = 2;

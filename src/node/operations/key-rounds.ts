@@ -239,8 +239,11 @@ export class KeyRounds {
     const [version, stallMark] = [ring.versionOf(partition), stalls.mark()];
     const firstTurn = turns.counts.turns;
     let [steps, turn] = [0, firstTurn];
+    const isOver = ({ request, beginByMs }: Waiting): boolean =>
+      !this.#isAwaited(request) || deadlines.hasPassed(beginByMs);
     function* operations(): Generator<OperationCommand> {
       for (const waiting of timely) {
+        if (turn !== firstTurn && isOver(waiting)) return;
         round.push(waiting);
         yield waiting.operation;
         if (steps > ROUND_TURNS_MAX * config.turnStepsMax) return;
@@ -253,8 +256,6 @@ export class KeyRounds {
       yield next.value;
       if (turn === turns.counts.turns) continue;
       turn = turns.counts.turns;
-      const isOver = ({ request, beginByMs }: Waiting): boolean =>
-        !this.#isAwaited(request) || deadlines.hasPassed(beginByMs);
       if (round.some(isOver)) return undefined;
     }
     if (turn === firstTurn) return next.value;

@@ -25,6 +25,17 @@ const UNJUDGED: ReadonlySet<string> = new Set([
   'memory',
 ]);
 
+/** The commands that list entries in any order, and how many items make one entry. */
+const UNORDERED: Readonly<Record<string, number>> = {
+  smembers: 1,
+  sscan: 1,
+  hkeys: 1,
+  hvals: 1,
+  hgetall: 2,
+  hscan: 2,
+  zscan: 2,
+};
+
 const FILLED_BY: Readonly<Record<ValueType, string>> = {
   string: 'set',
   map: 'hset',
@@ -51,8 +62,7 @@ export const checkResults = (
   const operations = [[fill], commands].map((each) => ({ commands: each, stopsAtError: false }));
   const expected = applyOperations(EMPTY_STATE, operations, WRITE, ENVIRONMENT).results[1]!;
   for (const [at, { name: command }] of commands.entries()) {
-    const isOrdered = (type === 'list' || type === 'sorted-set') && command !== 'zscan';
-    const [got, wanted] = [results[at]!, expected[at]!].map((it) => textOf(it, isOrdered));
+    const [got, wanted] = [results[at]!, expected[at]!].map((it) => textOf(it, command));
     demand(got === wanted, 'commands agree with the value', name, () =>
       `${command} gave ${got}, not ${wanted}`.replaceAll(/_{4,}/g, '~'),
     );
@@ -64,10 +74,16 @@ type Leaf = Exclude<Result, { readonly items: unknown }>;
 const leavesOf = (result: Result): readonly Leaf[] =>
   result instanceof Object && 'items' in result ? result.items.flatMap(leavesOf) : [result];
 
-const textOf = (result: Result, isOrdered: boolean): string => {
+const textOf = (result: Result, command: string): string => {
   const texts = leavesOf(result).map((leaf) => {
     if (leaf instanceof Uint8Array) return byteString(leaf);
     return leaf instanceof Object ? leaf.text : `${leaf}`;
   });
-  return `[${(isOrdered ? texts : texts.toSorted()).join()}]`;
+  const width = UNORDERED[command];
+  if (width === undefined) return `[${texts.join()}]`;
+  const cursor = command.endsWith('scan') ? texts.splice(0, 1) : [];
+  const entries = texts.flatMap((_, at) =>
+    at % width === 0 ? texts.slice(at, at + width).join('=') : [],
+  );
+  return `[${[...cursor, ...entries.toSorted()].join()}]`;
 };

@@ -168,7 +168,12 @@ export class PubsubWorkload {
       (each.host === host || this.#links!.isSound(host, each.host, sinceMs));
     const check = (): void => {
       if (host.node !== node) return;
-      for (const each of wanted.filter(isPromised)) {
+      const promised = wanted.filter(isPromised);
+      const isBusy = promised.some(
+        (each) => each.host.clock.workMs > 0 || each.node.turns.waiting > 0,
+      );
+      if (isBusy) return void world.clock.schedule(check, NEAR_TRAVEL_MS);
+      for (const each of promised) {
         paths.add('message promised under faults');
         const what = (): string =>
           `${each.host.id} lacks ${number}, published at ${host.id} at ${sinceMs.toFixed(3)}`;
