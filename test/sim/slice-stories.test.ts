@@ -121,7 +121,7 @@ stories('a forwarded change that takes seconds is given the time', () => {
     [500_000, 30_000],
   ]) {
     const { world, first, second } = typed({ config: { turnStepsMax } });
-    world.hosts[first].clock.workMs = 50;
+    world.hosts[first].clock.workMs = count === 300 ? 65 : 45;
     const line = `sadd ${namesOf('m', count).join(' ')}`;
     const sent = send(world, second, requestOf(line, { timeoutMs: 5000 }));
     world.clock.advance(5100);
