@@ -22,7 +22,7 @@ export class Listing {
     this.each = each;
   }
 
-  /** Decodes all items at once, which only a script or a test may do. */
+  /** Decodes all items at once, for a script or a client in this process. */
   get items(): readonly Result[] {
     return [...this.each()];
   }

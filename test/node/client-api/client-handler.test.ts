@@ -127,7 +127,7 @@ handlers('the wait for a cluster feature counts towards the timeout of a write',
   const served = { feature: () => 'datatypes', handle: ({ timeoutMs }) => handled.push(timeoutMs) };
   const deadlines = { nowMs: () => nowMs };
   const { handle } = anyRequest(
-    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled }, deadlines },
+    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled }, deadlines, config: {} },
     { intercept: () => false, served: () => served },
   );
   handle({ type: 'operate', timeoutMs: 3000 });
