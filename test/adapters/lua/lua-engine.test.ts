@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SCRIPT_LIMITS, luaEngine } from '../../../src/adapters/lua/lua-engine.ts';
 import { bytesOfString } from '../../../src/core/base/ids.ts';
+import { whole } from '../../../src/core/base/slices.ts';
 import { evalWithoutKey } from '../../../src/core/datatypes/commands/scripts.ts';
 import { oneKey, plain } from '../../core/datatypes/commands/one-key.ts';
 import { suite } from '../../suite.ts';
@@ -71,7 +72,7 @@ scripts('it can touch no other key, and a script without a key touches none', ()
     assert.match(value(`return redis.call(${words})`), /only one key/);
   }
   assert.match(value(`return redis.call('eval', 'return 1', 0)`), /Unknown Redis command/);
-  const keyless = (source) => plain(evalWithoutKey(engine, bytesOfString(source), [], 0));
+  const keyless = (source) => plain(whole(evalWithoutKey(engine, bytesOfString(source), [], 0)));
   assert.equal(keyless('return #KEYS'), 0n);
   assert.match(keyless(`return redis.call('get', 'k')`), /only one key/);
 });
