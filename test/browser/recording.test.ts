@@ -27,7 +27,8 @@ let page: Page;
 let run: Recording;
 
 recording.before(async () => {
-  const flags = ['--seed', '42', '--nodes', '3', '--operations', '30', '--inspect', file];
+  // This seed has only plain keys, so the page lists all its requests.
+  const flags = ['--seed', '21', '--nodes', '3', '--operations', '70', '--inspect', file];
   const { code, stderr } = await cli(['simulate', ...flags]);
   assert.equal(code, 0, stderr);
   run = JSON.parse(readFileSync(file, 'utf8')) as Recording;
