@@ -278,10 +278,10 @@ export const composeComponents = (
     featureRefusal: (hello) => {
       announced.record(hello);
       phases.greeted(hello);
-      strongKeys.heard(hello.node, hello.strongProposals);
       return features.refusalOf(hello.node);
     },
-    met: (node) => {
+    met: ({ node, strongProposals }) => {
+      strongKeys.heard(node, strongProposals);
       deadlines.forget(node);
       witness.met(node);
       completeness.met(node);

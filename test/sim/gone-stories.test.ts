@@ -47,6 +47,29 @@ gone('purging goes on, and the node that returns brings no deleted value back', 
   assert.deepEqual([holders(c), c.get(0).texts, declare(c).state], [0, [], 'gone']);
 });
 
+gone('a proposal of a strong prefix that only the gone node knows stops nobody', () => {
+  const c = clusterOf({ seed: 1, nodes: 4 });
+  const n3 = c.world.hosts[2];
+  c.world.clock.advance(5000);
+  const args = { prefix: new TextEncoder().encode('lock:') };
+  c.world.ask(n3, { type: 'admin', command: 'strong.add', args, timeoutMs: 1000 }, () => undefined);
+  const proposes = ({ node }) => node.ringView.inForce.history.at(-1).type === 'strong-propose';
+  until(c.world, 'it is proposed', () => proposes(n3), 1000, 0.02);
+  const mend = c.world.cutOff([n3]);
+  c.world.crash(n3);
+  c.world.clock.advance(100);
+  assert.equal(c.world.hosts.filter((host) => host !== n3 && proposes(host)).length, 0);
+  mend();
+  remove(c);
+  untilDeclared(c, 'gone');
+  c.world.start(n3);
+  until(c.world, 'it stops', () => n3.node === undefined);
+  assert.deepEqual(
+    [0, 1, 3].map((at) => codeOf(c.put(at, 'v', {}, 500))),
+    ['applied', 'applied', 'applied'],
+  );
+});
+
 gone('it waits while partitions are refilled, and while another node is down', () => {
   const c = clusterOf({ seed: 2, nodes: 4 });
   const all = (command) => [0, 1, 3].map((at) => admin(c, at, command));

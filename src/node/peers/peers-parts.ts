@@ -22,7 +22,7 @@ export type PeersParts = {
   /** Takes note of the features in a peer's hello, and says why they do not suffice, if so. */
   readonly featureRefusal: (hello: Hello) => string | undefined;
   /** Called for each new link, before its first words are made. */
-  readonly met: (node: NodeId) => void;
+  readonly met: (hello: Hello) => void;
   /** The link to `node` is idle: what changes there is not heard until it opens again. */
   readonly idled: (node: NodeId) => void;
   /** The first messages on a new link, repeated with pings until they are known to have arrived. */

@@ -511,7 +511,7 @@ export class Peers {
       return link;
     }
     this.#met.add(node);
-    this.#parts.met(node);
+    this.#parts.met(hello);
     for (const word of this.#parts.firstWords(node)) say(connection, word);
     for (const digest of this.#parts.digests()) say(connection, timed(digest, nowMs));
     this.#links.set(node, link);
