@@ -19,7 +19,7 @@ const listIn = (value: Uint8Array): Texts => JSON.parse(new TextDecoder().decode
 
 /** A short trial: the first seed that merges anything shows what is wrong. */
 const tried = <State, Face, Made>(merger: MergerOnTrial<State, Face, Made>, seeds = 1) =>
-  checkMerger(merger, { seeds, from: 5, nodes: 3, operations: 80 });
+  checkMerger(merger, { seeds, from: 1, nodes: 3, operations: 80 });
 
 const isKept = <State, Face, Made>(merger: MergerOnTrial<State, Face, Made>): void => {
   const { broken, merges, itemsPutIn } = tried(merger);
@@ -101,11 +101,11 @@ mergers('the command tries the merger of a file, and fails with the story', asyn
   try {
     const file = join(dir, 'last.mjs');
     writeFileSync(file, 'export default (siblings) => siblings.at(-1);\n');
-    const flags = ['--merge', file, '--from', '5', '--runs', '1', '--nodes', '3'];
+    const flags = ['--merge', file, '--from', '1', '--runs', '1', '--nodes', '3'];
     const last = await simulate([...flags, '--operations', '80']);
     assert.equal(last.code, 1, last.stderr);
     assert.match(last.stdout, /no item lost: item\d+/);
-    assert.match(last.stdout, /replay: coterie simulate --seed 5 --trace .*--merge \S+last\.mjs/);
+    assert.match(last.stdout, /replay: coterie simulate --seed 1 --trace .*--merge \S+last\.mjs/);
     const none = await simulate(['--merge', join(dir, 'none.mjs')]);
     assert.equal(none.code, 2);
     assert.match(none.stderr, /none\.mjs/);

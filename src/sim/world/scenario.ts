@@ -232,11 +232,12 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     clientSkewMs: Array.from({ length: clients }, () =>
       calm ? 0 : Math.floor((random.fraction() - 0.5) * 2000),
     ),
-    strikes: strikesOf(seed, possible).filter(
+    strikes: strikesOf(seed, possible, options.baskets ? SPLITS : []).filter(
       ({ index }) => options.onlyStrikes?.includes(index) ?? true,
     ),
     hintsOnly,
     operations: operationsOf(seed, options.operations ?? operations, {
+      hasBaskets: options.baskets === true,
       clients,
       perWave,
       deafness,
@@ -383,6 +384,9 @@ const linksOf = (seed: number, calm: boolean): Partial<Config> => {
   return { neighbours: 2, linkIdleMs: pick(random, [100, 100, 2000]) };
 };
 
+/** A merger on trial always meets these, since it needs siblings. */
+const SPLITS: readonly FaultName[] = ['cut', 'partition'];
+
 /** Faults after which hints alone still bring every write to every owner. */
 const LOSES_NOTHING: readonly FaultName[] = [
   ...(['cut', 'clog', 'partition', 'reset', 'congestion', 'narrow-link', 'pause'] as const),
@@ -399,19 +403,20 @@ const withHintsOnly = (config: Config): Config => ({
 
 const KINDS = ['update', 'update', 'update', 'blind', 'follow', 'delete', 'read'] as const;
 
+type OperationTerms = Pick<Scenario, 'clients' | 'deafness' | 'ttlMsMax'> & {
+  readonly perWave: number;
+  readonly hasBaskets: boolean;
+};
+
 const operationsOf = (
   seed: number,
   count: number,
-  {
-    clients,
-    perWave,
-    deafness,
-    ttlMsMax,
-  }: Pick<Scenario, 'clients' | 'deafness' | 'ttlMsMax'> & { readonly perWave: number },
+  { clients, perWave, deafness, ttlMsMax, hasBaskets }: OperationTerms,
 ): readonly OperationPlan[] => {
   const mix = randomStream(seed, 'mix');
   const hot = mix.fraction() * 0.7;
-  const kinds = someOf(mix, KINDS);
+  const some = someOf(mix, KINDS);
+  const kinds = hasBaskets ? KINDS : some;
   const strict = fullOrNone(mix, 0.4);
   const hedged = fullOrNone(mix, 0.1);
   const again = fullOrNone(mix, 0.1);

@@ -40,14 +40,19 @@ export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly K
 };
 
 /** Each kind has a random stream of its own, so that a new kind moves no strike of another. */
-export const strikesOf = (seed: number, possible: readonly FaultName[]): readonly Strike[] => {
+export const strikesOf = (
+  seed: number,
+  possible: readonly FaultName[],
+  always: readonly FaultName[],
+): readonly Strike[] => {
   const share = pick(randomStream(seed, 'kinds of fault'), KINDS_ON) / possible.length;
   return possible
     .flatMap((kind) => {
       const random = randomStream(seed, `fault ${kind}`);
       // Faults that only few seeds can have, or that only let others land, are on more often.
       const isAimed = kind in SITE_FAULTS || kind in STRONG_FAULTS || kind === 'slow-turns';
-      return random.fraction() < Math.max(share, isAimed ? 0.5 : 0) ? atFullRate(kind, random) : [];
+      const isOn = random.fraction() < Math.max(share, isAimed ? 0.5 : 0);
+      return isOn || always.includes(kind) ? atFullRate(kind, random) : [];
     })
     .toSorted((a, b) => a.atMs - b.atMs)
     .map((strike, index) => ({ index, ...strike }));
