@@ -82,14 +82,17 @@ export const RANDOM_COMMANDS: CommandSpecs = {
     if (more !== undefined) throw new CommandError(SYNTAX_ERROR);
     const count = amount === undefined ? 1 : countOf(amount);
     const size = draft.count('set');
-    const any = (bound: number): number => environment.random.integer(bound);
     // A script may pop one member after another.
-    const indexes = count === 1 && size > 0 ? [any] : yield* sample(environment, size, count);
-    const nameAt = (index: number | typeof any): string => draft.nameAt('set', index);
-    const members = yield* mapped(indexes as (number | typeof any)[], nameAt, PICK_STEPS);
-    const items = yield* mapped(members, bytesOfString);
-    const reply = yield* listing(draft, 'set', items, 'set');
+    if (count === 1 && size > 0) {
+      const member = draft.nameAt('set', (bound) => environment.random.integer(bound));
+      const item = bytesOfString(member);
+      yield* draft.removeMembers([member]);
+      return amount === undefined ? item : { type: 'set', items: [item] };
+    }
+    const indexes = yield* sample(environment, size, count);
+    const members = yield* mapped(indexes, (index) => draft.nameAt('set', index), PICK_STEPS);
+    const reply = yield* listing(draft, 'set', yield* mapped(members, bytesOfString), 'set');
     yield* draft.removeMembers(members);
-    return amount === undefined ? (items[0] ?? null) : reply;
+    return amount === undefined ? null : reply;
   }),
 };

@@ -173,13 +173,18 @@ export class SegmentedMap<T> {
     return found;
   }
 
-  /** The name of a random live entry. A few deletes are skipped, so that no segment is rewritten. */
+  /**
+   * The name of a random entry. Only for a kind that has no removed entries. A few deletes are
+   * skipped, so that no segment is rewritten.
+   */
   anyName(integerBelow: (bound: number) => number): string {
-    const maySkip = this.#hasOnlyDeletes && 2 * this.#changes.size < totalOf(this.#ranges, 'count');
-    const written = new SegmentedMap(this.kind, maySkip ? this.#ranges : this.ranges);
-    for (const count = written.total('count'); ;) {
-      const index = integerBelow(count);
-      const [name] = written.slice(index, index + 1)[0]!;
+    const maySkip = this.#hasOnlyDeletes && 2 * this.#changes.size < ranksOf(this.#ranges).at(-1)!;
+    const ranges = maySkip ? this.#ranges : this.ranges;
+    for (const ranks = ranksOf(ranges); ;) {
+      const rank = integerBelow(ranks.at(-1)!);
+      const index = firstIndex(ranges.length, (each) => ranks[each + 1]! > rank);
+      const { entries } = ranges[index]!.segment;
+      const name = entries.keyAt(rank - ranks[index]!, this.kind.prefixBytes);
       if (!this.#changes.has(name)) return name;
     }
   }
@@ -311,6 +316,18 @@ const NO_ENTRIES = Entries.of([]);
 
 const totalOf = (ranges: readonly Range[], name: keyof Totals): number =>
   ranges.reduce((sum, { segment }) => sum + segment.totals[name], 0);
+
+const knownRanks = new WeakMap<readonly Range[], readonly number[]>();
+
+/** The rank at which each range begins, and then the count of all. */
+const ranksOf = (ranges: readonly Range[]): readonly number[] => {
+  const known = knownRanks.get(ranges);
+  if (known !== undefined) return known;
+  const ranks = [0];
+  for (const { segment } of ranges) ranks.push(ranks.at(-1)! + segment.totals.count);
+  knownRanks.set(ranges, ranks);
+  return ranks;
+};
 
 /** Leaves out the first `count` removed entries. */
 const withoutRemoved = (entries: Entries, count: number): Entries => {
