@@ -207,13 +207,10 @@ export const CASES: readonly Case[] = [
       await untilCopiesAgree(nodes.addresses, ['key'], 60_000);
       await setLinks(nodes, 'cut');
       for (const [side, writer] of [client, cutOff].entries()) {
-        // Until the other side counts as down, a write may wait for it.
-        while ((await writer.set('key.probe', side).catch(() => undefined)) !== 'OK')
-          await sleep(100);
-        await fill(writer, ['ZADD', 'key'], 1000, (at) => [
-          100 * at + side - LARGE,
-          nameOf(100 * at + side),
-        ]);
+        const moved = (at: number): Words => [100 * at + side - LARGE, nameOf(100 * at + side)];
+        const write = (): Promise<void> => fill(writer, ['ZADD', 'key'], 1000, moved);
+        // The first write may wait in vain, until the other side counts as down.
+        await write().catch(() => sleep(2000).then(write));
       }
       await setLinks(nodes, 'heal');
       await untilCopiesAgree(nodes.addresses, ['key'], 60_000);
