@@ -21,13 +21,14 @@ import { needsOf, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
 import { REQUEST_COPIES } from '../node/memory/memory-budget.ts';
 import type { MemoryBudget } from '../node/memory/memory-budget.ts';
+import { WORD_BYTES } from '../wire/client-messages.ts';
 import { Pipeline, STREAMED_FROM_BYTES } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
 import { failureOf } from './requests/failures.ts';
 import { InputQueue } from './resp/input-queue.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
-import { RequestParser, WORD_BYTES } from './resp/request-parser.ts';
+import { RequestParser } from './resp/request-parser.ts';
 import type { Parsed, ParserLimits } from './resp/request-parser.ts';
 
 /** Why the node closes a connection. */

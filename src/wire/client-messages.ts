@@ -38,6 +38,8 @@ export const RANGE_PAGE_BYTES = 1024 * 1024;
 /** The most commands in one operation, and the most arguments of all of them together. */
 export const COMMANDS_MAX = 1000;
 export const ARGUMENTS_MAX = 60_000;
+/** What an argument, or a word of a Redis command, costs to keep besides its bytes. */
+export const WORD_BYTES = 100;
 /** A client that coordinated its own read passes one context per replica (A3). */
 export const CONTEXTS_MAX = 16;
 

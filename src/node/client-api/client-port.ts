@@ -10,6 +10,7 @@
  */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
@@ -19,7 +20,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { partsOfChanges } from '../../wire/changes-codec.ts';
-import { PROTOCOL_VERSION, PUSH_ID } from '../../wire/client-messages.ts';
+import { PROTOCOL_VERSION, PUSH_ID, WORD_BYTES } from '../../wire/client-messages.ts';
 import type {
   ChangesReply,
   ClientHandler,
@@ -91,6 +92,9 @@ const LARGE_BYTES = 64 * 1024;
 
 /** Clients use the nodes' time only if theirs is further off than this, ms. */
 const NEAR_MS = 5000;
+
+const wordsIn = (request: ClientRequest): number =>
+  request.type === 'operate' ? request.commands.reduce((sum, { args }) => sum + args.length, 0) : 0;
 
 export class ClientPort {
   readonly #parts: ClientPortParts;
@@ -260,7 +264,11 @@ class Session implements ConnectionEvents, Reader {
       this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
     } else if (decoded.type === 'bad') {
       this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
-    } else this.#take(decoded.id, decoded.request, frame.length, wait);
+    } else {
+      const words = wordsIn(decoded.request);
+      this.#frames.spend(words * ENTRY_STEPS);
+      this.#take(decoded.id, decoded.request, frame.length + words * WORD_BYTES, wait);
+    }
   }
 
   closed(): void {
@@ -300,7 +308,7 @@ class Session implements ConnectionEvents, Reader {
     }
     if (request.type === 'cancel') return this.#cancel(id);
     if (request.type === 'more') return this.#watches.more(id);
-    const refusal = this.#refusalOf(id, request.type);
+    const refusal = this.#refusalOf(id, request.type, bytes);
     if (refusal !== undefined) return this.#turnAway(id, request, refusal);
     if (request.type === 'ping') {
       this.checkToken();
@@ -354,8 +362,9 @@ class Session implements ConnectionEvents, Reader {
   }
 
   /** Why this connection may start no request now, if so. */
-  #refusalOf(id: number, type: ClientRequest['type']): CoterieError | undefined {
-    const { inFlightMax } = this.#parts.config;
+  #refusalOf(id: number, type: ClientRequest['type'], bytes: number): CoterieError | undefined {
+    const { budget, config } = this.#parts;
+    const { inFlightMax } = config;
     const tooMany = this.#rateRefusal();
     if (tooMany !== undefined) return tooMany;
     if (this.#isInUse(id)) {
@@ -366,7 +375,8 @@ class Session implements ConnectionEvents, Reader {
     if (this.#isOwedMuch) {
       return overloaded(READ_FIRST.message);
     }
-    if (this.#requestBytes >= LARGE_BYTES && this.#parts.budget.holdsTooMuch(this)) {
+    const holdsTooMuch = this.#requestBytes >= LARGE_BYTES && budget.holdsTooMuch(this);
+    if (holdsTooMuch || !budget.hasRoomFor(bytes)) {
       return overloaded('this node is short of memory: wait for the requests in flight');
     }
     if (this.#inFlight.size >= inFlightMax) {

@@ -121,6 +121,11 @@ export class MemoryBudget {
     return held * this.#usages.size >= SHORT_FROM * this.bytesMax;
   }
 
+  /** Whether a decoded request may begin. `mayRead` has left room only for one of a frame's size. */
+  hasRoomFor(bytes: number): boolean {
+    return bytes <= this.#config.links.clientFrameBytesMax || this.mayReadAhead;
+  }
+
   /**
    * Whether `reader` may read on, now that it has `partBytes` of a request. If not, it is reviewed
    * later. Thousands of large requests that all arrived at once would fill any budget.

@@ -10,10 +10,10 @@ import { CommandError, OK, TOO_LARGE, resultOfError } from '../../core/datatypes
 import type { Result } from '../../core/datatypes/results.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Turns } from '../../node/turns/turns.ts';
+import { WORD_BYTES } from '../../wire/client-messages.ts';
 import { errorOf } from '../requests/failures.ts';
 import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
 import { sizeOf } from '../resp/reply-writer.ts';
-import { WORD_BYTES } from '../resp/request-parser.ts';
 import { arrayOf, local, unsupported } from './plan.ts';
 import type {
   Outcome,

@@ -42,15 +42,14 @@ export const COMMANDS_PER_REQUEST = 8;
 /** Commands whose reply may be as large as a whole collection. */
 const LISTINGS: ReadonlySet<string> = new Set(
   `hgetall hkeys hvals smembers lrange zrange zrangebylex zrangebyscore
-  zrevrange zrevrangebylex zrevrangebyscore`.split(/\s+/),
+  zrevrange zrevrangebylex zrevrangebyscore
+  hmget hrandfield srandmember zrandmember lpop rpop spop zpopmax zpopmin`.split(/\s+/),
 );
 /** Commands whose reply may be as large as a value, or larger. Each counts as a request in flight. */
 const LARGE_REPLIES: ReadonlySet<string> = new Set([
   ...LISTINGS,
-  ...`get getdel getex getrange getset substr eval evalro lindex lpop lpos rpop
-  hget hmget hrandfield hscan spop srandmember sscan zpopmax zpopmin zrandmember zscan`.split(
-    /\s+/,
-  ),
+  ...`get getdel getex getrange getset substr eval evalro lindex lpos
+  hget hscan sscan zscan`.split(/\s+/),
 ]);
 export const OPERATION_COMMANDS_MAX = 1000;
 /** This bounds the work of one operation, and how much is sent again if its reply is full. */

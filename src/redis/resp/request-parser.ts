@@ -7,6 +7,7 @@
  * Nothing else is a command, so nothing nests.
  */
 import { byteString, showBytes } from '../../core/base/ids.ts';
+import { WORD_BYTES } from '../../wire/client-messages.ts';
 import { wordsOf } from './inline-command.ts';
 
 export type ParserLimits = {
@@ -39,8 +40,6 @@ type Expected =
   | 'bulk-cr'
   | 'bulk-lf';
 
-/** What a word costs to keep, besides its bytes. */
-export const WORD_BYTES = 100;
 export const INLINE_BYTES_MAX: number = 64 * 1024;
 /** Larger numbers are invalid, as they are for Redis. */
 const COUNT_MAX = 2 ** 31 - 1;
