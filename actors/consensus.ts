@@ -5,7 +5,7 @@
  *       ▲                               │ ▲  └──unchanged, and a majority holds it───────────▶ agreed
  *       └──unchanged, and not confirmed─┘ └── begins here if this node's row has this ballot
  *
- *   too many objections, or the timeout ──▶ failed
+ *   too many objections, or the timeout of a phase ──▶ failed
  */
 import { assign, setup } from 'xstate';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
@@ -22,7 +22,7 @@ export type ConsensusEvent =
   | { readonly type: 'acceptor.accepted'; readonly node: NodeId }
   | { readonly type: 'acceptor.objected'; readonly node: NodeId; readonly objection: Objection }
   | { readonly type: 'register.changed' }
-  | { readonly type: 'register.unchanged' }
+  | { readonly type: 'register.unchanged' | 'register.crashed' }
   | { readonly type: 'replica.lost'; readonly node: NodeId };
 
 export type RoundEnd =
@@ -33,7 +33,8 @@ export type ConsensusPorts = {
   prepare(): void;
   /**
    * Applies the commands to the highest of `promises`, or without any to this node's own row.
-   * Answers with `register.changed` if something has to be accepted, else with `register.unchanged`.
+   * Answers with `register.changed` if something has to be accepted, else with `register.unchanged`,
+   * maybe in a later turn; or with `register.crashed`.
    */
   apply(promises: readonly Promised[]): void;
   accept(): void;
@@ -113,7 +114,6 @@ export const consensusMachine = setup({
   id: 'consensus',
   context: ({ input }) => ({ input, promises: [], voters: [], missing: [] }),
   initial: 'starting',
-  after: { timeout: '.failed' },
   on: {
     'acceptor.objected': { guard: 'isNews', actions: 'countMissing' },
     'replica.lost': { guard: 'isNews', actions: 'countMissing' },
@@ -122,6 +122,7 @@ export const consensusMachine = setup({
     starting: { always: [{ guard: 'isPrepared', target: 'applying' }, { target: 'preparing' }] },
     preparing: {
       entry: 'prepare',
+      after: { timeout: 'failed' },
       on: { 'acceptor.promised': { guard: 'isNews', actions: 'countPromise' } },
       always: [
         { guard: 'hasMajority', target: 'applying' },
@@ -133,10 +134,12 @@ export const consensusMachine = setup({
       on: {
         'register.changed': { target: 'accepting', actions: 'beginPhase' },
         'register.unchanged': [{ guard: 'hasMajority', target: 'agreed' }, { target: 'preparing' }],
+        'register.crashed': 'failed',
       },
     },
     accepting: {
       entry: 'accept',
+      after: { timeout: 'failed' },
       on: { 'acceptor.accepted': { guard: 'isNews', actions: 'countAcceptance' } },
       always: [
         { guard: 'hasMajority', target: 'agreed' },

@@ -204,6 +204,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/operations/key-rounds', '&& isOver(waiting)', '&& false']],
     story: ['test/sim/slice-stories', 'behind a long one in its round'],
   },
+  // Nothing but its time forbids it, and its client was told that the outcome is unknown.
+  {
+    name: 'a strong change that is proposed after its time (S3)',
+    changes: [['src/node/strong/proposer', 'round.members.some(isOver)', 'false']],
+    story: ['test/sim/slice-stories', 'is not proposed'],
+  },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',

@@ -178,4 +178,27 @@ stories('the merge of two large states is computed once', () => {
   assert.ok(again < once / 20, `${once} steps, and then ${again}`);
 });
 
+/** The proposer of a strong key has begun a long change, and needs about 4 s for it. */
+const whileProposing = (timeoutMs) => {
+  const strong = [{ prefix: KEY, home: 'default' }];
+  const made = typed({ strong, config: { turnStepsMax: 1000 } });
+  for (const { clock } of made.world.hosts) clock.workMs = 200;
+  return { ...made, sent: send(made.world, made.first, requestOf(LONG, { timeoutMs })) };
+};
+
+stories('a strong change may take longer than a phase of its round', () => {
+  const { world, first, sent } = whileProposing(20_000);
+  const later = send(world, first, requestOf('srem m7', { timeoutMs: 20_000 }));
+  until(world, 'the answers', () => later.reply !== undefined, 20_000);
+  assert.deepEqual([lastOf(sent.reply), lastOf(later.reply)], [300, 1]);
+  assert.ok(sent.atMs - sent.sentMs > 2500, `it took ${sent.atMs - sent.sentMs} ms`);
+});
+
+stories('a strong change that times out between its slices is not proposed', () => {
+  const { world, run, second, sent } = whileProposing(1000);
+  world.clock.advance(10_000);
+  for (const { clock } of world.hosts) clock.workMs = 0;
+  assert.deepEqual([lastOf(sent.reply), run(second, 'scard')], ['TIMEOUT', 0]);
+});
+
 stories.run();

@@ -15,8 +15,6 @@ import type { LuaValue } from './values.ts';
 
 /** A script has `stepsMax` within Lua, and as many for what its commands and libraries do outside. */
 export type ScriptLimits = LuaLimits & {
-  /** No further script begins once those of one turn of the event loop have taken this long. */
-  readonly turnMsMax: number;
   /** Of the sources and bytecodes that are kept. */
   readonly cacheBytesMax: number;
 };
@@ -24,7 +22,6 @@ export type ScriptLimits = LuaLimits & {
 export const SCRIPT_LIMITS: ScriptLimits = {
   stepsMax: 20_000_000,
   heapBytesMax: 64 << 20,
-  turnMsMax: 1000,
   cacheBytesMax: 8 << 20,
 };
 
@@ -49,8 +46,6 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
   /** Bytecode by source, the last used last. */
   const cache = new Map<string, string>();
   let cacheBytes = 0;
-  /** What finished scripts have taken in this turn. */
-  let turn: { ms: number; steps: number } | undefined;
   let allSteps = 0;
   let dropTimer: NodeJS.Timeout | undefined;
 
@@ -64,27 +59,9 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
     return new CommandError(`ERR the script ${passed}, and was stopped; it has written nothing`);
   };
 
-  /**
-   * Does `work` unless the turn is used up. Time alone does not decide that, since on a slow machine
-   * merely compiling a script could then keep it from running.
-   */
-  const inTurn = (source: Uint8Array, work: (code: string) => Result): Result => {
-    if (turn === undefined) setImmediate(() => (turn = undefined));
-    turn ??= { ms: 0, steps: 0 };
-    if (turn.ms > limits.turnMsMax && turn.steps > limits.stepsMax) {
-      throw new CommandError(
-        `BUSY scripts have kept this node from other work for over ${limits.turnMsMax} ms; ` +
-          'this one has written nothing',
-      );
-    }
-    const [began, stepsBefore] = [performance.now(), turn.steps];
-    try {
-      return work(stringOf(source));
-    } finally {
-      turn.ms += performance.now() - began;
-      turn.steps += source.length;
-      allSteps += turn.steps - stepsBefore;
-    }
+  const codeOf = (source: Uint8Array): string => {
+    allSteps += source.length;
+    return stringOf(source);
   };
 
   const inLua = (entry: string, chunk: string, host: Host): ReturnType<Interpreter['call']> => {
@@ -94,7 +71,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
     } catch (error) {
       throw error instanceof LimitPassed ? stopped(error) : error;
     } finally {
-      turn!.steps += interpreter.steps;
+      allSteps += interpreter.steps;
       if (interpreter.hasGrown) {
         dropTimer ??= setTimeout(
           () => (interpreter = dropTimer = undefined),
@@ -130,7 +107,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
     let reply: Result = null;
     let steps = 0;
     const charge: Charge = (more) => {
-      turn!.steps += more;
+      allSteps += more;
       if ((steps += more) > limits.stepsMax) throw new LimitPassed('host steps');
     };
     const host = hostOf(charge, {
@@ -152,14 +129,12 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
 
   return {
     steps: () => allSteps,
-    run: (script, call) => inTurn(script.source, (code) => run(code, script, call)),
+    run: (script, call) => run(codeOf(script.source), script, call),
     check: (source) => {
-      const result = resultOf(() =>
-        inTurn(source, (code) => {
-          bytecodeOf(parseShebang(code).body);
-          return null;
-        }),
-      );
+      const result = resultOf(() => {
+        bytecodeOf(parseShebang(codeOf(source)).body);
+        return null;
+      });
       return isError(result) ? result : undefined;
     },
   };

@@ -56,6 +56,16 @@ export function* settled<T>(outcome: T | Slices<T>): Slices<T> {
   return isSliced(outcome) ? yield* outcome : outcome;
 }
 
+/** The same slices, whose steps are also added to `count`. */
+export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices<T> {
+  for (;;) {
+    const next = slices.next();
+    if (next.done === true) return next.value;
+    count.steps += next.value;
+    yield next.value;
+  }
+}
+
 /** So many strings are sorted in one slice. */
 const SORTED_AT_ONCE = 2048;
 

@@ -1,7 +1,9 @@
 /** Applies the commands that wait for a strong key to its register, in order (RULES S4, S5). Pure. */
+import { BYTES_PER_STEP, ENTRY_STEPS, counted } from '../base/slices.ts';
+import type { Slices } from '../base/slices.ts';
 import { contentTypeOf } from '../datatypes/content.ts';
 import type { DatatypeLimits } from '../datatypes/limits.ts';
-import { applyOperations, isReadOnly } from '../datatypes/operation.ts';
+import { applying, isReadOnly } from '../datatypes/operation.ts';
 import type { Environment, Operation } from '../datatypes/operation.ts';
 import { stateOf } from '../datatypes/record-state.ts';
 import { bytesIn } from '../datatypes/results.ts';
@@ -40,11 +42,14 @@ export type Terms = {
   readonly limits: DatatypeLimits;
   readonly defaultTtlMs: number | undefined;
   readonly environment: Environment;
+  /** No further command is begun once those before it have taken so many steps. */
+  readonly stepsMax?: number;
 };
 
 export type Applied = {
   /** The very same object if nothing has to be written. */
   readonly register: Register;
+  /** Of the first commands, and of one at least. */
   readonly outcomes: readonly Outcome[];
 };
 
@@ -53,15 +58,23 @@ const KEPT_RESULT_BYTES = 128;
 /** All writes of a strong key form one line, so they are those of one writer (T4). */
 const WRITER = '0'.repeat(16);
 
+/** A typed value is decoded and encoded in one slice. It has at most 10,000 entries. */
+const stepsOf = ({ value }: StrongState): number => {
+  const bytes = value?.bytes.length ?? 0;
+  const entrySteps = value?.isTyped === true ? Math.min(4 * bytes, 10_000 * ENTRY_STEPS) : 0;
+  return 1 + bytes / BYTES_PER_STEP + entrySteps;
+};
+
 export const isRead = (command: StrongCommand): boolean =>
   command.type === 'get' || (command.type === 'operate' && isReadOnly(command));
 
-export const applyCommands = (
+export function* applyCommands(
   before: Register,
   queue: readonly Queued[],
   terms: Terms,
-): Applied => {
-  const { nowMs, floor } = terms;
+): Slices<Applied> {
+  const { nowMs, floor, stepsMax = Infinity } = terms;
+  yield stepsOf(before.state);
   const key = new StrongDraft(before.state, terms);
   const forgotten = joinForgotten(before.recent.forgotten, floor.forgotten);
   const writes: RecentWrite[] = [...before.recent.writes];
@@ -69,18 +82,18 @@ export const applyCommands = (
   let mustWrite = false;
   // Only an agreed delete lets a value expire: otherwise a slower clock would show it again.
   if (hasExpired(before.state, nowMs)) key.replace(undefined);
-  const outcomes = queue.map(({ command, id, issuedAt, isRetry, wasProposed }): Outcome => {
+  function* outcomeOf({ command, id, issuedAt, isRetry, wasProposed }: Queued): Slices<Outcome> {
     mustWrite ||= command.type === 'write-back';
     if (command.type === 'get' || command.type === 'write-back') {
-      return { type: 'state', state: key.finish() };
+      return { type: 'state', state: yield* key.finish() };
     }
-    if (isRead(command)) return key.apply(command);
+    if (isRead(command)) return yield* key.apply(command);
     const known = effects.get(id);
     if (known !== undefined) return known;
     const isRepeat = isRetry || wasProposed;
     if (mayBeForgotten(forgotten, issuedAt, isRepeat, nowMs)) return { type: 'forgotten' };
     const { version } = key;
-    const effect = key.apply(command);
+    const effect = yield* key.apply(command);
     // A repeat is listed even if it changes nothing, so that no other try of it applies later.
     if (isRepeat || key.version !== version) {
       writes.push({ id, issuedAt, isRetry, effect: keptOf(effect) });
@@ -88,15 +101,21 @@ export const applyCommands = (
       mustWrite = true;
     }
     return effect;
-  });
-  const state = key.finish();
+  }
+  const outcomes: Outcome[] = [];
+  const work = { steps: 0 };
+  for (const queued of queue) {
+    outcomes.push(yield* counted(outcomeOf(queued), work));
+    if (work.steps > stepsMax) break;
+  }
+  const state = yield* key.finish();
   if (!mustWrite && state === before.state) return { register: before, outcomes };
   // A new row carries the floor: a round that skips phase 1 does not hear those of the others.
   // Its version is a new one, since that of the floor may be published with another time (S9).
   const needsFloor = state.version === 0 && floor.version > 0;
   const kept = needsFloor ? { version: floor.version + 1, writtenAt: nowMs } : state;
   return { register: { state: kept, recent: shortened({ writes, forgotten }, nowMs) }, outcomes };
-};
+}
 
 const keptOf = (effect: Effect): Effect =>
   effect.type === 'operated' &&
@@ -121,12 +140,14 @@ class StrongDraft {
     return this.#state.version;
   }
 
-  finish(): StrongState {
+  *finish(): Slices<StrongState> {
     if (!this.#isAhead) return this.#state;
     this.#isAhead = false;
     const typed = typedValueOf(this.#typed!);
     const value = { bytes: typed.value as Uint8Array, isTyped: true, expiresAt: typed.expiresAt };
-    return (this.#state = { ...this.#state, value: isDeleted(typed) ? undefined : value });
+    this.#state = { ...this.#state, value: isDeleted(typed) ? undefined : value };
+    yield stepsOf(this.#state);
+    return this.#state;
   }
 
   replace(value: StrongValue | undefined): void {
@@ -137,11 +158,11 @@ class StrongDraft {
     this.#isAhead = false;
   }
 
-  apply(command: Extract<StrongCommand, { type: 'put' | 'operate' }>): Effect {
-    if (command.type === 'operate') return this.#operate(command);
+  *apply(command: Extract<StrongCommand, { type: 'put' | 'operate' }>): Slices<Effect> {
+    if (command.type === 'operate') return yield* this.#operate(command);
     const { value, seen } = command;
     const { nowMs } = this.#terms;
-    const held = this.finish();
+    const held = yield* this.finish();
     if (seen !== undefined && !isAsSeen(held, seen)) return { type: 'condition not met' };
     if (value !== undefined && held.value?.isTyped === true) {
       const found = contentTypeOf(this.#typedState(), nowMs);
@@ -151,11 +172,11 @@ class StrongDraft {
     return { type: 'written', version: this.version };
   }
 
-  #operate(operation: Operation): Effect {
+  *#operate(operation: Operation): Slices<Effect> {
     const { nowMs, limits, defaultTtlMs, environment } = this.#terms;
     const write = { nowMs, id: WRITER, writer: WRITER, mark: '', limits, defaultTtlMs };
     const before = this.#typedState();
-    const { state, results } = applyOperations(before, [operation], write, environment);
+    const { state, results } = yield* applying(before, [operation], write, environment);
     if (state !== before) {
       this.replace(undefined);
       this.#typed = state;

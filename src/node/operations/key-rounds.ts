@@ -36,6 +36,7 @@ import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { Turns } from '../turns/turns.ts';
+import { LONG_TURNS } from '../turns/turns.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 import type { TermsDependencies } from './operation-terms.ts';
 
@@ -68,8 +69,6 @@ type Found = Extract<GetReply, { readonly type: 'value' }>;
 
 /** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
 const FIRST_READ_MS_MAX = 1000;
-/** A round takes no further operation once it has done the work of so many turns. */
-const ROUND_TURNS_MAX = 4;
 /** One key may take this share of the node's coordinators. */
 const QUEUE_SHARE = 0.5;
 
@@ -246,7 +245,7 @@ export class KeyRounds {
         if (turn !== firstTurn && isOver(waiting)) return;
         round.push(waiting);
         yield waiting.operation;
-        if (steps > ROUND_TURNS_MAX * config.turnStepsMax) return;
+        if (steps > LONG_TURNS * config.turnStepsMax) return;
       }
     }
     const slices = applying(open.state, operations(), write, { key, scripts, random });

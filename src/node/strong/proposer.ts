@@ -7,6 +7,7 @@ import type {
   RoundEnd,
 } from '../../../actors/consensus.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { joinFloors } from '../../core/strong/acceptor.ts';
 import type { Objection } from '../../core/strong/acceptor.ts';
@@ -33,13 +34,14 @@ import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
-import { failed, overloaded } from '../coordinator/refusals.ts';
+import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import { LONG_TURNS } from '../turns/turns.ts';
 import type { AcceptorService } from './acceptor-service.ts';
 import type { Published } from './published.ts';
 import type { Shards } from './shards.ts';
@@ -47,7 +49,7 @@ import type { StrongStore } from './strong-store.ts';
 
 export type ProposerDependencies = Pick<
   NodeBasics,
-  'self' | 'config' | 'clock' | 'random' | 'send' | 'state'
+  'self' | 'config' | 'clock' | 'random' | 'send' | 'state' | 'trace' | 'turns'
 > & {
   readonly start: StartId;
   readonly nursery: Nursery;
@@ -97,7 +99,7 @@ type Round = {
 
 /** The commands of a round all fit the list of recent writes (S5). */
 const MEMBERS_MAX = 128;
-const ROUND_MS_MAX = 2000;
+const PHASE_MS_MAX = 2000;
 /** After a failed round the proposer waits up to this long, doubled for each failure before, ms. */
 const BACKOFF_MS = { first: 8, most: 250 } as const;
 /** The objections that another round would meet again. */
@@ -252,7 +254,7 @@ export class Proposer {
         acceptors,
         majority: majorityOf(epoch.acceptors.length),
         isPrepared,
-        timeoutMs: ROUND_MS_MAX,
+        timeoutMs: PHASE_MS_MAX,
         ports,
       };
     };
@@ -290,13 +292,32 @@ export class Proposer {
   }
 
   #apply(round: Round, promises: readonly Promised[], own: Uint8Array | undefined): void {
+    const { nursery, trace, turns } = this.#dependencies;
+    const { request } = round;
+    turns.run(this.#applying(round, promises, own), (error) => {
+      trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+      this.#refuseAll(round.members, crashed('unknown'));
+      round.members = [];
+      nursery.deliver(request, { type: 'register.crashed' });
+    });
+  }
+
+  /** The slices only compute. If a command's time has run out between them, they begin anew without it. */
+  *#applying(round: Round, promises: readonly Promised[], own?: Uint8Array): Slices<void> {
     const { deadlines, nursery } = this.#dependencies;
-    const late = round.members.filter(({ beginByMs }) => deadlines.hasPassed(beginByMs));
-    this.#refuseAll(late, DECLINED);
-    // A request that has been answered, by its timeout, must not be applied any later.
-    round.members = round.members.filter((it) => !late.includes(it) && this.#isAwaited(it.request));
     const before = decodeRegister(promises.length === 0 ? own! : highestOf(promises).value);
-    round.applied = applyCommands(before, round.members, this.#termsOf(round.queue, promises));
+    const isLate = ({ beginByMs }: Submitted): boolean => deadlines.hasPassed(beginByMs);
+    // A request that has been answered, by its timeout, must not be applied any later.
+    const isOver = (member: Submitted): boolean =>
+      isLate(member) || !this.#isAwaited(member.request);
+    do {
+      const over = round.members.filter(isOver);
+      this.#refuseAll(over.filter(isLate), DECLINED);
+      const timely = round.members.filter((member) => !over.includes(member));
+      round.members = timely;
+      round.applied = yield* applyCommands(before, timely, this.#termsOf(round.queue, promises));
+      round.queue.waiting.unshift(...timely.splice(round.applied.outcomes.length));
+    } while (round.members.some(isOver));
     const isSettled = promises.length === 0 || isAgreed(promises, round.term.epoch);
     const isSame = round.applied.register === before && isSettled;
     nursery.deliver(round.request, { type: isSame ? 'register.unchanged' : 'register.changed' });
@@ -314,6 +335,7 @@ export class Proposer {
       limits: limitsOf(config, this.#dependencies.features.enabled),
       defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
       environment: { key, scripts, random },
+      stepsMax: LONG_TURNS * config.turnStepsMax,
     };
   }
 

@@ -7,6 +7,7 @@ import type {
 } from '../../../actors/strong-request.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
 import { applyCommands, isRead } from '../../core/strong/commands.ts';
 import type { StrongCommand } from '../../core/strong/commands.ts';
@@ -25,7 +26,7 @@ import type {
 } from '../../wire/strong-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import { limitsOf } from '../config/datatype-limits.ts';
-import { TOO_LATE, overloaded } from '../coordinator/refusals.ts';
+import { TOO_LATE, crashed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import { DECLINED, Proposer, noMajority } from './proposer.ts';
@@ -142,7 +143,17 @@ export class StrongRequests {
     return nodes.length < majority ? NOBODY : nodes.slice(0, majority);
   }
 
-  #conclude({ request, asked, epoch, readers }: StrongRequestInput, seen: readonly Seeing[]): void {
+  #conclude(input: StrongRequestInput, seen: readonly Seeing[]): void {
+    const { trace, turns } = this.#dependencies;
+    const { request } = input;
+    turns.run(this.#concluding(input, seen), (error) => {
+      trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+      this.#answer(request, 0, crashed('unknown'));
+    });
+  }
+
+  *#concluding(input: StrongRequestInput, seen: readonly Seeing[]): Slices<void> {
+    const { request, asked, epoch, readers } = input;
     const { clocks, config, features, nursery, random, scripts } = this.#dependencies;
     const nowMs = clocks.nowMs();
     const state = seen.find((each) => each.state !== undefined)!.state!;
@@ -151,14 +162,14 @@ export class StrongRequests {
     }
     const { command, id, issuedAt, key } = asked;
     const queued = { command, id, issuedAt, isRetry: false, wasProposed: false };
-    const [outcome] = applyCommands({ state, recent: EMPTY_REGISTER.recent }, [queued], {
+    const { outcomes } = yield* applyCommands({ state, recent: EMPTY_REGISTER.recent }, [queued], {
       nowMs,
       floor: NO_FLOOR,
       limits: limitsOf(config, features.enabled),
       defaultTtlMs: undefined,
       environment: { key, scripts, random },
-    }).outcomes;
-    this.#answer(request, 0, { type: 'decided', outcome: outcome!, acks: readers });
+    });
+    this.#answer(request, 0, { type: 'decided', outcome: outcomes[0]!, acks: readers });
   }
 
   #choose({ input, passed, lost, submission }: StrongRequestContext): void {

@@ -12,7 +12,7 @@ const SHARE_MIN = 1 / 16;
 /** Anybody may do this share of a turn's work even when it is spent, so small requests never wait. */
 const FREE_SHARE = 1 / 64;
 /** Work beyond so many turns may hold much memory, so only one such goes on at a time. */
-const LONG_TURNS = 4;
+export const LONG_TURNS = 4;
 
 function* ending<T>(slices: Slices<T>, done: (result: T) => void): Slices<void> {
   done(yield* slices);

@@ -1,6 +1,5 @@
 /** Scripts as commands of one key. test/interop/redis-differential.test.ts compares their replies. */
 import * as assert from 'node:assert/strict';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SCRIPT_LIMITS, luaEngine } from '../../../src/adapters/lua/lua-engine.ts';
 import { bytesOfString } from '../../../src/core/base/ids.ts';
 import { whole } from '../../../src/core/base/slices.ts';
@@ -10,10 +9,9 @@ import { suite } from '../../suite.ts';
 
 const scripts = suite('scripts');
 
-const UNTIMED = { ...SCRIPT_LIMITS, turnMsMax: Infinity };
-const engine = luaEngine(UNTIMED);
+const engine = luaEngine();
 const fresh = (limits) =>
-  oneKey({ scripts: limits ? luaEngine({ ...UNTIMED, ...limits }) : engine });
+  oneKey({ scripts: limits ? luaEngine({ ...SCRIPT_LIMITS, ...limits }) : engine });
 const value = (source, ...argv) => fresh().run('eval', source, ...argv);
 
 scripts('a script reads and writes its key, at the time of its write', () => {
@@ -165,16 +163,6 @@ scripts('nothing that it has handled stays in the memory of the interpreter', ()
     key.run('eval', `local s = ARGV[1]:rep(10000):gsub('^.+', string.upper) ${end}`, 'secret');
     assert.ok(before.equals(Buffer.from(memory.buffer)), end);
   }
-});
-
-scripts('slow scripts are refused until the next turn, but never a lone one', async () => {
-  // No machine is fast enough for this limit.
-  const key = fresh({ stepsMax: 1_000_000, turnMsMax: 0 });
-  assert.equal(key.run('eval', `redis.call('ping') return redis.call('incr', KEYS[1])`), 1n);
-  for (let runs = 0; runs < 2; runs++) key.run('eval', 'while true do end');
-  assert.match(key.run('eval', 'return 1'), /^-BUSY/);
-  await nextTurn();
-  assert.equal(key.run('eval', 'return 1'), 1n);
 });
 
 scripts('a first line may name the language, and forbid writes', () => {

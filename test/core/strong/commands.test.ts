@@ -1,6 +1,7 @@
 /** The commands of a strong key, against its register (RULES S4, S5). */
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
+import { whole } from '../../../src/core/base/slices.ts';
 import { applyCommands } from '../../../src/core/strong/commands.ts';
 import { EMPTY_REGISTER } from '../../../src/core/strong/register.ts';
 import { suite } from '../../suite.ts';
@@ -37,7 +38,8 @@ const first = (command) => ({
   wasProposed: false,
 });
 const retry = (queued) => ({ ...queued, isRetry: true });
-const apply = (register, queue, terms?) => applyCommands(register, queue, { ...TERMS, ...terms });
+const apply = (register, queue, terms?) =>
+  whole(applyCommands(register, queue, { ...TERMS, ...terms }));
 const run = (...commands) => apply(EMPTY_REGISTER, commands.map(first));
 
 test('a condition is judged by what the commands before it in the round have left', () => {

@@ -4,6 +4,7 @@
  */
 import { joinFloors } from '../../../src/core/strong/acceptor.ts';
 import { compareBallots, majorityOf } from '../../../src/core/strong/ballots.ts';
+import { whole } from '../../../src/core/base/slices.ts';
 import { applyCommands } from '../../../src/core/strong/commands.ts';
 import type { StrongCommand } from '../../../src/core/strong/commands.ts';
 import { NO_STATE } from '../../../src/core/strong/register.ts';
@@ -186,7 +187,7 @@ const applied = (state: State, attempt: Attempt, term: Term, promises: Answer[])
     isRetry: [...via].slice(0, tries).some((earlier) => earlier !== proposer),
     wasProposed: via[tries - 1] === proposer,
   };
-  const { register, outcomes } = applyCommands(before, [queued], { ...TERMS, floor });
+  const { register, outcomes } = whole(applyCommands(before, [queued], { ...TERMS, floor }));
   const result = resultOf(outcomes[0]);
   if (register === before && promises.length === 0) return state;
   if (register === before && isSettled(promises, term.epoch, broken))
