@@ -25,12 +25,6 @@ const LIMITS = {
   heldBytes: [8, CONFIG.clientBufferBytesMax],
 };
 
-/** The cases that are still beyond a limit, each with the units that it may take instead. */
-const ESCAPES = {
-  // The client port decodes each request when it arrives, and all 16 keep an array for each argument.
-  'operate sadd': { turnSteps: 24, heldBytes: 20 },
-};
-
 const requestTypes = new Set();
 const { add } = CapabilitySet.prototype;
 CapabilitySet.prototype.add = function (capability) {
@@ -89,15 +83,12 @@ for (const each of CASES) {
       isLong ? (alone.steps * PIPELINE) / 2 : Infinity,
     );
     for (const { error = '' } of [alone, pipelined]) assert.match(error, each.error ?? /^$/);
-    let escapes = false;
-    for (const [name, [usual, unit]] of Object.entries(LIMITS)) {
+    for (const [name, [limit, unit]] of Object.entries(LIMITS)) {
       const [first, second] = [alone, pipelined].map((seen) => Math.ceil(seen[name] / unit));
-      const [most, excused] = [Math.max(first, second), ESCAPES[each.name]?.[name]];
       const found = `${name}: ${first} × ${unit} alone, and ${second} × in a pipeline`;
-      assert.ok(most <= (excused ?? usual), `${found}; the limit is ${excused ?? usual} ×`);
-      escapes ||= most > usual;
+      assert.ok(Math.max(first, second) <= limit, `${found}; the limit is ${limit} ×`);
+      if (process.env.VERBOSE) console.log(each.name, found);
     }
-    assert.equal(escapes, each.name in ESCAPES, 'take it off ESCAPES');
   });
 }
 

@@ -305,6 +305,20 @@ const REQUEST_CASES = [
   request('admin', { command: 'key.explain', args: { key: 'hash' } }),
 ];
 
+const STRONG_MEMBERS = scaled(10_000);
+const STRONG_BYTES = Math.floor(CONFIG.valueBytesMax / STRONG_MEMBERS / 2);
+const strongHash = (at) => filling('hash', `strong:${at}`, STRONG_BYTES, STRONG_MEMBERS);
+
+/** Strong keys run the same commands, but are never larger than one value. */
+const STRONG_CASES = Object.entries({
+  HSET: strongHash,
+  HGETALL: (at) => [['HGETALL', `strong:${at}`]],
+  EVAL: (at) => [['EVAL', SCRIPT, 1, `strong:${at}`]],
+  get: (at) => [get(`strong:${at}`)],
+  DEL: (at) => [['DEL', `strong:${at}`]],
+  SET: (at) => [['SET', `strong:${at}`, VALUE]],
+}).map(([name, send]) => ({ name: `${name} of a strong key`, send }));
+
 /** A case is named after what it sends first, unless it has a name. Its entry is the first word. */
 const named = (each) => {
   if (each.name !== undefined) return each;
@@ -314,4 +328,4 @@ const named = (each) => {
 };
 
 /** The order matters: MSET makes the keys that later cases use, and the flushes remove all keys. */
-export const CASES = [...REDIS_CASES, ...REQUEST_CASES, ...FLUSH_CASES].map(named);
+export const CASES = [...REDIS_CASES, ...REQUEST_CASES, ...STRONG_CASES, ...FLUSH_CASES].map(named);

@@ -1,7 +1,6 @@
 /** Three simulated nodes, with clients at both ports of the first, run one turn at a time. */
 import * as assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { luaEngine } from '../../../src/adapters/lua/lua-engine.ts';
@@ -142,7 +141,7 @@ export class MeteredCluster {
     const engine = { ...lua, run: (...args) => this.#runScript(() => lua.run(...args)) };
     // With two copies, the first node owns some keys, and passes on the requests for others.
     const options = { seed: 1, nodes: 3, n: 2, config: CONFIG, scripts: engine, writeLog: NO_LOG };
-    const { world } = clusterOf(options);
+    const { world } = clusterOf({ ...options, strong: [{ prefix: 'strong:', home: 'default' }] });
     world.clock.advance(5000);
     const [{ id, node, clock }] = world.hosts;
     const memory = () => ({ allocatedBytes: 0, residentBytes: 0 });
@@ -206,8 +205,6 @@ export class MeteredCluster {
       seen.turnSteps = Math.max(seen.turnSteps, steps);
       seen.turnScripts = Math.max(seen.turnScripts, scripts);
       if (seen.steps > weighAfter) weights.busy ??= liveBytes();
-      // The engine of scripts learns from the real event loop that a turn is over.
-      if (scripts > 0) await setImmediate();
       this.#read(clients.filter(({ isPrompt, unreadBytes }) => isPrompt && unreadBytes > 0));
       if (steps > CONFIG.turnStepsMax / 4) quietFromMs = this.#clock.nowMs;
       if (this.#clock.nowMs < quietFromMs + 20) continue;

@@ -1,10 +1,11 @@
 /**
  * The stated limits, and the budget of a turn, all divided by one number. At their real sizes the
- * cases would take 32 times as long. A limit that is no setting is kept by the cases themselves.
+ * cases take half an hour: `HEAVY_SCALE=1` runs them so. A limit that is no setting is kept by the
+ * cases themselves.
  */
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 
-export const SCALE = 32;
+const SCALE = Number(process.env.HEAVY_SCALE ?? 32);
 
 export const scaled = (limit) => Math.floor(limit / SCALE);
 
@@ -21,6 +22,8 @@ export const CONFIG = {
   links: withScaled(links, 'clientFrameBytesMax'),
   replica: withScaled(replica, 'recordBytesMax'),
   watches: withScaled(watches, 'perConnectionMax perNodeMax'),
+  // As with `--memory 512MiB`.
+  allClientsBytesMax: scaled(128 * 2 ** 20),
   // A pipeline of 16 has to fit.
   inFlightMax: 16,
 };
