@@ -76,6 +76,7 @@ export class SimNetwork {
   readonly #clock: WorldClock;
   readonly #random: Random;
   readonly #acceptors = new Map<string, Acceptor>();
+  readonly #deaths = new Map<string, number>();
   readonly #ends = new Set<End>();
   readonly #cuts = new Set<string>();
   /** By direction, when the last frame is due on any connection. */
@@ -152,6 +153,7 @@ export class SimNetwork {
    */
   dropHost(host: string, how: 'reset' | 'silent' = 'reset'): void {
     this.#acceptors.delete(host);
+    this.#deaths.set(host, (this.#deaths.get(host) ?? 0) + 1);
     for (const end of this.#endsOf(host)) {
       end.events = undefined;
       if (how === 'reset') this.#hangUp(end, 1006, 'reset');
@@ -299,7 +301,11 @@ export class SimNetwork {
     this.#ends.delete(end);
     const { events } = end;
     end.events = undefined;
-    this.#clock.schedule(() => events?.closed(code, reason), this.pausedForMs(end.host));
+    // A paused process may die before it hears of this.
+    const deaths = this.#deaths.get(end.host);
+    this.#clock.schedule(() => {
+      if (this.#deaths.get(end.host) === deaths) events?.closed(code, reason);
+    }, this.pausedForMs(end.host));
   }
 
   #delay(from: string, to: string): number {
