@@ -210,6 +210,18 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/strong/proposer', 'round.members.some(isOver)', 'false']],
     story: ['test/sim/slice-stories', 'is not proposed'],
   },
+  // Three reads of a key must meet at one node, with a write between the second and the third.
+  {
+    name: 'a strong read that takes the answer of an earlier one (S4)',
+    changes: [
+      [
+        'src/node/strong/shared-reads',
+        'this.#share(target, reads, waiting);',
+        'waiting.forEach((each) => each.hear(reply));',
+      ],
+    ],
+    story: ['test/sim/slice-stories', 'does not take their answer'],
+  },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',

@@ -201,4 +201,36 @@ stories('a strong change that times out between its slices is not proposed', () 
   assert.deepEqual([lastOf(sent.reply), run(second, 'scard')], ['TIMEOUT', 0]);
 });
 
+stories('many reads of a strong key share its state', () => {
+  const { world, run, first, second } = typed({ strong: [{ prefix: KEY, home: 'default' }] });
+  run(first, `sadd ${namesOf('m', 3000).join(' ')}`);
+  const { counts } = world.hosts[second].node.turns;
+  const stepsOfReads = (count) => {
+    const { steps } = counts;
+    const all = Array.from({ length: count }, () => send(world, second, requestOf('scard')));
+    until(world, 'the answers', () => all.every(({ reply }) => reply !== undefined));
+    assert.deepEqual(new Set(all.map(({ reply }) => lastOf(reply))), new Set([3000]));
+    return counts.steps - steps;
+  };
+  const [one, many] = [stepsOfReads(1), stepsOfReads(100)];
+  assert.ok(many < 6 * one, `${one} steps for one, and ${many} for 100`);
+});
+
+stories('a strong read that waits for others does not take their answer', () => {
+  const { world, run, first, second } = typed({ strong: [{ prefix: KEY, home: 'default' }] });
+  run(first, 'incr');
+  const get = () => send(world, second, { type: 'get', key: KEY, strict: false, timeoutMs: 3000 });
+  const ways = world.hosts.map(({ name }) => [name, world.hosts[second].name]);
+  for (const way of ways) world.network.clog(...way);
+  const early = [get(), get()];
+  world.clock.advance(10);
+  assert.equal(run(first, 'incr', {}, 50), 2);
+  const late = get();
+  world.clock.advance(10);
+  for (const way of ways) world.network.unclog(...way);
+  world.clock.advance(100);
+  const texts = [...early, late].map(({ reply }) => Buffer.from(reply.values[0]).toString());
+  assert.deepEqual(texts, ['1', '1', '2']);
+});
+
 stories.run();

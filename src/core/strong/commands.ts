@@ -59,11 +59,8 @@ const KEPT_RESULT_BYTES = 128;
 const WRITER = '0'.repeat(16);
 
 /** A typed value is decoded and encoded in one slice. It has at most 10,000 entries. */
-const stepsOf = ({ value }: StrongState): number => {
-  const bytes = value?.bytes.length ?? 0;
-  const entrySteps = value?.isTyped === true ? Math.min(4 * bytes, 10_000 * ENTRY_STEPS) : 0;
-  return 1 + bytes / BYTES_PER_STEP + entrySteps;
-};
+const stepsOf = ({ value }: StrongState): number =>
+  1 + Math.min(4 * (value?.bytes.length ?? 0), 10_000 * ENTRY_STEPS);
 
 export const isRead = (command: StrongCommand): boolean =>
   command.type === 'get' || (command.type === 'operate' && isReadOnly(command));
@@ -74,7 +71,7 @@ export function* applyCommands(
   terms: Terms,
 ): Slices<Applied> {
   const { nowMs, floor, stepsMax = Infinity } = terms;
-  yield stepsOf(before.state);
+  yield 1 + (before.state.value?.bytes.length ?? 0) / BYTES_PER_STEP;
   const key = new StrongDraft(before.state, terms);
   const forgotten = joinForgotten(before.recent.forgotten, floor.forgotten);
   const writes: RecentWrite[] = [...before.recent.writes];
@@ -165,7 +162,7 @@ class StrongDraft {
     const held = yield* this.finish();
     if (seen !== undefined && !isAsSeen(held, seen)) return { type: 'condition not met' };
     if (value !== undefined && held.value?.isTyped === true) {
-      const found = contentTypeOf(this.#typedState(), nowMs);
+      const found = contentTypeOf(yield* this.#typedState(), nowMs);
       if (found !== 'string' && found !== 'none') return { type: 'wrong type', found };
     }
     this.replace((value?.expiresAt ?? Infinity) <= nowMs ? undefined : value);
@@ -175,7 +172,7 @@ class StrongDraft {
   *#operate(operation: Operation): Slices<Effect> {
     const { nowMs, limits, defaultTtlMs, environment } = this.#terms;
     const write = { nowMs, id: WRITER, writer: WRITER, mark: '', limits, defaultTtlMs };
-    const before = this.#typedState();
+    const before = yield* this.#typedState();
     const { state, results } = yield* applying(before, [operation], write, environment);
     if (state !== before) {
       this.replace(undefined);
@@ -185,9 +182,12 @@ class StrongDraft {
     return { type: 'operated', results: results[0]! };
   }
 
-  #typedState(): State {
+  *#typedState(): Slices<State> {
+    if (this.#typed !== undefined) return this.#typed;
     const state = this.#state.value === undefined ? { ...this.#state, version: 0 } : this.#state;
-    return (this.#typed ??= stateOf(recordOfState(state), this.#terms.nowMs));
+    const typed = (this.#typed = stateOf(recordOfState(state), this.#terms.nowMs));
+    yield stepsOf(state);
+    return typed;
   }
 }
 

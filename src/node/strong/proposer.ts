@@ -8,7 +8,6 @@ import type {
 } from '../../../actors/consensus.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
-import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { joinFloors } from '../../core/strong/acceptor.ts';
 import type { Objection } from '../../core/strong/acceptor.ts';
 import { compareBallots, majorityOf } from '../../core/strong/ballots.ts';
@@ -16,6 +15,7 @@ import type { Ballot, Stamp } from '../../core/strong/ballots.ts';
 import { applyCommands, isRead } from '../../core/strong/commands.ts';
 import type { Applied, Queued, Terms } from '../../core/strong/commands.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
+import type { Register } from '../../core/strong/register.ts';
 import { highestOf, isAgreed } from '../../core/strong/tally.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
@@ -29,8 +29,6 @@ import type {
   StrongReply,
 } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { limitsOf } from '../config/datatype-limits.ts';
-import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
@@ -41,30 +39,29 @@ import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
-import { LONG_TURNS } from '../turns/turns.ts';
 import type { AcceptorService } from './acceptor-service.ts';
 import type { Published } from './published.ts';
 import type { Shards } from './shards.ts';
 import type { StrongStore } from './strong-store.ts';
+import type { StrongWork } from './strong-work.ts';
 
 export type ProposerDependencies = Pick<
   NodeBasics,
-  'self' | 'config' | 'clock' | 'random' | 'send' | 'state' | 'trace' | 'turns'
+  'self' | 'config' | 'clock' | 'random' | 'send' | 'state'
 > & {
   readonly start: StartId;
   readonly nursery: Nursery;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly deadlines: Deadlines;
-  readonly features: Pick<ClusterFeatures, 'enabled'>;
   readonly rounds: Pick<ReapRounds, 'ofRequest'>;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly prefixDefaults: PrefixDefaults;
-  readonly scripts: ScriptEngine | undefined;
   readonly strongKeys: StrongKeys;
   readonly rows: StrongStore;
   readonly shards: Shards;
   readonly acceptor: AcceptorService;
   readonly published: Published;
+  readonly work: StrongWork;
 };
 
 /** A command, and the request whose machine waits for it. */
@@ -292,20 +289,18 @@ export class Proposer {
   }
 
   #apply(round: Round, promises: readonly Promised[], own: Uint8Array | undefined): void {
-    const { nursery, trace, turns } = this.#dependencies;
-    const { request } = round;
-    turns.run(this.#applying(round, promises, own), (error) => {
-      trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+    const { nursery, work } = this.#dependencies;
+    const before = decodeRegister(promises.length === 0 ? own! : highestOf(promises).value);
+    work.run(before.state, this.#applying(round, promises, before), () => {
       this.#refuseAll(round.members, crashed('unknown'));
       round.members = [];
-      nursery.deliver(request, { type: 'register.crashed' });
+      nursery.deliver(round.request, { type: 'register.crashed' });
     });
   }
 
   /** The slices only compute. If a command's time has run out between them, they begin anew without it. */
-  *#applying(round: Round, promises: readonly Promised[], own?: Uint8Array): Slices<void> {
+  *#applying(round: Round, promises: readonly Promised[], before: Register): Slices<void> {
     const { deadlines, nursery } = this.#dependencies;
-    const before = decodeRegister(promises.length === 0 ? own! : highestOf(promises).value);
     const isLate = ({ beginByMs }: Submitted): boolean => deadlines.hasPassed(beginByMs);
     // A request that has been answered, by its timeout, must not be applied any later.
     const isOver = (member: Submitted): boolean =>
@@ -324,18 +319,14 @@ export class Proposer {
   }
 
   #termsOf({ shard, key }: InShard, promises: readonly Promised[]): Terms {
-    const { clocks, config, prefixDefaults, random, rows, scripts, strongKeys } =
-      this.#dependencies;
+    const { clocks, prefixDefaults, rows, strongKeys, work } = this.#dependencies;
     const own = rows.votes.get(shard)?.floor;
     const floors = [...promises.map(({ floor }) => floor), ...(own === undefined ? [] : [own])];
     const { version, forgotten } = floors.reduce(joinFloors);
     return {
-      nowMs: Math.floor(clocks.nowMs()),
+      ...work.termsOf(key, Math.floor(clocks.nowMs())),
       floor: { version: Math.max(version, strongKeys.prefixes.versionFloor), forgotten },
-      limits: limitsOf(config, this.#dependencies.features.enabled),
       defaultTtlMs: defaultsOf(prefixDefaults, key).ttlMs,
-      environment: { key, scripts, random },
-      stepsMax: LONG_TURNS * config.turnStepsMax,
     };
   }
 

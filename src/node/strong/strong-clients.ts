@@ -42,7 +42,9 @@ import { timeRefusal, typeRefusal } from '../replica/mint-refusals.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
 import type { RecordStore } from '../storage/record-store.ts';
-import type { StrongRequests } from './strong-requests.ts';
+import { SharedReads } from './shared-reads.ts';
+import type { Hear, StrongRequests } from './strong-requests.ts';
+import type { StrongWork } from './strong-work.ts';
 
 export type ClientsDependencies = Pick<
   NodeBasics,
@@ -54,6 +56,7 @@ export type ClientsDependencies = Pick<
   readonly prefixDefaults: PrefixDefaults;
   readonly strongKeys: StrongKeys;
   readonly requests: StrongRequests;
+  readonly work: StrongWork;
 };
 
 const ABSENT: Seen = { version: 0, hasValue: false };
@@ -61,10 +64,12 @@ const ABSENT: Seen = { version: 0, hasValue: false };
 export class StrongClients {
   readonly #dependencies: ClientsDependencies;
   readonly #viewer: RecordViewer;
+  readonly #reads: SharedReads;
 
   constructor(dependencies: ClientsDependencies) {
     this.#dependencies = dependencies;
     this.#viewer = new RecordViewer(dependencies);
+    this.#reads = new SharedReads(dependencies);
   }
 
   /** Takes the requests for keys that are strong, or may be becoming so (S1). */
@@ -85,9 +90,9 @@ export class StrongClients {
   }
 
   get(shard: ShardId, get: GetRequest, answer: (reply: ValueReply | FailedReply) => void): void {
-    const { self, replica, requests } = this.#dependencies;
+    const { self, replica } = this.#dependencies;
     const { key, timeoutMs, typed } = get;
-    requests.ask(requests.firstTry({ shard, key }, { type: 'get' }), timeoutMs, (reply) => {
+    this.#reads.read({ shard, key }, { type: 'get' }, timeoutMs, (reply) => {
       if (reply.type === 'failed') return answer(reply);
       const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
       const { version, value } = state;
@@ -178,12 +183,14 @@ export class StrongClients {
     const tried = hasId
       ? { ...first, id: putId, issuedAt: writtenAt, isRetry: attempt > 1 }
       : first;
-    requests.ask(tried, timeoutMs, (reply) => {
+    const hear: Hear = (reply) => {
       if (reply.type === 'failed') return answer(reply);
       const { outcome } = reply;
       if (outcome.type !== 'operated') return answer(failureOf(key, outcome));
       answer({ type: 'operated', results: outcome.results, node: self, degraded: false });
-    });
+    };
+    if (isRead(first.command)) this.#reads.read(first, first.command, timeoutMs, hear);
+    else requests.ask(tried, timeoutMs, hear);
   }
 
   /** Writes what a backup holds of `key`, unless the key has a value. */

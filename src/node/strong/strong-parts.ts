@@ -26,6 +26,8 @@ import { StrongRequests } from './strong-requests.ts';
 import type { RequestsDependencies } from './strong-requests.ts';
 import { StrongStore } from './strong-store.ts';
 import type { StrongStoreDependencies } from './strong-store.ts';
+import { StrongWork } from './strong-work.ts';
+import type { WorkDependencies } from './strong-work.ts';
 
 export type StrongParts = {
   readonly rows: StrongStore;
@@ -48,6 +50,7 @@ export type StrongDependencies = Omit<
     ShardsDependencies &
     PublishedDependencies &
     AcceptorDependencies &
+    WorkDependencies &
     RequestsDependencies &
     ClientsDependencies &
     CallsDependencies &
@@ -56,7 +59,7 @@ export type StrongDependencies = Omit<
     SweepDependencies &
     SearchDependencies &
     CommandsDependencies & { readonly map: Pick<ClusterMap, 'historyDigest'> },
-  keyof StrongParts
+  keyof StrongParts | 'work'
 >;
 
 export const strongParts = (dependencies: StrongDependencies): StrongParts => {
@@ -69,7 +72,7 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
     },
   );
   const published = new Published(dependencies);
-  const stored = { ...dependencies, rows, shards, published };
+  const stored = { ...dependencies, rows, shards, published, work: new StrongWork(dependencies) };
   const acceptor = new AcceptorService(stored);
   const requests = new StrongRequests({ ...stored, acceptor });
   const serve = (call: Call, answer: (answer: CallAnswer) => void): void => {

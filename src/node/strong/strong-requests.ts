@@ -7,13 +7,11 @@ import type {
 } from '../../../actors/strong-request.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import type { Slices } from '../../core/base/slices.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
-import { applyCommands, isRead } from '../../core/strong/commands.ts';
-import type { StrongCommand } from '../../core/strong/commands.ts';
+import { isRead } from '../../core/strong/commands.ts';
+import type { Outcome, StrongCommand } from '../../core/strong/commands.ts';
 import type { Epoch } from '../../core/strong/epochs.ts';
-import { EMPTY_REGISTER, hasExpired } from '../../core/strong/register.ts';
-import { NO_FLOOR } from '../../core/strong/acceptor.ts';
+import { hasExpired } from '../../core/strong/register.ts';
 import { isAgreed } from '../../core/strong/tally.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import type {
@@ -25,7 +23,6 @@ import type {
   StrongRequest,
 } from '../../wire/strong-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
-import { limitsOf } from '../config/datatype-limits.ts';
 import { TOO_LATE, crashed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
 import type { RingView } from '../ring/ring-view.ts';
@@ -143,33 +140,19 @@ export class StrongRequests {
     return nodes.length < majority ? NOBODY : nodes.slice(0, majority);
   }
 
-  #conclude(input: StrongRequestInput, seen: readonly Seeing[]): void {
-    const { trace, turns } = this.#dependencies;
-    const { request } = input;
-    turns.run(this.#concluding(input, seen), (error) => {
-      trace.log('error', 'coordinator.crashed', { request, error: String(error) });
-      this.#answer(request, 0, crashed('unknown'));
-    });
-  }
-
-  *#concluding(input: StrongRequestInput, seen: readonly Seeing[]): Slices<void> {
-    const { request, asked, epoch, readers } = input;
-    const { clocks, config, features, nursery, random, scripts } = this.#dependencies;
+  #conclude({ request, asked, epoch, readers }: StrongRequestInput, seen: readonly Seeing[]): void {
+    const { clocks, nursery, work } = this.#dependencies;
     const nowMs = clocks.nowMs();
     const state = seen.find((each) => each.state !== undefined)!.state!;
     if (!isAgreed(seen, epoch) || hasExpired(state, nowMs)) {
       return nursery.deliver(request, { type: 'read.unsettled' });
     }
-    const { command, id, issuedAt, key } = asked;
-    const queued = { command, id, issuedAt, isRetry: false, wasProposed: false };
-    const { outcomes } = yield* applyCommands({ state, recent: EMPTY_REGISTER.recent }, [queued], {
-      nowMs,
-      floor: NO_FLOOR,
-      limits: limitsOf(config, features.enabled),
-      defaultTtlMs: undefined,
-      environment: { key, scripts, random },
-    });
-    this.#answer(request, 0, { type: 'decided', outcome: outcomes[0]!, acks: readers });
+    const hear = (outcome: Outcome | undefined): void => {
+      const reply = outcome && ({ type: 'decided', outcome, acks: readers } as const);
+      this.#answer(request, 0, reply ?? crashed('refused'));
+    };
+    const isAwaited = (): boolean => this.#replies.isExpected(request);
+    work.read(asked.key, state, nowMs, [{ command: asked.command, isAwaited, hear }]);
   }
 
   #choose({ input, passed, lost, submission }: StrongRequestContext): void {
