@@ -125,15 +125,16 @@ const book = {
   })),
 };
 const histogram = createHistogram();
+const memberIds = new Set(ring.members.map(({ id }) => id).toSorted());
 const latencies = new LatencyWindow();
 let nowMs = 0;
 
 export const CASES: readonly Case[] = [
   { name: 'ring: MD5 and partition of a key', call: () => view.placeOf(anyKey()) },
-  { name: 'ring: preference list, cached', call: () => view.preferenceOf(key) },
+  { name: 'ring: preference list, cached', call: () => view.readersIn(anyPartition(), 'anyone') },
   {
     name: 'ring: preference list, 10 nodes',
-    call: () => preferenceList(ring.table, anyPartition(), ring.members, () => 'healthy'),
+    call: () => preferenceList(ring.table, anyPartition(), memberIds, () => 'healthy'),
   },
   { name: 'placement: 10 founders, Q = 256', call: () => placeHistory(history) },
   { name: 'record: write with context', call: () => mint(second, contextOf(second), 1) },

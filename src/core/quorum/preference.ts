@@ -4,7 +4,6 @@
  * over many. Pure; liveness comes in as a function.
  */
 import type { NodeId, PartitionId } from '../base/ids.ts';
-import type { Member } from '../ring/members.ts';
 import type { OwnerTable } from '../ring/placement.ts';
 import { planWrite } from './quorum.ts';
 import type { WritePlan } from './quorum.ts';
@@ -44,18 +43,26 @@ export const turnOfRound = (turn: number, ids: readonly NodeId[]): number => {
 
 const NO_TURNS: TurnsUntil = () => 0;
 
+/** `members` are in sorted order. The list ends early once it has `healthyMax` healthy fallbacks. */
 export const preferenceList = (
   table: OwnerTable,
   partition: PartitionId,
-  members: readonly Member[],
+  members: ReadonlySet<NodeId>,
   healthOf: (node: NodeId) => Health,
+  healthyMax = Infinity,
 ): readonly PreferenceEntry[] => {
-  const owners = table[partition] ?? [];
-  const fallbacks = fallbacksOf(table, partition, members);
-  return [
-    ...owners.map((node) => ({ node, role: 'owner' as const, health: healthOf(node) })),
-    ...fallbacks.map((node) => ({ node, role: 'fallback' as const, health: healthOf(node) })),
-  ];
+  const list = (table[partition] ?? []).map((node): PreferenceEntry => ({
+    node,
+    role: 'owner',
+    health: healthOf(node),
+  }));
+  let healthy = 0;
+  for (const node of fallbacksOf(table, partition, members)) {
+    const health = healthOf(node);
+    list.push({ node, role: 'fallback', health });
+    if (health === 'healthy' && ++healthy >= healthyMax) break;
+  }
+  return list;
 };
 
 /** Whom `self` asks for a read, sorted by role (owners first), health, itself first, and turns. */
@@ -115,20 +122,21 @@ export const writesIn = (
 const WALK_MAX = 256;
 
 /** Members that do not own the partition, in the order in which a clockwise walk meets them. */
-const fallbacksOf = (
+function* fallbacksOf(
   table: OwnerTable,
   partition: PartitionId,
-  members: readonly Member[],
-): readonly NodeId[] => {
-  const owners = table[partition] ?? [];
-  const wanted = new Set(members.map(({ id }) => id).filter((id) => !owners.includes(id)));
-  const found: NodeId[] = [];
+  members: ReadonlySet<NodeId>,
+): Generator<NodeId> {
+  const met = new Set(table[partition]?.filter((node) => members.has(node)));
   const end = Math.min(table.length, WALK_MAX);
-  for (let step = 1; step < end && found.length < wanted.size; step++) {
+  // The last one need not be looked for.
+  for (let step = 1; step < end && met.size < members.size - 1; step++) {
     for (const node of table[(partition + step) % table.length]!) {
-      if (wanted.has(node) && !found.includes(node)) found.push(node);
+      if (!members.has(node) || met.has(node)) continue;
+      met.add(node);
+      yield node;
     }
   }
   // Members that it did not meet, such as newcomers that own nothing yet, come last, by id.
-  return [...found, ...[...wanted].filter((node) => !found.includes(node)).sort()];
-};
+  for (const node of members) if (!met.has(node)) yield node;
+}

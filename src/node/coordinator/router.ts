@@ -502,9 +502,8 @@ export class Router {
 
   /** Reads from all owners within reach, and so repairs those that are behind. */
   repair(key: Key, timeoutMs: number, reply: (reply: GetReply) => void): void {
-    const owners = this.#parts.ring
-      .preferenceOf(key)
-      .filter(({ role, health }) => role === 'owner' && health !== 'down');
+    const { ring } = this.#parts;
+    const owners = ring.readersIn(ring.placeOf(key).partition, 'owners');
     this.#getAlone({ key, r: Math.max(1, owners.length), strict: true, timeoutMs }, reply);
   }
 

@@ -2,8 +2,8 @@
  * Whom the requests of this node ask, by partition (paper § 4.3). Under load some peer of a large
  * cluster is late at nearly every look, so each part is kept as long as it holds:
  *
- *   the order of nodes ──▶ whom to ask ──────▶ whom first, by turns
- *   until the ring changes   … or a node's health   … or who is near
+ *   whom to ask ─────────────────────────────────────────────▶ whom first, by turns
+ *   until the ring changes, or the health of a node in the list   … or who is near
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import {
@@ -37,12 +37,8 @@ type Preference = Asked & {
   readonly inTurn: (Asked | undefined)[];
 };
 
-/** A preference list without the health of its nodes. */
-type Order = {
-  readonly entries: readonly Omit<PreferenceEntry, 'health'>[];
-  readonly newcomers: readonly NodeId[];
-  preference: Preference | undefined;
-};
+/** A request knows so many healthy fallbacks, or one for each owner if that is more. */
+const FALLBACKS_MAX = 16;
 
 /** The part of the ring that the lists depend on. */
 type View = {
@@ -53,14 +49,14 @@ type View = {
 export class PreferenceLists {
   readonly #self: NodeId;
   readonly #view: View;
-  readonly #known = new Map<PartitionId, Order>();
+  readonly #known = new Map<PartitionId, Preference>();
   /** In a small cluster many partitions have equal lists; shared, they stay in the processor's cache. */
-  readonly #byNodes = new Map<string, Order>();
+  readonly #byNodes = new Map<string, Preference>();
   #health: HealthTable = new Map();
   #near: ReadonlySet<NodeId> = new Set();
   #unready: ReadonlySet<NodeId> = new Set();
   /** All members, sorted. */
-  #ids: readonly NodeId[] | undefined;
+  #members: { readonly ids: readonly NodeId[]; readonly set: ReadonlySet<NodeId> } | undefined;
 
   constructor(self: NodeId, view: View) {
     this.#self = self;
@@ -71,27 +67,35 @@ export class PreferenceLists {
   clear(): void {
     this.#known.clear();
     this.#byNodes.clear();
-    this.#ids = undefined;
+    this.#members = undefined;
   }
 
   replaceHealth(health: HealthTable, near: ReadonlySet<NodeId>): void {
-    const isAsHealthy =
-      health.size === this.#health.size &&
-      [...health].every(([node, each]) => this.#health.get(node) === each);
+    const before = this.#health;
     const isAsNear =
       near.size === this.#near.size && [...near].every((node) => this.#near.has(node));
-    if (isAsHealthy && isAsNear) return;
     this.#health = health;
     this.#near = near;
-    for (const order of this.#byNodes.values()) {
-      if (isAsHealthy) order.preference?.inTurn.splice(0);
-      else order.preference = undefined;
-    }
+    const nodes = [...before.keys(), ...health.keys()];
+    this.#forget(nodes.filter((node) => before.get(node) !== health.get(node)));
+    if (!isAsNear) for (const { inTurn } of this.#byNodes.values()) inTurn.length = 0;
   }
 
   replaceUnready(nodes: ReadonlySet<NodeId>): void {
+    const before = this.#unready;
     this.#unready = nodes;
-    for (const order of this.#byNodes.values()) order.preference = undefined;
+    this.#forget([...before, ...nodes].filter((node) => before.has(node) !== nodes.has(node)));
+  }
+
+  /** Drops the lists that name one of `nodes`. */
+  #forget(nodes: readonly NodeId[]): void {
+    if (nodes.length === 0) return;
+    const changed = new Set(nodes);
+    for (const kept of [this.#known, this.#byNodes] as Map<unknown, Preference>[]) {
+      for (const [name, { list }] of kept) {
+        if (list.some(({ node }) => changed.has(node))) kept.delete(name);
+      }
+    }
   }
 
   listedHealthOf(node: NodeId): Health {
@@ -109,8 +113,11 @@ export class PreferenceLists {
     return this.#health.has(node);
   }
 
-  listOf(partition: PartitionId): readonly PreferenceEntry[] {
-    return this.#at(partition).list;
+  /** With all members, unless it is to end after `healthyMax` healthy fallbacks. It is not kept. */
+  listOf(partition: PartitionId, healthyMax?: number): readonly PreferenceEntry[] {
+    const healthOf = (node: NodeId): Health => this.listedHealthOf(node);
+    const { table } = this.#view.inForce;
+    return preferenceList(table, partition, this.#sorted().set, healthOf, healthyMax);
   }
 
   /** In the same `turn` all nodes ask the same owner first, where any would do (preference.ts). */
@@ -118,17 +125,17 @@ export class PreferenceLists {
     const preference = this.#at(partition);
     if (turn === undefined) return preference;
     const { turns, inTurn } = preference;
-    const now = turnOfRound(turn, this.#sortedIds());
+    const now = turnOfRound(turn, this.#sorted().ids);
     let next = 0;
     while (next < turns.length && turns[next]! < now) next++;
     return (inTurn[next] ??= this.#inTurn(preference, turn));
   }
 
   #inTurn({ list, readers, writes }: Preference, turn: number): Asked {
-    const until = turnsFrom(turn, this.#sortedIds());
+    const until = turnsFrom(turn, this.#sorted().ids);
     const isNear = (node: NodeId): boolean =>
       node === this.#self || (this.#near.has(node) && this.listedHealthOf(node) === 'healthy');
-    // Only owners, which stand first in the list, take turns: there may be hundreds of fallbacks.
+    // Only owners, which stand first in the list, take turns.
     const owners = readersIn(list.slice(0, writes.slots.length), this.#self, until).map(nodeOf);
     return {
       readers: [...owners, ...readers.slice(owners.length)],
@@ -137,32 +144,26 @@ export class PreferenceLists {
     };
   }
 
-  #sortedIds(): readonly NodeId[] {
-    return (this.#ids ??= this.#view.inForce.members.map(({ id }) => id).sort());
+  #sorted(): { readonly ids: readonly NodeId[]; readonly set: ReadonlySet<NodeId> } {
+    if (this.#members !== undefined) return this.#members;
+    const ids = this.#view.inForce.members.map(({ id }) => id).sort();
+    return (this.#members = { ids, set: new Set(ids) });
   }
 
   #at(partition: PartitionId): Preference {
-    const order = this.#known.get(partition) ?? this.#orderOf(partition);
-    return (order.preference ??= this.#preferenceOf(order));
-  }
-
-  #orderOf(partition: PartitionId): Order {
-    const { table, members } = this.#view.inForce;
-    const entries = preferenceList(table, partition, members, () => 'healthy');
+    const known = this.#known.get(partition);
+    if (known !== undefined) return known;
+    const owners = this.#view.inForce.table[partition] ?? [];
+    const list = this.listOf(partition, Math.max(FALLBACKS_MAX, owners.length));
     const newcomers = this.#view.newcomersOf(partition);
-    const name = [table[partition], entries.map(nodeOf), newcomers].join(' ');
-    const order = this.#byNodes.get(name) ?? { entries, newcomers, preference: undefined };
-    this.#byNodes.set(name, order);
-    this.#known.set(partition, order);
-    return order;
+    const name = [owners.length, list.map(nodeOf), newcomers].join(' ');
+    const preference = this.#byNodes.get(name) ?? this.#preferenceOf(list, newcomers);
+    this.#byNodes.set(name, preference);
+    this.#known.set(partition, preference);
+    return preference;
   }
 
-  #preferenceOf({ entries, newcomers }: Order): Preference {
-    const list = entries.map(({ node, role }) => ({
-      node,
-      role,
-      health: this.listedHealthOf(node),
-    }));
+  #preferenceOf(list: readonly PreferenceEntry[], newcomers: readonly NodeId[]): Preference {
     const readers = readersIn(list, this.#self);
     const asked = {
       readers: readers.map(nodeOf),
@@ -171,7 +172,7 @@ export class PreferenceLists {
     };
     const { slots, scribes } = asked.writes;
     const turns = [...slots.map(({ owner }) => owner), ...scribes]
-      .map(turnsFrom(0, this.#sortedIds()))
+      .map(turnsFrom(0, this.#sorted().ids))
       .sort((a, b) => a - b);
     // Not `{ ...asked, list … }`: each such object has a hidden class of its own.
     return { list, turns, inTurn: [], ...asked };

@@ -2,7 +2,6 @@
 import * as assert from 'node:assert/strict';
 import { nodeId, partitionId } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
-import type { Member } from '../../../src/core/ring/members.ts';
 import {
   preferenceList,
   readersIn,
@@ -18,7 +17,7 @@ const preference = suite('preference lists');
 
 const named = (names: string): readonly NodeId[] => [...names].map(nodeId);
 const table = ['abc', 'bcd', 'cde', 'eab'].map(named);
-const members = named('fedcbag').map((id): Member => ({ id, zone: 'z', weight: 1, seat: id }));
+const members = new Set(named('abcdefg'));
 
 const listAt = (partition: number, health: Readonly<Record<string, Health>> = {}) =>
   preferenceList(table, partitionId(partition), members, (node) => health[node] ?? 'healthy');

@@ -60,24 +60,43 @@ lists('are made anew when the health of a node changes', () => {
   assert.equal(readers().slice(0, 2), 'fb');
 });
 
-lists(
-  'the ring is not walked again when health changes, nor a list made when nearness does',
-  () => {
-    let walks = 0;
-    const newcomersOf = (): readonly NodeId[] => {
-      walks += 1;
-      return [];
-    };
-    const each = new PreferenceLists(nodeId('a'), { ...view, newcomersOf });
-    const healthy = new Map(NODES.map((node) => [node, 'healthy' as const]));
-    each.replaceHealth(healthy, new Set());
-    const list = each.listOf(PARTITION);
-    each.replaceHealth(healthy, new Set(NODES));
-    assert.equal(each.listOf(PARTITION), list);
-    each.replaceHealth(new Map(), new Set());
-    assert.notDeepEqual(each.listOf(PARTITION), list);
-    assert.equal(walks, 1);
-  },
-);
+const large = () => {
+  const ids = Array.from({ length: 300 }, (_, at) => `n${at}`);
+  const table = Array.from({ length: 1024 }, (_, at) =>
+    [0, 101, 203].map((step) => ids[(7 * at + step) % 300]),
+  );
+  const made = [];
+  const newcomersOf = (partition) => (made.push(partition), []);
+  const inForce = { table, members: ids.map((id) => ({ id })) };
+  const each = new PreferenceLists('n0', { inForce, newcomersOf });
+  const setHealth = (healthOf, near = []) =>
+    each.replaceHealth(new Map(ids.map((id) => [id, healthOf(id)])), new Set(near));
+  const readers = () => table.map((_, partition) => each.askedIn(partition, 0).readers);
+  return { ids, each, made, setHealth, readers };
+};
+
+lists('among 300 members, a change of health makes only the few lists anew that name it', () => {
+  const { ids, made, setHealth, readers } = large();
+  setHealth(() => 'healthy');
+  const naming = readers().filter((nodes) => nodes.includes('n7')).length;
+  assert.ok(naming > 0 && naming < 100, `${naming} of 1024`);
+  made.length = 0;
+  setHealth(() => 'healthy', ids);
+  readers();
+  assert.equal(made.length, 0, 'nearness makes none');
+  setHealth((id) => (id === 'n7' ? 'down' : 'healthy'));
+  assert.ok(readers().every((nodes) => !nodes.includes('n7')));
+  assert.equal(made.length, naming);
+});
+
+lists('a request knows 16 healthy fallbacks, however many before them are down', () => {
+  const { each, setHealth } = large();
+  const all = each.listOf(5).map(({ node }) => node);
+  assert.equal(all.length, 300);
+  const up = all.slice(200).filter((node) => node !== 'n0');
+  setHealth((id) => (up.includes(id) ? 'healthy' : 'down'));
+  const expected = all.filter((node) => node === 'n0' || up.includes(node)).slice(0, 16);
+  assert.deepEqual(each.askedIn(5).readers.toSorted(), expected.toSorted());
+});
 
 lists.run();
