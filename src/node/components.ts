@@ -200,6 +200,7 @@ export const composeComponents = (
     ring,
     passedMs: () => clocks.passedMs(),
     limits: config.replica,
+    pruneAtLeast: config.reap.pruneAtLeast,
     segments: {
       cacheBytes: config.collections.cacheBytes,
       endOfTurn: (task) => clock.endOfTurn(task),

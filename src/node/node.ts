@@ -404,6 +404,7 @@ export class Node {
       this.#supervisor.stop();
       // A drain that ran out of time has left acknowledged writes in memory. Even without them the
       // commit stores the time, by which `compact` drops expired values.
+      this.#components.store.index.saveAll();
       if (!hasFailed) this.#components.store.commit(() => undefined);
       if (!hasFailed) this.#mark('stopped');
       links.close(() => storage.close(() => this.#onStopped?.()));

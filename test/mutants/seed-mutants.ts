@@ -732,7 +732,7 @@ const TYPED_KEYS: readonly SeedMutant[] = [
         'if (expiresAt > passedMs)',
         'if (expiresAt > passedMs && !isTyped)',
       ],
-      ['src/node/storage/expiry-sweep', 'reading?.earliestMs ?? 0', '0'],
+      ['src/node/storage/due-index', 'one[leaf] <= passed', 'one[leaf] < NEVER'],
     ],
     invariant: 'renewed keys stay',
     options: CALM,

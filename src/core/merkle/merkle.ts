@@ -52,6 +52,11 @@ export class MerkleTree {
     return this.#hashAt(leaf);
   }
 
+  /** The first half of a leaf's hash, which needs no bigint. */
+  shortHashAt(leaf: number): number {
+    return this.#hashes.getUint32(leaf * HASH_BYTES);
+  }
+
   /** Writes the eight bytes of a leaf's hash. */
   writeLeaf(writer: ByteWriter, leaf: number): void {
     writer.raw(this.#bytes, leaf * HASH_BYTES, (leaf + 1) * HASH_BYTES);

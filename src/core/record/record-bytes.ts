@@ -191,6 +191,30 @@ export const nextExpiryIn = (bytes: Uint8Array): number => {
   return earliestMs;
 };
 
+/** From when on `excessKind` finds an excess in the record in `bytes`: 0 for now, Infinity for never. */
+export const excessFromIn = (bytes: Uint8Array, pruneAtLeast: number): number => {
+  const reader = new ByteReader(bytes);
+  reader.skip(FORMAT_BYTES);
+  let unneeded = skipVector(reader);
+  const expiries: number[] = [];
+  for (let left = reader.varint(), lastActor = -1; left > 0; left--) {
+    const actor = reader.varint();
+    if (actor !== lastActor) unneeded -= 1;
+    lastActor = actor;
+    reader.varint();
+    expiries.push(skipTail(reader));
+  }
+  if (skipSeen(reader) + unneeded >= pruneAtLeast) return 0;
+  let deadMs = 0;
+  for (const expiry of expiries) {
+    const kind = reader.byte();
+    if (kind === KINDS.tombstone || kind === KINDS.expired) continue;
+    if (kind === KINDS.value || kind === TYPED_KINDS.value) reader.varint();
+    deadMs = Math.max(deadMs, expiry === 0 ? Infinity : expiry - 1);
+  }
+  return deadMs;
+};
+
 /** Whether `header` is what a replica with this very record answers when asked for no values. */
 export const isHeaderOf = (
   header: Uint8Array,

@@ -191,7 +191,12 @@ export const readSeen = (reader: ByteReader): SeenPuts => {
   return { count, bytes: reader.since(from) };
 };
 
-export const skipSeen = (reader: ByteReader): void => skipEntries(reader, reader.varint());
+/** Returns how many puts there were. */
+export const skipSeen = (reader: ByteReader): number => {
+  const count = reader.varint();
+  skipEntries(reader, count);
+  return count;
+};
 
 const skipEntries = (reader: ByteReader, count: number): void => {
   for (let left = count; left > 0; left--) {

@@ -94,17 +94,18 @@ export class ExpiryService implements ExpiryPorts {
     return keys.isEmpty ? 'sweep' : 'remove';
   }
 
-  #found(key: Key, partition: PartitionId, record: RecordOfKey, passedMs: number): void {
+  /** Returns when the sweep is to look at the key again. */
+  #found(key: Key, partition: PartitionId, record: RecordOfKey, passedMs: number): number {
     const { config, keys, store } = this.#dependencies;
     // A strong key is deleted by a round of its acceptors (S4).
-    if (record.siblings.some(({ dot }) => dot.actor === STRONG_ACTOR)) return;
+    if (record.siblings.some(({ dot }) => dot.actor === STRONG_ACTOR)) return Infinity;
     const source = store.segments.sourceOf(key);
     const expiredAt = removableSince(record, passedMs, config.reap.expiredBytesMin, source);
-    if (expiredAt === undefined) return;
-    // The next sweep looks again, in case nobody has deleted the key by then.
-    store.sweep.expires(partition, expiredAt);
+    if (expiredAt === undefined) return Infinity;
     if (expiredAt + this.#delayMs(partition) <= passedMs)
       keys.add(key, partition, record, expiredAt);
+    // Perhaps nobody has deleted the key by the next sweep.
+    return expiredAt;
   }
 
   /** Owners in reach take turns, since the first may lack the key or have room enough itself. */

@@ -1,8 +1,8 @@
 /**
  * Knows what this node can testify in a reap round (RULES A9): that a record has not changed since
  * before the round, nor for as long as a retry may take; or, if it is no owner, that it has held no
- * copy since. A slow walk over the partitions that it leads finds the records that can be
- * forgotten.
+ * copy since. A slow walk over the due leaves (A21) of the partitions that it leads finds the
+ * records that can be forgotten.
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { fingerprintOf, needsPacking } from '../../core/base/row-keys.ts';
@@ -12,10 +12,11 @@ import { RecentChanges } from '../../core/collections/recent.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { DueRows } from '../storage/due-rows.ts';
 import type { Place } from '../storage/stored.ts';
 import type { RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import { KEY_AT, POSITION_AT, keyOfRingKey } from '../storage/stored.ts';
+import { KEY_AT, POSITION_AT } from '../storage/stored.ts';
 
 export type ReapWatchParts = {
   readonly clock: Clock;
@@ -30,14 +31,8 @@ export type ReapWatchParts = {
 /** A record that can be forgotten, or a living one that can be pruned. */
 export type Rested = { readonly slot: Slot; readonly excess: Excess; readonly hash: bigint };
 
-type Walk = {
-  readonly partitions: PartitionId[];
-  after: Uint8Array | undefined;
-  hasFilledQueue?: true;
-};
+type Walk = { readonly rows: DueRows; hasFilledQueue?: true };
 
-/** Rows looked at in one step of the walk. */
-const STEP_ROWS = 256;
 /** Shared, since nobody keeps it. */
 const ROW_HASH = new Uint8Array(KEY_AT);
 
@@ -110,27 +105,21 @@ export class ReapWatch {
       if (this.#walk !== undefined) this.#walk.hasFilledQueue = true;
       return false;
     }
-    this.#walk ??= this.#newWalk();
-    const partition = this.#walk.partitions[0];
-    if (partition === undefined) {
+    const { clocks, ring } = this.#parts;
+    const { rows } = (this.#walk ??= this.#newWalk());
+    if (rows.isDone) {
       this.#youngBefore = this.#young;
       this.#young = 0;
       this.#walk = undefined;
       return false;
     }
-    if (!this.#parts.ring.leads(partition)) {
-      this.#walk.partitions.shift();
-      this.#walk.after = undefined;
-      return true;
-    }
-    const { after } = this.#walk;
-    const { entries, next } = this.#parts.store().recordsFrom(partition, after, STEP_ROWS);
-    for (const { ringKey, record } of entries) {
-      if (record !== 'corrupt' && this.#isExcess(record))
-        this.#look(keyOfRingKey(ringKey), partition);
-    }
-    this.#walk.after = next;
-    if (next === undefined) this.#walk.partitions.shift();
+    rows.step({
+      passedMs: clocks.passedMs(),
+      wants: (partition) => ring.leads(partition),
+      visit: (key, { partition }, record) => {
+        if (this.#isExcess(record)) this.#look(key, partition);
+      },
+    });
     return true;
   }
 
@@ -160,10 +149,11 @@ export class ReapWatch {
     return ROW_HASH;
   }
 
-  #newWalk() {
+  #newWalk(): Walk {
     this.#candidates.clear();
-    const { ring } = this.#parts;
-    return { partitions: ring.owned().filter((each) => ring.leads(each)), after: undefined };
+    const { ring, store } = this.#parts;
+    const partitions = ring.owned().filter((each) => ring.leads(each));
+    return { rows: store().dueRows(['excess'], partitions) };
   }
 
   /** Drops candidates that others lead after a change of the membership. */

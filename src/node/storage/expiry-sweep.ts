@@ -1,63 +1,50 @@
 /**
  * Drops the bytes of expired values from the records on this node (RULES A15). Dots and put ids
  * stay, and with them each record's hash, so no other node has to agree or even be up. Typed
- * keys keep their bytes here, and are passed to the caller (A18).
- *
- * The sweep knows the earliest expiry in each partition that it has read once, and reads a partition
- * again only when that time has passed.
+ * keys keep their bytes here, and are passed to the caller (A18). It reads only the leaves that
+ * the index names (A21).
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { isDeleted } from '../../core/datatypes/typed-writes.ts';
 import { isDead } from '../../core/record/reap.ts';
-import { valueBytesIn } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
+import type { DueRows } from './due-rows.ts';
 import type { RecordStore } from './record-store.ts';
-import { keyOfRingKey } from './stored.ts';
+import type { Place } from './stored.ts';
 
 type SweptStore = Pick<
   RecordStore,
-  'partitionsHeld' | 'recordsFrom' | 'dropExpired' | 'refusalOf' | 'forest'
+  'partitionsHeld' | 'dueRows' | 'dropExpired' | 'refusalOf' | 'wantCommit' | 'forest' | 'index'
 >;
 
 export type SweepStep = {
   /** A time that has passed for certain. */
   readonly passedMs: number;
-  /** Whether a sweep that begins now also reads each changed partition, to count the dead keys. */
+  /** Whether a sweep that begins now also counts the dead keys of each partition that has changed. */
   readonly countsDead: boolean;
-  /** Called for each record with a typed sibling that has expired. */
-  readonly foundTyped: (key: Key, partition: PartitionId, record: RecordOfKey) => void;
+  /** Called for each record with a typed sibling that has expired. Returns when to look at it again. */
+  readonly foundTyped: (key: Key, partition: PartitionId, record: RecordOfKey) => number;
 };
 
 /** What the last reading of a partition has found. */
 type Reading = {
+  /** The sweep that it belongs to. */
+  readonly sweep: Sweep;
   /** The time and the Merkle root at its beginning. */
   readonly passedMs: number;
   readonly root: bigint;
   /** Earlier readings have told watchers of the expiries up to this time. */
   readonly toldMs: number;
-  /** No value that the sweep has yet to handle expires before this. */
-  earliestMs: number;
   deadKeys: number;
 };
 
-/** The partitions that a sweep has yet to finish, and how far it is in the first of them. */
-type Cursor = {
-  readonly partitions: PartitionId[];
-  readonly countsDead: boolean;
-  after: Uint8Array | undefined;
-};
-
-/** A step reads small partitions together, until it has the weight of this many rows. */
-const STEP_ROWS = 256;
-/** Beginning a page weighs as much as this many rows, and so many bytes as much as one. */
-const PAGE_WEIGHT = 8;
-const BYTES_PER_WEIGHT = 8192;
+type Sweep = { readonly rows: DueRows; readonly countsDead: boolean };
 
 export class ExpirySweep {
   readonly #store: SweptStore;
   readonly #expired: (key: Key) => void;
   readonly #readings = new Map<PartitionId, Reading>();
-  #cursor: Cursor | undefined;
+  #sweep: Sweep | undefined;
   #deadKeys: number | undefined;
   #dropped = 0;
 
@@ -77,35 +64,39 @@ export class ExpirySweep {
     return this.#dropped;
   }
 
-  /** Must be told of each stored value that has an expiry. */
-  expires(partition: PartitionId, atMs: number): void {
-    const reading = this.#readings.get(partition);
-    if (reading !== undefined && atMs < reading.earliestMs) reading.earliestMs = atMs;
-  }
-
   /**
    * Sweeps some more rows. It rests when the sweep is complete, or when the disk has no room even
    * for deletes; the next step goes on from there.
    */
   step(step: SweepStep): 'more' | 'rest' {
-    if (this.#store.refusalOf('delete') !== undefined) return 'rest';
-    const cursor = (this.#cursor ??= this.#newCursor(step));
-    for (let weight = 0; weight < STEP_ROWS && cursor.partitions.length > 0;) {
-      weight += this.#sweepPage(cursor, step);
-    }
-    if (cursor.partitions.length > 0) return 'more';
-    this.#cursor = undefined;
-    this.#deadKeys = cursor.countsDead ? this.#sumOfDead() : undefined;
+    const store = this.#store;
+    if (store.refusalOf('delete') !== undefined) return 'rest';
+    const sweep = (this.#sweep ??= this.#newSweep(step));
+    sweep.rows.step({
+      passedMs: step.passedMs,
+      wants: (partition) => this.#begin(partition, sweep, step.passedMs),
+      visit: (key, place, record) => this.#visit(key, place, record, step),
+    });
+    if (store.index.hasToSave && store.refusalOf('put') === undefined) store.wantCommit();
+    if (!sweep.rows.isDone) return 'more';
+    this.#sweep = undefined;
+    this.#deadKeys = sweep.countsDead ? this.#sumOfDead() : undefined;
     return 'rest';
   }
 
-  #newCursor({ passedMs, countsDead }: SweepStep): Cursor {
-    const partitions = [...this.#store.partitionsHeld()].filter((partition) => {
+  #newSweep({ passedMs, countsDead }: SweepStep): Sweep {
+    const store = this.#store;
+    const partitions = [...store.partitionsHeld()];
+    if (!countsDead) return { rows: store.dueRows(['expiry'], partitions), countsDead };
+    const uncounted = partitions.filter((partition) => {
       const reading = this.#readings.get(partition);
-      if ((reading?.earliestMs ?? 0) <= passedMs) return true;
-      return countsDead && reading?.root !== this.#store.forest.tree(partition).root;
+      return (
+        reading?.sweep.countsDead !== true ||
+        reading.root !== store.forest.tree(partition).root ||
+        store.index.nextDue(['expiry'], partition, 0, passedMs) !== undefined
+      );
     });
-    return { partitions, countsDead, after: undefined };
+    return { rows: store.dueRows(['expiry', 'excess'], uncounted), countsDead };
   }
 
   #sumOfDead(): number {
@@ -113,42 +104,34 @@ export class ExpirySweep {
     return held.reduce((sum, partition) => sum + (this.#readings.get(partition)?.deadKeys ?? 0), 0);
   }
 
-  /** Moves the cursor over one page, and returns the weight of that page. */
-  #sweepPage(cursor: Cursor, { passedMs, foundTyped }: SweepStep): number {
-    const [partition, after] = [cursor.partitions[0]!, cursor.after];
-    const { entries, next } = this.#store.recordsFrom(partition, after, STEP_ROWS);
-    if (after === undefined) {
-      const { root } = this.#store.forest.tree(partition);
-      const toldMs = this.#readings.get(partition)?.passedMs ?? -Infinity;
-      this.#readings.set(partition, { passedMs, root, toldMs, earliestMs: Infinity, deadKeys: 0 });
+  /** Begins the reading of a partition, unless this sweep has done so. */
+  #begin(partition: PartitionId, sweep: Sweep, passedMs: number): true {
+    const last = this.#readings.get(partition);
+    if (last?.sweep === sweep) return true;
+    const { root } = this.#store.forest.tree(partition);
+    const toldMs = last?.passedMs ?? -Infinity;
+    this.#readings.set(partition, { sweep, passedMs, root, toldMs, deadKeys: 0 });
+    return true;
+  }
+
+  #visit(key: Key, place: Place, record: RecordOfKey, { passedMs, foundTyped }: SweepStep): void {
+    const { index } = this.#store;
+    const reading = this.#readings.get(place.partition)!;
+    if (isDead(record, passedMs)) reading.deadKeys += 1;
+    let hasPlain = false;
+    let typedMs = -Infinity;
+    for (const sibling of record.siblings) {
+      const { value, expiresAt, isTyped } = sibling;
+      if (typeof value === 'string' || expiresAt === undefined || isDeleted(sibling)) continue;
+      if (expiresAt > passedMs) index.add('expiry', place, expiresAt);
+      else if (isTyped === true) typedMs = Math.max(typedMs, expiresAt);
+      else hasPlain = true;
     }
-    const reading = this.#readings.get(partition)!;
-    let weight = PAGE_WEIGHT + entries.length;
-    for (const { ringKey, record } of entries) {
-      // A damaged row is left to the scrub.
-      if (record === 'corrupt') continue;
-      weight += valueBytesIn(record) / BYTES_PER_WEIGHT;
-      if (isDead(record, passedMs)) reading.deadKeys += 1;
-      let hasPlain = false;
-      let typedMs = -Infinity;
-      for (const sibling of record.siblings) {
-        const { value, expiresAt, isTyped } = sibling;
-        if (typeof value === 'string' || expiresAt === undefined || isDeleted(sibling)) continue;
-        if (expiresAt > passedMs) this.expires(partition, expiresAt);
-        else if (isTyped === true) typedMs = Math.max(typedMs, expiresAt);
-        else hasPlain = true;
-      }
-      if (!hasPlain && typedMs === -Infinity) continue;
-      const key = keyOfRingKey(ringKey);
-      if (hasPlain) {
-        this.#store.dropExpired(key, passedMs);
-        this.#dropped += 1;
-      }
-      if (hasPlain || typedMs > reading.toldMs) this.#expired(key);
-      if (typedMs > -Infinity) foundTyped(key, partition, record);
+    if (hasPlain) {
+      this.#store.dropExpired(key, passedMs);
+      this.#dropped += 1;
     }
-    cursor.after = next;
-    if (next === undefined) cursor.partitions.shift();
-    return weight;
+    if (hasPlain || typedMs > reading.toldMs) this.#expired(key);
+    if (typedMs > -Infinity) index.add('expiry', place, foundTyped(key, place.partition, record));
   }
 }

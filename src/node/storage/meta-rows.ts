@@ -14,6 +14,7 @@ const MEANINGS = {
   returns: 'how long each removed node may still come back (return-windows.ts)',
   passed: 'the time that had passed for certain at the last commit (passed-time.ts)',
   features: 'the cluster features that each peer last announced (announced-features.ts)',
+  due: 'with a partition after it: when its leaves need a sweep or a reap round (due-index.ts)',
 } as const;
 
 const utf8 = new TextEncoder();

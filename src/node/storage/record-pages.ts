@@ -11,6 +11,7 @@ import type { RecordOfKey } from '../../core/record/record.ts';
 import { RowCursor, byName, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
 import { KEY_AT, POSITION_AT, fullSizeOfRow, partitionRange, within } from './stored.ts';
+import type { Bounds } from './stored.ts';
 import { isPackedPosition } from '../../core/ring/position.ts';
 
 export type RecordPage = {
@@ -43,6 +44,22 @@ export const pageOf = (
   const start = bytesOfString(prefix ?? '');
   const isWanted = (name: Uint8Array): boolean =>
     hasBytesAt(name, isPackedPosition(name, POSITION_AT) ? GROUP_AT : KEY_AT, start, start.length);
+  const { rows, last } = rowsWithin(parts, partition, bounds, limit, isWanted);
+  const entries = rows.map(({ place, held }) => ({
+    ringKey: kept(place.name, POSITION_AT),
+    record: held === 'corrupt' ? held : held.record,
+  }));
+  return last === undefined ? { entries } : { entries, next: kept(last, POSITION_AT) };
+};
+
+/** The first rows within `bounds`, in order. If more may follow, `last` is the name to go on after. */
+export const rowsWithin = (
+  parts: RowParts,
+  partition: PartitionId,
+  bounds: Bounds,
+  limit: number,
+  isWanted?: (name: Uint8Array) => boolean,
+): { readonly rows: readonly FoundRow[]; readonly last: Uint8Array | undefined } => {
   const cursor = new RowCursor(parts, partition, isWanted);
   const stored: FoundRow[] = [];
   let [count, bytes] = [0, 0];
@@ -56,11 +73,7 @@ export const pageOf = (
   }
   const rows = [...stored, ...cursor.buffered(upTo(bounds, last))].sort(byName);
   if (rows.length > limit) last = rows[limit - 1]!.place.name;
-  const entries = rows.slice(0, limit).map(({ place, held }) => ({
-    ringKey: kept(place.name, POSITION_AT),
-    record: held === 'corrupt' ? held : held.record,
-  }));
-  return last === undefined ? { entries } : { entries, next: kept(last, POSITION_AT) };
+  return { rows: rows.slice(0, limit), last };
 };
 
 export type KeyHash = { readonly key: Key; readonly hash: bigint };

@@ -12,12 +12,15 @@ import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
-import { nextExpiryIn } from '../../core/record/record-bytes.ts';
+import { excessFromIn, nextExpiryIn } from '../../core/record/record-bytes.ts';
 import { withoutExpired } from '../../core/record/record.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { Audit } from './audit.ts';
+import { DueIndex } from './due-index.ts';
+import type { Due } from './due-index.ts';
+import { DueRows } from './due-rows.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { Forest, leafHash } from './forest.ts';
 import { DISK_REFUSALS, FreeSpace } from './free-space.ts';
@@ -68,6 +71,7 @@ export type RecordStoreParts = {
   /** The time that has passed for certain (A7). Without it nothing expires here. */
   readonly passedMs?: () => number;
   readonly limits: ReplicaLimits;
+  readonly pruneAtLeast: number;
   /** Not needed by tools that meet no large collection. */
   readonly segments?: SegmentOptions;
   /** The record of `key` has changed, or is gone. */
@@ -106,6 +110,7 @@ export class RecordStore {
   readonly segments: SegmentStore;
   readonly hints: HintStore;
   readonly forest: Forest;
+  readonly index: DueIndex;
   readonly audit: Audit;
   readonly sweep: ExpirySweep = new ExpirySweep(this, (key) => this.#parts.expired?.(key));
   readonly #parts: RecordStoreParts;
@@ -126,6 +131,7 @@ export class RecordStore {
     this.#parts = parts;
     this.#rows = new RowCache(parts.limits.rowCacheBytes);
     this.forest = new Forest(parts.storage);
+    this.index = new DueIndex({ ...parts, forest: this.forest });
     this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
     this.#looking = { ...parts, memtable: this.#memtable };
     this.segments = new SegmentStore({
@@ -274,8 +280,11 @@ export class RecordStore {
    */
   put(slot: Slot, stored: StoredRecord | StoredForm | 'removed', how: Written = 'logged'): void {
     const row = this.#replace(slot, stored, how === 'placed');
+    this.index.changed(slot.place.partition);
     if (row !== undefined) {
-      this.sweep.expires(slot.place.partition, nextExpiryIn(recordBytesIn(row.bytes)));
+      const bytes = recordBytesIn(row.bytes);
+      this.index.add('expiry', slot.place, nextExpiryIn(bytes));
+      this.index.add('excess', slot.place, excessFromIn(bytes, this.#parts.pruneAtLeast));
     }
     this.#parts.changed(slot.key, slot.place);
   }
@@ -469,6 +478,12 @@ export class RecordStore {
     return pageOf(this.#looking, partition, after, limit, prefix);
   }
 
+  /** A reader of the leaves that are due in `partitions` (due-rows.ts). */
+  dueRows(dues: readonly Due[], partitions: Iterable<PartitionId>): DueRows {
+    const { pruneAtLeast } = this.#parts;
+    return new DueRows({ ...this.#looking, index: this.index, pruneAtLeast }, dues, partitions);
+  }
+
   #whenSequenceDurable(sequence: number, task: () => void, when: 'hurried' | 'in-time'): void {
     if (sequence <= this.#memtable.durableSequence) {
       task();
@@ -503,6 +518,7 @@ export class RecordStore {
       else ops.push({ type: 'put', table: 'segments', key, value });
     }
     ops.push(...this.forest.takeOps());
+    if (this.refusalOf('put') === undefined) ops.push(...this.index.takeOps());
     for (const { hint, state } of layer.hints.values()) {
       const name = hintKey(hint.target, hint.key);
       if (state === 'removed') {

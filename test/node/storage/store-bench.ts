@@ -74,6 +74,7 @@ export class StoreBench {
         freeBytesMin: 0,
         rowCacheBytes: ROW_CACHE_BYTES,
       },
+      pruneAtLeast: DEFAULT_CONFIG.reap.pruneAtLeast,
       changed: () => undefined,
       tellBuffer: (event) => this.told.push(event),
     });

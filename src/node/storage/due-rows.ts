@@ -1,0 +1,84 @@
+/** Reads the leaves of some partitions that the index names as due, and corrects their times (RULES A21). */
+import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { excessFromIn } from '../../core/record/record-bytes.ts';
+import type { RecordOfKey } from '../../core/record/record.ts';
+import type { Due, DueIndex } from './due-index.ts';
+import { rowsWithin } from './record-pages.ts';
+import type { RowParts } from './row-cursor.ts';
+import { leafRange, recordBytesIn, within } from './stored.ts';
+import type { Place } from './stored.ts';
+
+export type DueRowsDependencies = RowParts & {
+  readonly index: DueIndex;
+  readonly pruneAtLeast: number;
+};
+
+export type DueStep = {
+  /** A time that has passed for certain. */
+  readonly passedMs: number;
+  /** Called before each page, and says whether the partition is still to be read. */
+  readonly wants: (partition: PartitionId) => boolean;
+  /** Called for each sound record of a leaf that is due, whether it is due itself or not. */
+  readonly visit: (key: Key, place: Place, record: RecordOfKey) => void;
+};
+
+/** A step reads small leaves together, until it has the weight of this many rows. */
+const STEP_ROWS = 256;
+/** Beginning a page weighs as much as this many rows, and so many bytes as much as one. */
+const PAGE_WEIGHT = 2;
+const BYTES_PER_WEIGHT = 8192;
+
+export class DueRows {
+  readonly #dependencies: DueRowsDependencies;
+  readonly #dues: readonly Due[];
+  readonly #partitions: PartitionId[];
+  /** In the first of them: the leaf that is being read, or else the one to look on from. */
+  #leaf = 0;
+  /** The name of the last row that was read, if that leaf has more. */
+  #after: Uint8Array | undefined;
+
+  /** Only one at a time may have the same first of `dues`. If that is `expiry`, `visit` adds those. */
+  constructor(
+    dependencies: DueRowsDependencies,
+    dues: readonly Due[],
+    partitions: Iterable<PartitionId>,
+  ) {
+    this.#dependencies = dependencies;
+    this.#dues = dues;
+    this.#partitions = [...partitions];
+  }
+
+  get isDone(): boolean {
+    return this.#partitions.length === 0;
+  }
+
+  step(step: DueStep): void {
+    for (let weight = 0; weight < STEP_ROWS && !this.isDone;) weight += this.#readPage(step);
+  }
+
+  /** Returns the weight of the page. */
+  #readPage({ passedMs, wants, visit }: DueStep): number {
+    const { index, pruneAtLeast, ring } = this.#dependencies;
+    const [partition, due, after] = [this.#partitions[0]!, this.#dues[0]!, this.#after];
+    const leaf = after ? this.#leaf : index.nextDue(this.#dues, partition, this.#leaf, passedMs);
+    if (!wants(partition) || leaf === undefined) {
+      this.#partitions.shift();
+      [this.#leaf, this.#after] = [0, undefined];
+      return 1;
+    }
+    if (after === undefined) index.beginReading(due, { partition, leaf });
+    const bounds = within(leafRange(partition, leaf, ring.inForce.partitions), after);
+    const { rows, last } = rowsWithin(this.#dependencies, partition, bounds, STEP_ROWS);
+    let bytes = 0;
+    for (const { key, place, held } of rows) {
+      // A damaged row is left to the scrub.
+      if (held === 'corrupt') continue;
+      bytes += held.bytes.length;
+      index.add('excess', place, excessFromIn(recordBytesIn(held.bytes), pruneAtLeast));
+      visit(key, place, held.record);
+    }
+    if (last === undefined) index.endReading(due);
+    [this.#leaf, this.#after] = [last === undefined ? leaf + 1 : leaf, last];
+    return PAGE_WEIGHT + rows.length + bytes / BYTES_PER_WEIGHT;
+  }
+}
