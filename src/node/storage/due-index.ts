@@ -58,7 +58,7 @@ export class DueIndex {
     return this.#creditBytes >= 0 && this.#unsaved.size > 0;
   }
 
-  /** Call for each record that is stored or removed, since its leaf's hash has changed. */
+  /** Call for each record that is stored or removed. */
   changed(partition: PartitionId): void {
     this.#unsaved.add(partition);
     this.#creditBytes += SAVED_BYTES_PER_CHANGE;

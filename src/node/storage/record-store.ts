@@ -280,11 +280,8 @@ export class RecordStore {
    */
   put(slot: Slot, stored: StoredRecord | StoredForm | 'removed', how: Written = 'logged'): void {
     const row = this.#replace(slot, stored, how === 'placed');
-    this.index.changed(slot.place.partition);
     if (row !== undefined) {
-      const bytes = recordBytesIn(row.bytes);
-      this.index.add('expiry', slot.place, nextExpiryIn(bytes));
-      this.index.add('excess', slot.place, excessFromIn(bytes, this.#parts.pruneAtLeast));
+      this.index.add('expiry', slot.place, nextExpiryIn(recordBytesIn(row.bytes)));
     }
     this.#parts.changed(slot.key, slot.place);
   }
@@ -320,6 +317,11 @@ export class RecordStore {
     this.#grownBytes += Math.max(0, sizeOf(row) - sizeOf(held));
     this.#memtable.putRecord(key, place, row ?? 'removed', heldBytes, isPlaced);
     this.forest.replace(place.partition, place.leaf, this.hashOf(slot), row?.hash ?? NO_HASH);
+    this.index.changed(place.partition);
+    if (row !== undefined) {
+      const excessMs = excessFromIn(recordBytesIn(row.bytes), this.#parts.pruneAtLeast);
+      this.index.add('excess', place, excessMs);
+    }
     this.audit.counts.replaced(slot, row?.hash ?? NO_HASH);
     this.#rows.keep(key, place.name, isPlaced ? undefined : row?.bytes);
     return row;
