@@ -222,6 +222,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/slice-stories', 'does not take their answer'],
   },
+  // A key must be written after its partition's times were saved, then a crash, and no further write.
+  {
+    name: 'saved times of a leaf that has changed since (A21)',
+    changes: [['src/node/storage/due-index', 'expiry[leaf] = excess[leaf] = 0', ';']],
+    story: ['test/node/storage/due-index', 'after a crash'],
+  },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',
