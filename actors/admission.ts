@@ -4,9 +4,9 @@
  * client.
  *
  *   looking ──nobody asks──▶ alone ────┐
- *    ▲  ├──p99 and strain low──▶ easy ─┤
- *    │  ├──one near its limit─▶ close ─┤
- *    │  └──one above──────▶ pressed ───┤
+ *    ▲  ├──p99 low─────────────▶ easy ─┤
+ *    │  ├──near the threshold─▶ close ─┤
+ *    │  └──above it───────▶ pressed ───┤
  *    └──────────────tick───────────────┘
  */
 import { assign, setup } from 'xstate';

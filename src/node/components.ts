@@ -177,7 +177,12 @@ export const composeComponents = (
     host: parts.actorHost,
   });
   const inFlight = () => nursery.alive;
-  const admission = new AdmissionDesk({ clock, limits: config.admission, inFlight });
+  const admission = new AdmissionDesk({
+    clock,
+    limits: config.admission,
+    floor: config.streams,
+    inFlight,
+  });
   const rounds = new ReapRounds({
     storage,
     clock,

@@ -11,10 +11,13 @@ const stories = suite('background yields to foreground');
 
 const HINTS = 800;
 
+/** Without their floor rates, hints, repairs and moves yield as all other work does. */
+const streams = { ...DEFAULT_CONFIG.streams, bytesPerSecondMin: 0, moveBytesPerSecondMin: 0 };
+
 /** Three nodes of which n1 keeps HINTS hints for n3, which has just come back. */
-const withHints = (thresholdMs = 50) => {
+const withHints = (thresholdMs = 50, config = { streams }) => {
   const admission = { ...DEFAULT_CONFIG.admission, thresholdMs };
-  const c = cluster(3, 1, { hintBatchMax: 8, lingerMs: 100, admission });
+  const c = cluster(3, 1, { hintBatchMax: 8, lingerMs: 100, admission, ...config });
   const { world } = c;
   const [first, , third] = world.hosts;
   world.crash(third!);
@@ -119,30 +122,24 @@ stories('alone, handoff uses the machine; under pressure it sinks to the floor a
   }
 });
 
-stories('clients that are slow whatever background work does do not hold it at its floor', () => {
-  const { world } = withHints(5);
+stories('hints keep their floor rate, also among clients that are slow', () => {
+  const bytesPerSecondMin = 200 * 1024;
+  const { world } = withHints(5, { streams: { ...streams, bytesPerSecondMin } });
   world.network.faults.delayMs = [5, 6];
-  /** 30 puts a second: enough to know what is usual. */
-  const second = () => {
-    for (let i = 0; i < 30; i++) {
-      ask(world, i % 20);
-      world.clock.advance(1000 / 30);
-    }
-  };
-  for (let seconds = 0; seconds < 20; seconds++) second();
+  for (let i = 0; i < 3; i++) deliveredInTwo(world, 'put');
   world.start(world.hosts[2]!);
-  for (let seconds = 0; kept(world) > 0; seconds++) {
-    assert.ok(seconds < 30, `${kept(world)} hints are left`);
-    second();
+  while (kept(world) === HINTS) {
+    ask(world, 0);
+    world.clock.advance(200);
   }
-  const { writeP99Ms, thresholdMs, slices: shared } = slices(world);
-  assert.ok(writeP99Ms! > 2 * thresholdMs, `${writeP99Ms}`);
-  assert.ok(shared > 4, `${shared}`);
+  const delivered = deliveredInTwo(world, 'put');
+  assert.deepEqual([slices(world).pressure, slices(world).slices], ['pressed', 4]);
+  assert.ok(delivered > 360 && delivered < 440, `${delivered} small records in two seconds`);
 });
 
 stories('repair of a stale replica rests between its batches while clients wait', () => {
   const steps = (clients: boolean) => {
-    const c = olderCluster(3, 1, { exchangeIntervalMs: 500 });
+    const c = olderCluster(3, 1, { exchangeIntervalMs: 500, streams });
     const { world } = c;
     const stale = world.hosts[2]!;
     const backup = stale.disk.snapshot();
@@ -199,7 +196,7 @@ stories(
 );
 
 stories('a node that fills itself rests, and so does whoever gives', () => {
-  const c = olderCluster(3, 1, { exchangeIntervalMs: 500 });
+  const c = olderCluster(3, 1, { exchangeIntervalMs: 500, streams });
   const { world } = c;
   const [giver, other, wiped] = world.hosts as [Host, Host, Host];
   for (let i = 0; i < 300; i++) ask(world, i);
@@ -284,8 +281,9 @@ stories('owners rest, too, when a node that leaves gives them what it holds', ()
 });
 
 /** A cluster of three and a spare node, in which the clients of n1 wait far above the threshold. */
-const withSlowClients = () => {
-  const c = cluster(4, 1, { admission: { ...DEFAULT_CONFIG.admission, thresholdMs: 5 } }, 3);
+const withSlowClients = (config = { streams }) => {
+  const admission = { ...DEFAULT_CONFIG.admission, thresholdMs: 5 };
+  const c = cluster(4, 1, { admission, ...config }, 3);
   const { world } = c;
   world.network.faults.delayMs = [5, 6];
   const heard = [];
@@ -316,6 +314,27 @@ stories('a join begins with a rest and small pages, and nodes without clients yi
     const { pressure, slices: shared } = node.status().admission;
     assert.deepEqual([id, pressure, shared], [id, 'pressed', 4]);
   }
+});
+
+stories('a join keeps its floor rate among slow clients, and follows it when it is lowered', () => {
+  const floor = { ...streams, pageBytes: 40_000, moveBytesPerSecondMin: 1_000_000 };
+  const { world, serve, put } = withSlowClients({ streams: floor });
+  for (let i = 0; i < 800; i++) put(0, 'x'.repeat(20_000), { key: keyOfText(`k${i}`) }, 60);
+  const newcomer = world.hosts[3];
+  const rate = () => {
+    const { bytes } = newcomer.node.status().streams;
+    serve(2000);
+    return (newcomer.node.status().streams.bytes - bytes) / 2;
+  };
+  serve(2000);
+  world.hosts[0].node.changeMembership({ type: 'join', node: 'n4', zone: 'default', weight: 1 });
+  serve(1000);
+  const first = rate();
+  const args = { name: 'streams.moveBytesPerSecondMin', value: 0 };
+  world.ask(newcomer, { type: 'admin', command: 'config.set', args, timeoutMs: 99 }, () => {});
+  serve(1000);
+  const second = rate();
+  assert.ok(first > 900_000 && second > 0 && second < 700_000, `${first}, and then ${second}`);
 });
 
 stories('a backup gets small pages with rests among clients, and whole ones without', () => {

@@ -1,16 +1,14 @@
 /**
  * Balances background against foreground work (paper § 6.5). Background tasks share slices of the
- * machine's time. How many there are depends on the strain: how many times as long as usual client
- * requests took in the last seconds. When the trailing 99th percentile is near the paper's
- * threshold or above it, less strain is tolerated; when too few requests came to measure strain,
- * the threshold alone decides. Slices grow by steps while clients do not notice, and are halved
- * when they do. Unused slices shrink again, so every burst begins near the floor. A node yields
- * to the clients of its peers as to its own. Pure; the admission actor drives it.
+ * machine's time. They grow by steps while the 99th percentile of the last seconds is well below the
+ * paper's threshold, and are halved when it is above. Unused slices shrink again, so every burst
+ * begins near the floor. A node yields to the clients of its peers as to its own. Pure; the
+ * admission actor drives it.
  *
- *   p99 12 ms of 50, strain 1.2   easy      60 → 65 slices, if they are used; 55 if not
- *   strain 1.4; of 80 ms 1.2      close     65 stay
- *   strain 2; of 80 ms 1.4        pressed   65 → 32 → 16 → 8 → 4, the floor: work goes on, slowly
- *   no requests                   alone     all of them; the floor again at the next request
+ *   p99 12 ms of 50   easy      60 → 65 slices, if they are used; 55 if not
+ *   p99 45 ms         close     65 stay
+ *   p99 80 ms         pressed   65 → 32 → 16 → 8 → 4, the floor: work goes on, slowly
+ *   no requests       alone     all of them; the floor again at the next request
  */
 import { fullSizeOf } from '../record/record-bytes.ts';
 
@@ -29,11 +27,8 @@ export const SLICES = 100;
 
 /** What the foreground has seen of late. */
 export type ForegroundLoad = {
-  /** Over the trailing minute, ms; undefined if there was nothing to measure. */
-  readonly readP99Ms: number | undefined;
-  readonly writeP99Ms: number | undefined;
-  /** How many times as long as usual requests took in the last seconds; undefined if unknown. */
-  readonly strain: number | undefined;
+  /** Of reads or writes in the last seconds, whichever is more, ms; 0 if there were none. */
+  readonly p99Ms: number;
   /** Slices that background work filled since the last update. */
   readonly used: number;
   /** Whether a request is under way or ended within the last seconds. */
@@ -61,45 +56,27 @@ export const PRESSURES: readonly Pressure[] = ['alone', 'easy', 'close', 'presse
 export type PeerLoad = {
   /** The pressure on its own clients only, so that no node hears its own report back. */
   readonly pressure: Pressure;
-  /** Whether its background work takes more than the floor. */
+  /** Whether its background work takes more than the floor. Only older releases read it. */
   readonly isWorking: boolean;
 };
 
 /** A 99th percentile above this share of the threshold counts as slow. */
 const CLOSE = 0.8;
-/** Strain that stops growth, and that halves the slices: clients should never see 2. */
-const STRAIN = { close: 1.3, pressed: 1.6 };
-/**
- * The same while requests are slow. Where they are slow for another reason, a far replica or a slow
- * disk, background work would gain them nothing by resting, but it must not slow them further.
- */
-const STRAIN_WHEN_SLOW = { close: 1.1, pressed: 1.3 };
 /** Slices grow only if at least this share of them is used. */
 const USED = 0.25;
 
-/**
- * The higher of the pressures on this node's clients and on those of its peers. A node that cannot
- * measure strain follows its peers, or a single slow request would hold it back for a minute.
- */
+/** The higher of the pressures on this node's clients and on those of its peers. */
 export const pressureOf = (load: ForegroundLoad, limits: AdmissionLimits): Pressure => {
-  const { strain, ofPeers = 'alone' } = load;
-  if (strain === undefined && ofPeers !== 'alone') return ofPeers;
   const own = ownPressureOf(load, limits);
-  return PRESSURES.findLast((each) => each === own || each === ofPeers)!;
+  return PRESSURES.findLast((each) => each === own || each === load.ofPeers)!;
 };
 
 export const ownPressureOf = (
-  { readP99Ms, writeP99Ms, strain, busy }: ForegroundLoad,
+  { p99Ms, busy }: ForegroundLoad,
   { thresholdMs }: AdmissionLimits,
 ): Pressure => {
   if (!busy) return 'alone';
-  const worstMs = Math.max(readP99Ms ?? 0, writeP99Ms ?? 0);
-  const isSlow = worstMs > thresholdMs * CLOSE;
-  if (strain === undefined) {
-    return worstMs > thresholdMs ? 'pressed' : isSlow ? 'close' : 'easy';
-  }
-  const { close, pressed } = isSlow ? STRAIN_WHEN_SLOW : STRAIN;
-  return strain > pressed ? 'pressed' : strain > close ? 'close' : 'easy';
+  return p99Ms > thresholdMs ? 'pressed' : p99Ms > thresholdMs * CLOSE ? 'close' : 'easy';
 };
 
 /**
@@ -175,6 +152,16 @@ export const stepBytesOf = (slices: number, pressure: Pressure): number =>
   pressure === 'alone'
     ? Infinity
     : Math.min(STEP_BYTES.max, Math.max(STEP_BYTES.min, slices * STEP_BYTES.perSlice));
+
+/** The steps of a task with a floor rate. Smaller ones would not reach it. */
+export const RESTORING_STEP_BYTES: number = STEP_BYTES.max;
+
+/**
+ * The longest that a step may take with its rest, if copies are to be restored at `bytesPerSecond`.
+ * A small record costs as much time as one of 1 KiB.
+ */
+export const msAtFloor = ({ records, bytes }: Carried, bytesPerSecond: number): number =>
+  records === 0 ? Infinity : (1000 * Math.max(bytes, 1024 * records)) / bytesPerSecond;
 
 export const fillsStep = (records: number, bytes: number, stepBytes: number): boolean =>
   Math.max(records * RECORD_BYTES_MIN, bytes) >= stepBytes;

@@ -171,7 +171,7 @@ export const recordsOf = (
   let bytes = 0;
   for (const key of keys) {
     if (bytes >= config.hintBatchBytesMax) break;
-    if (fillsStep(entries.length, bytes, admission.stepBytes)) break;
+    if (fillsStep(entries.length, bytes, admission.restoringStepBytes)) break;
     looked += 1;
     const held = replica.read(key);
     if (held === undefined || !wanted(key, held)) continue;

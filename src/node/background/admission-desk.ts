@@ -9,7 +9,9 @@ import type { AdmissionPorts } from '../../../actors/admission.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import {
   BACKGROUND_TASKS,
+  RESTORING_STEP_BYTES,
   SLICES,
+  msAtFloor,
   ownPressureOf,
   paidAfter,
   sliceOf,
@@ -28,7 +30,6 @@ import { LatencyWindow } from '../../core/collections/latency-window.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { AdmissionReport } from '../telemetry/status.ts';
 import { PeerLoads } from './peer-loads.ts';
-import { Strain } from './strain.ts';
 
 /** The part that background tasks see. */
 export type Admission = {
@@ -36,6 +37,8 @@ export type Admission = {
   readonly isAlone: boolean;
   /** The most that one step may carry now. */
   readonly stepBytes: number;
+  /** The same for hints and repairs, which restore missing copies. */
+  readonly restoringStepBytes: number;
   /** Enters a step that took `tookMs` and may overlap others; returns how long to rest, ms. */
   charge(task: BackgroundTask, carried: Carried, tookMs: number): number;
   begin(task: BackgroundTask): void;
@@ -67,10 +70,15 @@ type Ledger = {
 export type AdmissionDeskParts = {
   readonly clock: Clock;
   readonly limits: AdmissionLimits;
+  /** The floor rate at which missing copies are restored; 0 for none. */
+  readonly floor: { readonly bytesPerSecondMin: number };
   /** Coordinators alive that have not answered yet, or linger. */
   readonly inFlight: () => number;
 };
 
+/** The pressure is that of twelve such slots of time, so that one slow moment is soon forgotten. */
+const SLOT_MS = 250;
+const RESTORING: ReadonlySet<BackgroundTask> = new Set(['handoff', 'anti-entropy']);
 /** A task that did nothing for this long gets no part of the slices. */
 const ACTIVE_MS = 5000;
 /** Enough requests between two looks: of more, only every second, third … is timed. */
@@ -82,7 +90,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
   readonly #parts: AdmissionDeskParts;
   readonly #reads = new LatencyWindow();
   readonly #writes = new LatencyWindow();
-  readonly #strain = new Strain();
+  readonly #lately = { read: new LatencyWindow(SLOT_MS), write: new LatencyWindow(SLOT_MS) };
   readonly #peers = new PeerLoads();
   #told: PeerLoad | undefined;
   /** Timers of answers that wait until this node has rested. */
@@ -115,7 +123,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     return (result) => {
       const nowMs = clock.monotonicMs();
       window.record(nowMs - bornMs, nowMs);
-      this.#strain.record(kind, nowMs - bornMs, nowMs);
+      this.#lately[kind].record(nowMs - bornMs, nowMs);
       reply(result);
     };
   }
@@ -143,14 +151,13 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     this.#asked = 0;
     const lately = this.#reads.lately(nowMs) + this.#writes.lately(nowMs);
     const used = this.#usedSinceLook(nowMs);
-    const peers = this.#peers.summary(nowMs);
-    // While background work is at its floor, it is not what clients wait for.
     const isHeld = this.#pressure !== 'alone' && this.#slices <= limits.slicesMin;
     const isWorking = !isHeld && used > limits.slicesMin;
-    const strain = this.#strain.look(nowMs, !isWorking && !peers.isWorking);
+    const { read, write } = this.#lately;
+    const p99Ms = Math.max(read.percentile(0.99, nowMs) ?? 0, write.percentile(0.99, nowMs) ?? 0);
     const busy = lately > 0 || this.#hasServed || inFlight() > 0;
     this.#hasServed = false;
-    const load = { ...this.#percentiles(nowMs), strain, used, busy, ofPeers: peers.pressure };
+    const load = { p99Ms, used, busy, ofPeers: this.#peers.pressure(nowMs) };
     const pressure = hasClients ? ownPressureOf(load, limits) : 'alone';
     this.#told = hasClients || isWorking ? { pressure, isWorking } : undefined;
     return load;
@@ -175,9 +182,13 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     return stepBytesOf(this.#slices, this.#pressureNow());
   }
 
+  get restoringStepBytes(): number {
+    const hasFloor = this.#parts.floor.bytesPerSecondMin > 0;
+    return Math.max(this.stepBytes, hasFloor ? RESTORING_STEP_BYTES : 0);
+  }
+
   charge(task: BackgroundTask, carried: Carried, tookMs: number): number {
-    const nowMs = this.#parts.clock.monotonicMs();
-    return this.#enter(this.#ledgerOf(task), workOf(carried), tookMs, nowMs);
+    return this.#enter(task, carried, tookMs, this.#parts.clock.monotonicMs());
   }
 
   begin(task: BackgroundTask): void {
@@ -189,9 +200,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
   grant(task: BackgroundTask, carried?: Carried): number {
     const nowMs = this.#parts.clock.monotonicMs();
     const ledger = this.#ledgerOf(task);
-    const tookMs = nowMs - ledger.begunAtMs;
-    const busyMs = carried === undefined ? tookMs : workOf(carried);
-    const restMs = this.#enter(ledger, busyMs, tookMs, nowMs);
+    const restMs = this.#enter(task, carried, nowMs - ledger.begunAtMs, nowMs);
     // Without a call of `begin` the next step begins when the rest is over.
     ledger.begunAtMs = nowMs + restMs;
     return restMs;
@@ -220,7 +229,8 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     return {
       pressure: this.#pressureNow(),
       thresholdMs: this.#parts.limits.thresholdMs,
-      ...this.#percentiles(nowMs),
+      readP99Ms: this.#reads.percentile(0.99, nowMs),
+      writeP99Ms: this.#writes.percentile(0.99, nowMs),
       slices: this.#pressureNow() === 'alone' ? SLICES : this.#slices,
       tasks: BACKGROUND_TASKS.map((task) => {
         const ledger = this.#ledgers.get(task);
@@ -238,8 +248,19 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
   }
 
   /** Enters a finished step, and returns how long to rest, ms. */
-  #enter(ledger: Ledger, busyMs: number, tookMs: number, nowMs: number): number {
-    const restMs = this.#pressureNow() === 'alone' ? 0 : this.#owed(busyMs, tookMs, nowMs);
+  #enter(
+    task: BackgroundTask,
+    carried: Carried | undefined,
+    tookMs: number,
+    nowMs: number,
+  ): number {
+    const ledger = this.#ledgerOf(task);
+    const busyMs = carried === undefined ? tookMs : workOf(carried);
+    const owedMs = this.#pressureNow() === 'alone' ? 0 : this.#owed(busyMs, tookMs, nowMs);
+    const { bytesPerSecondMin } = this.#parts.floor;
+    const floorMs =
+      carried && RESTORING.has(task) ? msAtFloor(carried, bytesPerSecondMin) : Infinity;
+    const restMs = Math.min(owedMs, Math.max(0, floorMs - tookMs));
     ledger.seenAtMs = nowMs;
     ledger.steps += 1;
     ledger.workedMs += busyMs;
@@ -264,13 +285,6 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     this.#lookedAtMs = nowMs;
     this.#workedBefore = this.#workedMs;
     return this.#used;
-  }
-
-  #percentiles(nowMs: number): Pick<ForegroundLoad, 'readP99Ms' | 'writeP99Ms'> {
-    return {
-      readP99Ms: this.#reads.percentile(0.99, nowMs),
-      writeP99Ms: this.#writes.percentile(0.99, nowMs),
-    };
   }
 
   #sliceNow(nowMs: number, more = 0): number {

@@ -18,21 +18,19 @@ export class PeerLoads {
   }
 
   /**
-   * The pressure is the median of the peers that have clients. The highest would stop all work in
+   * The median of the peers that have clients. The highest would stop all work in
    * a large cluster, where some node is always slow.
    */
-  summary(nowMs: number): PeerLoad {
+  pressure(nowMs: number): Pressure {
     const pressures: Pressure[] = [];
-    let isWorking = false;
     for (const [peer, { load, atMs }] of this.#heard) {
       if (nowMs - atMs >= VALID_MS) {
         this.#heard.delete(peer);
         continue;
       }
       if (load.pressure !== 'alone') pressures.push(load.pressure);
-      isWorking ||= load.isWorking;
     }
     pressures.sort((a, b) => PRESSURES.indexOf(a) - PRESSURES.indexOf(b));
-    return { pressure: pressures[(pressures.length - 1) >> 1] ?? 'alone', isWorking };
+    return pressures[(pressures.length - 1) >> 1] ?? 'alone';
   }
 }

@@ -373,12 +373,17 @@ export const LIMITS = {
     bytesPerSecondMin: live.bytes(
       8 * MiB,
       [0, 64 * GiB],
-      'Rate at which this node fills partitions that are short of a copy, even if that slows clients. With 0, clients always come first.',
+      'Rate at which this node restores missing copies, by streams, hints or repairs, even if that slows clients. With 0, clients always come first.',
+    ),
+    moveBytesPerSecondMin: live.bytes(
+      8 * MiB,
+      [0, 64 * GiB],
+      'The same for the partitions that this node takes over in a join or a leave, which have all their copies.',
     ),
     bytesPerSecondMax: live.bytes(
       0,
       [0, 64 * GiB],
-      'Highest rate at which this node receives streams; 0 means no limit. It overrides `streams.bytesPerSecondMin`.',
+      'Highest rate at which this node receives streams; 0 means no limit. It overrides both of these rates.',
     ),
   },
   scrubIntervalMs: live.ms(

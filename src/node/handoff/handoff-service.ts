@@ -123,7 +123,7 @@ export class HandoffService implements HandoffPorts {
         bytes += hint.key.length + fullSizeOf(record);
       }
       if (bytes >= config.hintBatchBytesMax) break;
-      if (fillsStep(entries.length, bytes, admission.stepBytes)) break;
+      if (fillsStep(entries.length, bytes, admission.restoringStepBytes)) break;
     }
     return entries;
   }

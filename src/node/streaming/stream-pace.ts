@@ -1,6 +1,6 @@
 /**
- * When the next page may be asked for. Clients come first, on both nodes (paper § 6.5). A partition
- * that is short of a copy moves at the floor rate even so. An operator's limits always hold.
+ * When the next page may be asked for. Clients come first, on both nodes (paper § 6.5). Partitions move
+ * at a floor rate even so, which is another for those that are short of a copy. An operator's limits always hold.
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
@@ -90,14 +90,14 @@ export class StreamPace {
   charge(page: PagePaced): void {
     const { rows, bytes, weight, askedAtMs, source } = page;
     const { admission, clock, config } = this.#parts;
-    const { bytesPerSecondMin, bytesPerSecondMax } = config.streams;
+    const { bytesPerSecondMax } = config.streams;
     const nowMs = clock.monotonicMs();
     const carried = { ...NOTHING_CARRIED, bytes: weight, heldMs: page.heldMs };
     this.#restedAtMs = nowMs + admission.charge('transfer', carried, nowMs - askedAtMs);
     this.#needsRests = this.#restedAtMs > nowMs;
     const sourceRestMs = Math.min(page.sourceRestMs, config.admission.restMaxMs);
     this.#sourceRestedAtMs.set(source, nowMs + sourceRestMs);
-    const atFloorMs = msFor(bytes, bytesPerSecondMin);
+    const atFloorMs = msFor(bytes, this.#floorOf(page.isShortOfCopy));
     // Of what came faster than the floor, no more than a window is made up for by rest.
     const aheadMsMax = config.streams.windowPages * atFloorMs;
     this.#floorAtMs = Math.min(
@@ -111,7 +111,12 @@ export class StreamPace {
   }
 
   #hasFloor(isShortOfCopy: boolean): boolean {
-    return isShortOfCopy && this.#parts.config.streams.bytesPerSecondMin > 0;
+    return this.#floorOf(isShortOfCopy) > 0;
+  }
+
+  #floorOf(isShortOfCopy: boolean): number {
+    const { streams } = this.#parts.config;
+    return isShortOfCopy ? streams.bytesPerSecondMin : streams.moveBytesPerSecondMin;
   }
 }
 

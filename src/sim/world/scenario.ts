@@ -363,6 +363,7 @@ const streamsOf = (seed: number, paddingBytes: number): Config['streams'] => {
     pageBytes: pick(random, [1, 1, 1000, 8000]),
     windowPages: pick(random, [1, 2, 4]),
     bytesPerSecondMax: pick(random, [0, 0, 4000 + 200 * paddingBytes]),
+    moveBytesPerSecondMin: pick(random, [0, DEFAULT_CONFIG.streams.moveBytesPerSecondMin]),
   };
 };
 

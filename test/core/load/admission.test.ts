@@ -17,46 +17,22 @@ const admission = suite('admission');
 
 const LIMITS: AdmissionLimits = { thresholdMs: 50, slicesMin: 4, slicesStep: 5, restMaxMs: 1000 };
 
-admission('the worse of reads and writes against the threshold makes the pressure', () => {
-  const table: readonly [number | undefined, number | undefined, boolean, Pressure][] = [
-    [undefined, undefined, false, 'alone'],
-    [undefined, undefined, true, 'easy'],
-    [12, 3, true, 'easy'],
-    [3, 40, true, 'easy'],
-    [3, 41, true, 'close'],
-    [50, 3, true, 'close'],
-    [51, 3, true, 'pressed'],
-    [3, 80, true, 'pressed'],
-    // What the trailing minute still remembers disturbs nobody when nobody is there.
-    [500, 500, false, 'alone'],
+admission('the 99th percentile against the threshold makes the pressure, or that of peers', () => {
+  const table: readonly [number, boolean, Pressure, Pressure][] = [
+    [0, false, 'alone', 'alone'],
+    [0, true, 'alone', 'easy'],
+    [40, true, 'alone', 'easy'],
+    [41, true, 'easy', 'close'],
+    [50, true, 'alone', 'close'],
+    [51, true, 'easy', 'pressed'],
+    [3, true, 'pressed', 'pressed'],
+    [500, false, 'alone', 'alone'],
   ];
-  for (const [readP99Ms, writeP99Ms, busy, expected] of table) {
-    const found = pressureOf({ readP99Ms, writeP99Ms, strain: undefined, used: 0, busy }, LIMITS);
-    assert.equal(found, expected, JSON.stringify([readP99Ms, writeP99Ms, busy]));
+  for (const [p99Ms, busy, ofPeers, expected] of table) {
+    const load = { p99Ms, used: 0, busy, ofPeers };
+    assert.equal(pressureOf(load, LIMITS), expected, JSON.stringify(load));
   }
 });
-
-admission(
-  'what clients wait longer than is usual tells more than the threshold, once it is known',
-  () => {
-    const table: readonly [number, number, boolean, Pressure][] = [
-      [9, 1, true, 'easy'],
-      [9, 1.4, true, 'close'],
-      [9, 1.7, true, 'pressed'],
-      // Slow whatever background work does: it goes on, and adds next to nothing.
-      [60, 1, true, 'easy'],
-      [45, 1, true, 'easy'],
-      [60, 1.2, true, 'close'],
-      [60, 1.4, true, 'pressed'],
-      [45, 1.4, true, 'pressed'],
-      [9, 3, false, 'alone'],
-    ];
-    for (const [readP99Ms, strain, busy, expected] of table) {
-      const load = { readP99Ms, writeP99Ms: undefined, strain, used: 0, busy };
-      assert.equal(pressureOf(load, LIMITS), expected, JSON.stringify(load));
-    }
-  },
-);
 
 admission('halved when pressed, a step up when easy and used, a step down when not', () => {
   const table: readonly [number, Pressure, number, number][] = [

@@ -40,7 +40,7 @@ const afterFetch = (
   const told: string[] = [];
   const durable: (() => void)[] = [];
   const parts = {
-    admission: { stepBytes: Infinity },
+    admission: { restoringStepBytes: Infinity },
     replica: { takeAll: () => takes, read: () => recordOf(1) },
     store: { whenAllDurable: (task: () => void) => durable.push(task) },
     ...{ digest: nodeDigest, rounds: { current: 0 }, config: { hintBatchBytesMax: 1000 } },

@@ -1,4 +1,4 @@
-/** How long background work rests, and when a node learns what its clients usually wait. */
+/** How long background work rests, and when a node's clients count as pressed. */
 import * as assert from 'node:assert/strict';
 import { NOTHING_CARRIED, pressureOf } from '../../../src/core/load/admission.ts';
 import { AdmissionDesk } from '../../../src/node/background/admission-desk.ts';
@@ -9,9 +9,16 @@ import { suite } from '../../suite.ts';
 const desks = suite('the admission desk');
 const limits = DEFAULT_CONFIG.admission;
 
-const busyDesk = () => {
+const floor = { bytesPerSecondMin: 0 };
+
+const busyDesk = (bytesPerSecondMin = 0) => {
   const world = new WorldClock();
-  const desk = new AdmissionDesk({ clock: new LifeClock(world), limits, inFlight: () => 1 });
+  const desk = new AdmissionDesk({
+    clock: new LifeClock(world),
+    limits,
+    floor: { bytesPerSecondMin },
+    inFlight: () => 1,
+  });
   desk.publish(limits.slicesMin, 'pressed');
   return { world, desk };
 };
@@ -47,28 +54,14 @@ desks(
   },
 );
 
-desks(
-  'what is usual is learned while work is held at its floor, however much of it there is',
-  () => {
-    const { world, desk } = busyDesk();
-    const second = (waitMs: number) => {
-      const replies = Array.from({ length: 60 }, () => desk.timed('read', () => undefined));
-      world.advance(waitMs);
-      for (const reply of replies) reply(undefined);
-      desk.begin('handoff');
-      desk.grant('handoff', carried(400));
-      world.advance(1000 - waitMs);
-      return desk.load();
-    };
-    for (let i = 0; i < 10; i++) second(20);
-    const { strain, used } = second(20);
-    assert.ok(used > limits.slicesMin, `${used}`);
-    assert.ok(strain !== undefined && Math.abs(strain - 1) < 0.1, `${strain}`);
-    desk.publish(2 * limits.slicesMin, 'easy');
-    for (let i = 0; i < 10; i++) second(60);
-    assert.ok(second(60).strain! > 2.5, 'it is its own doing, and not what is usual');
-  },
-);
+desks('hints and repairs keep the floor rate, however pressed the clients are', () => {
+  const { desk } = busyDesk(1_000_000);
+  const step = { ...carried(10), bytes: 50_000 };
+  assert.equal(desk.charge('handoff', step, 20), 30);
+  assert.equal(desk.charge('anti-entropy', step, 80), 0);
+  assert.ok(desk.charge('backup', step, 20) > 100);
+  assert.ok(desk.charge('anti-entropy', { ...carried(0), looked: 100 }, 0) > 100);
+});
 
 desks('waiting for others is rest, but a long wait pays for no more than its own step', () => {
   const { world, desk } = busyDesk();
@@ -86,7 +79,7 @@ desks('work has all the time only until a client waits, here or for this replica
   const world = new WorldClock();
   let inFlight = 0;
   const desk = new AdmissionDesk({
-    ...{ clock: new LifeClock(world), limits },
+    ...{ clock: new LifeClock(world), limits, floor },
     inFlight: () => inFlight,
   });
   const seen = () => [desk.report().pressure, desk.load().busy];
@@ -110,7 +103,7 @@ desks('a step that held the event loop for longer than its estimate rests for th
 
 desks('a node without clients follows most of its peers, and forgets silent ones', () => {
   const world = new WorldClock();
-  const desk = new AdmissionDesk({ clock: new LifeClock(world), limits, inFlight: () => 0 });
+  const desk = new AdmissionDesk({ clock: new LifeClock(world), limits, floor, inFlight: () => 0 });
   const hearing = (...pressures) => {
     pressures.forEach((pressure, i) => desk.heard(`n${i}`, { pressure, isWorking: false }));
     return pressureOf(desk.load(), limits);
@@ -123,19 +116,22 @@ desks('a node without clients follows most of its peers, and forgets silent ones
   assert.equal(hearing(), 'alone');
 });
 
-desks('what the work of a peer does to clients does not become usual', () => {
+desks('requests that are slower than usual press nobody, and slow ones only for seconds', () => {
   const { world, desk } = busyDesk();
-  const second = (waitMs, isWorking) => {
-    const replies = Array.from({ length: 60 }, () => desk.timed('read', () => undefined));
-    world.advance(waitMs);
-    for (const reply of replies) reply(undefined);
-    desk.heard('n2', { pressure: 'alone', isWorking });
-    world.advance(1000 - waitMs);
-    desk.load();
+  const after = (seconds, waitMs) => {
+    for (let second = 0; second < seconds; second++) {
+      const replies = Array.from({ length: 60 }, () => desk.timed('read', () => undefined));
+      world.advance(waitMs);
+      for (const reply of replies) reply(undefined);
+      world.advance(1000 - waitMs);
+      desk.load();
+    }
+    return desk.told.pressure;
   };
-  for (let i = 0; i < 10; i++) second(5, false);
-  for (let i = 0; i < 60; i++) second(15, true);
-  assert.equal(desk.told.pressure, 'pressed');
+  assert.deepEqual(
+    [after(10, 3), after(3, 30), after(1, 80), after(4, 30)],
+    ['easy', 'easy', 'pressed', 'easy'],
+  );
 });
 
 desks.run();
