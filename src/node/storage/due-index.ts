@@ -160,11 +160,8 @@ export class DueIndex {
       if (tree.shortHashAt(leaf) !== 0) expiry[leaf] = excess[leaf] = 0;
     }
     const saved = this.#saved(partition);
-    for (
-      let at = 4;
-      saved !== undefined && at + ENTRY_BYTES < saved.byteLength;
-      at += ENTRY_BYTES
-    ) {
+    if (saved === undefined) return;
+    for (let at = 4; at + ENTRY_BYTES < saved.byteLength; at += ENTRY_BYTES) {
       const leaf = saved.getUint16(at);
       const isSame = tree.shortHashAt(leaf) === saved.getUint32(at + 2);
       expiry[leaf] = isSame ? saved.getUint32(at + 6) : 0;

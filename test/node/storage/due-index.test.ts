@@ -1,6 +1,6 @@
 /** Expired, dead and prunable records are found without reading the others (RULES A21). */
 import * as assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { keyOfText } from '../../../src/core/base/ids.ts';
 import { excessKind } from '../../../src/core/record/reap.ts';
 import { encodeRecord, excessFromIn } from '../../../src/core/record/record-bytes.ts';
