@@ -228,6 +228,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/storage/due-index', 'expiry[leaf] = excess[leaf] = 0', ';']],
     story: ['test/node/storage/due-index', 'after a crash'],
   },
+  // The only disk with the first removal must be lost, and the memory of the other nodes.
+  {
+    name: 'a write that changes nothing, acknowledged without its disks (T1)',
+    changes: [['src/node/operations/key-rounds', 'this.#lacksDisks(round, open)', 'false']],
+    story: ['test/sim/operation-stories', 'a removal that finds nothing'],
+  },
   // A delete must wait at a frozen owner while the key still takes other changes.
   {
     name: 'a forwarded operation without a begin-by time (A17)',

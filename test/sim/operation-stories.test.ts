@@ -192,4 +192,17 @@ stories('while the feature is held back an operation may read, but not write', (
   assert.match(ask(1, requestOf('append !')).message, /feature datatypes is not enabled/);
 });
 
+stories('a removal that finds nothing is on as many disks as it asks for', () => {
+  const { world, run, first, second } = typed({ config: { flushIntervalMs: 5000 } });
+  run(first, 'sadd a b', { w: 3, dw: 3 });
+  assert.equal(run(first, 'srem a', { dw: 1 }, 50), 1);
+  assert.equal(run(first, 'srem a', { dw: 2 }, 50), 0);
+  world.killForGood(world.hosts[first]);
+  const others = world.hosts.filter(({ node }) => node !== undefined);
+  for (const host of others) world.crash(host, 'power-loss');
+  for (const host of others) world.start(host);
+  world.clock.advance(5000);
+  assert.deepEqual(run(second, 'smembers'), ['b']);
+});
+
 stories.run();

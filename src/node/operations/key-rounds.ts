@@ -11,7 +11,7 @@ import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
-import { applying } from '../../core/datatypes/operation.ts';
+import { applying, isReadOnly } from '../../core/datatypes/operation.ts';
 import type { Outcome } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
@@ -192,7 +192,13 @@ export class KeyRounds {
     const computing = this.#computed(key, open, timely, round);
     const outcome = yield* store.segments.pinning(key, open.record, computing);
     if (outcome === undefined) return;
-    const minted = outcome.state === open.state ? undefined : open.mintNext(outcome.state);
+    const isSentAgain = outcome.results.every(isOvertaken);
+    const isSame = outcome.state === open.state;
+    // A13: that there is nothing to delete must not be said without an owner.
+    const isUnfounded = isSame && degraded && !isSentAgain && !this.#isCompleteOwner(key);
+    let minted = isSame ? undefined : open.mintNext(outcome.state);
+    if (isSame && !isSentAgain && !isUnfounded && this.#lacksDisks(round, open))
+      minted = open.mintSame();
     this.#dequeue(round);
     this.#counts.rounds += 1;
     this.#counts.operations += round.length;
@@ -201,12 +207,9 @@ export class KeyRounds {
         const results = outcome.results[at]!;
         this.#answer(waiting, { type: 'operated', results, node: self, degraded });
       });
-    const isSentAgain = outcome.results.every(isOvertaken);
     if (minted?.type === 'refused') this.#failAll(round, failedReply(minted.error));
     else if (minted !== undefined) this.#replicate(round, putId, minted, answer);
-    // A13: that there is nothing to delete must not be said without an owner.
-    else if (degraded && !isSentAgain && !this.#isCompleteOwner(key))
-      this.#failAll(round, NO_OWNER);
+    else if (isUnfounded) this.#failAll(round, NO_OWNER);
     else answer();
     this.#failAll(late, TOO_LATE);
   }
@@ -281,6 +284,15 @@ export class KeyRounds {
       else this.#failAll(round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
     });
     router.shared.replicate(write, membersOf(round), hear);
+  }
+
+  /** Whether writes that have changed nothing rely on a record that may not be as durable as they ask. */
+  #lacksDisks(round: Round, open: OpenState): boolean {
+    if (open.record.siblings.length === 0 || round.every((it) => isReadOnly(it.operation)))
+      return false;
+    const { operation } = round[0]!;
+    const { dw } = quorumsOf(operation, this.#dependencies);
+    return dw > 1 || operation.scope === 'all' || (dw === 1 && !open.isOnDisk());
   }
 
   #isCompleteOwner(key: Key): boolean {

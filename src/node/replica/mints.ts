@@ -25,6 +25,10 @@ export type OpenState = {
    * one. Records that have arrived meanwhile then stay beside it, as concurrent writes.
    */
   readonly reopen: () => boolean;
+  /** Whether this node's disk has all of the record. */
+  readonly isOnDisk: () => boolean;
+  /** Instead of `mintNext`: the record as it is, to be replicated once more. */
+  readonly mintSame: () => MintReply;
   /** Buffers the next state as one write. Call it before anything else writes the key. */
   readonly mintNext: (state: State) => MintReply;
 };

@@ -212,9 +212,15 @@ export class Replica {
       const how = { isNew: true, isMadeOfHeld: sameRecord(stored, base), context: NO_CONTEXT };
       return this.#keep(key, slot, { record, me: next }, how);
     };
+    const mintSame = (): MintReply => {
+      const isHeld = sameRecord(stored, base);
+      const how = { isNew: !isHeld, isMadeOfHeld: isHeld, context: NO_CONTEXT };
+      return this.#keep(key, slot, { record: base, me }, how);
+    };
+    const isOnDisk = (): boolean => sameRecord(stored, base) && !store.isBuffered(key);
     const last = this.#ownMe(me);
     const own = stateWrite(state, { nowMs, putId, next, last });
-    return { record: before, state, write: own, reopen, mintNext };
+    return { record: before, state, write: own, reopen, mintNext, mintSame, isOnDisk };
   }
 
   /** Buffers a record that was minted here, with hints if this node does not own it. */
