@@ -95,7 +95,10 @@ const onKeys = (command) => ({
 
 const SCRIPT = "return #redis.call('HKEYS', KEYS[1])";
 const SHA = hash('sha1', SCRIPT);
+/** A script's limit of steps is not scaled, and at the true size it stops this one. */
+const error = /^$|steps in commands/;
 const bySha = (command) => ({
+  error,
   before: () => [['SCRIPT', 'LOAD', SCRIPT]],
   ...one(command, [SHA, 1, 'hash']),
 });
@@ -197,8 +200,8 @@ const REDIS_CASES = [
   one('DBSIZE'),
   ...['DEL', 'UNLINK'].map(onKeys),
 
-  one('EVAL', [SCRIPT, 1, 'hash']),
-  one('EVAL_RO', [SCRIPT, 1, 'hash']),
+  { error, ...one('EVAL', [SCRIPT, 1, 'hash']) },
+  { error, ...one('EVAL_RO', [SCRIPT, 1, 'hash']) },
   bySha('EVALSHA'),
   bySha('EVALSHA_RO'),
   { send: (at) => [['SCRIPT', 'LOAD', `local a ${'a = 1 '.repeat(VALUE.length / 6)} --${at}`]] },
@@ -288,7 +291,7 @@ const REQUEST_CASES = [
     name: 'operate sadd',
     send: (at) => operate(`own:${at}`, ['sadd', ...names(scaled(ARGUMENTS_MAX))]),
   },
-  { name: 'operate evalro', send: () => operate('hash', ['evalro', SCRIPT]) },
+  { name: 'operate evalro', error, send: () => operate('hash', ['evalro', SCRIPT]) },
   request('scan', { partition: 0, limit: scaled(SCAN_LIMIT_MAX) }),
   request('range', { ...GROUP, limit: ROWS }),
   request('watch', { key: 'zset' }),

@@ -1,6 +1,6 @@
 /**
  * The stated limits, and the budget of a turn, all divided by one number. At their real sizes the
- * cases take half an hour: `HEAVY_SCALE=1` runs them so. A limit that is no setting is kept by the
+ * cases take most of an hour: `HEAVY_SCALE=1` runs them so. A limit that is no setting is kept by the
  * cases themselves.
  */
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
