@@ -39,8 +39,9 @@ export class SourceLink {
   paged(tookMs: number, weight: number, bytesMax: number, isAlone: boolean): void {
     const transferMs = tookMs - this.#roundTripMs;
     const transferMsMax = TRANSFER_MS_MAX[isAlone ? 'alone' : 'amongClients'];
-    // After a slow page the next may be as slow, and would be sent in vain.
-    if (transferMs <= transferMsMax) this.#timeoutFactor = 1;
+    // After a slow page the next may be as slow, and would be sent in vain. An empty one says
+    // nothing: a stream that starts again passes over its known rows on the way to the slow one.
+    if (weight > 0 && transferMs <= transferMsMax) this.#timeoutFactor = 1;
     if (transferMs > transferMsMax) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
     else if (transferMs < transferMsMax / 2)
       this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
