@@ -14,15 +14,25 @@ const string = (db, key) => ({
   check: async (reader, steps) => assert.equal((await reader.get(key)).text(), `${steps}`),
 });
 
+/**
+ * Sends a change again if it crossed the goodbye of a stopping node, which has then not read it.
+ * Had it been applied, the workload's check would find it twice.
+ */
+const pastGoodbye = (change) =>
+  change().catch((error) => {
+    if (error.code !== 'CONNECTION_LOST' || !error.message.endsWith('going away')) throw error;
+    return change();
+  });
+
 /** The elements are so long that the list soon lies in segments. */
 const list = (db, key) => ({
-  step: (count) => db.listOf(key).push(`${count}`.padEnd(4000)),
+  step: (count) => pastGoodbye(() => db.listOf(key).push(`${count}`.padEnd(4000))),
   check: async (reader, steps) =>
     assert.deepEqual((await reader.listOf(key).read()).map(Number), upTo(steps)),
 });
 
 const score = (db, key) => ({
-  step: () => db.sortedSetOf(key).increment('member'),
+  step: () => pastGoodbye(() => db.sortedSetOf(key).increment('member')),
   check: async (reader, steps) =>
     assert.equal(await reader.sortedSetOf(key).score('member'), steps),
 });
