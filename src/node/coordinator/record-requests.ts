@@ -76,7 +76,7 @@ const answerGet = (
   if (reply.type === 'failed') return answer(reply);
   const { record, fastest } = reply;
   const nowMs = clocks.nowMs();
-  const context = replica.readerContext(key, record, fastest);
+  const context = replica.contexts.ofRecord(key, record, fastest);
   const show = ({ values, content, untilMs }: View): void => {
     const plain: ValueReply = {
       type: 'value',
@@ -114,7 +114,7 @@ const answerRange = (
   const read = page.rows.flatMap(({ sort, record }) => {
     if (!hasTyped(record) && !showsValue(record, mode, nowMs)) return [];
     const key = rowKey(group, sort);
-    return { key, sort, record, context: replica.readerContext(key, record, page.fastest) };
+    return { key, sort, record, context: replica.contexts.ofRecord(key, record, page.fastest) };
   });
   viewer.show({ rows: read, mode, nowMs }, (views) => {
     if ('type' in views) return answer(views);
@@ -140,13 +140,13 @@ const replicaGet = (
     const { role, record: held } = reply;
     if (held !== undefined && isTypedForm(held)) {
       // Only its format, which no client can misread. After NOT_READY they would leave this node.
-      const context = replica.readerContext(key, EMPTY_RECORD, self);
+      const context = replica.contexts.ofRecord(key, EMPTY_RECORD, self);
       return answer({ type: 'replica-is', role, record: held.slice(0, 1), context });
     }
     // The client may show it at once, so expired values are left out.
     const bytes = held && asAnswer(held, want, clocks.nowMs());
     const record = bytes === undefined ? EMPTY_RECORD : decodeRecord(bytes);
-    const context = replica.readerContext(key, record, self);
+    const context = replica.contexts.ofRecord(key, record, self);
     const is = { type: 'replica-is', role, context } as const;
     answer(bytes === undefined ? is : { record: bytes, ...is });
   });

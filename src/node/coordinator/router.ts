@@ -510,7 +510,7 @@ export class Router {
   /** Other nodes within reach: healthy ones first, led by the one that answered the get fastest. */
   #coordinatorsOf(put: PutCommand, whom: 'owners' | 'anyone'): readonly NodeId[] {
     const { self, ring, replica } = this.#parts;
-    const fastest = replica.fastestIn(put);
+    const fastest = replica.contexts.fastestIn(put);
     const rank = (node: NodeId): number =>
       (ring.listedHealthOf(node) === 'healthy' ? 0 : 2) + (node === fastest ? 0 : 1);
     const { partition } = ring.placeOf(put.key);

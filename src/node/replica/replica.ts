@@ -4,21 +4,16 @@
  * records lie; the replica knows what they mean.
  */
 import type { Minted } from '../../../actors/put.ts';
-import { openContext, sealContext } from '../../core/record/context.ts';
-import type { ContextSeal } from '../../core/record/context.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PutId, StartId } from '../../core/base/ids.ts';
-import { fingerprintOf, needsPacking } from '../../core/base/row-keys.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
-  BLIND,
   EMPTY_RECORD,
   contextAfter,
   contextOf,
   hasTyped,
-  joinContexts,
   knowsPut,
   mayForgetSince,
   merge,
@@ -49,6 +44,7 @@ import type {
   Round,
 } from '../../wire/peer-messages.ts';
 import type { Completeness } from './completeness.ts';
+import { Contexts } from './contexts.ts';
 import type { ReplicaLimits } from '../config/config.ts';
 import { rateLimited } from '../telemetry/log-rate.ts';
 import { addsValue, isHeader, mergedWith } from './incoming-records.ts';
@@ -110,11 +106,13 @@ export type ReadAnswer = {
 };
 
 export class Replica {
+  readonly contexts: Contexts;
   readonly #parts: ReplicaParts;
   readonly #limitedLog: ReturnType<typeof rateLimited>;
   #births = 0;
 
   constructor(parts: ReplicaParts) {
+    this.contexts = new Contexts(parts);
     this.#parts = parts;
     this.#limitedLog = rateLimited(1, parts.clock);
   }
@@ -155,7 +153,7 @@ export class Replica {
       if (isFull && context !== undefined) break;
       now = next;
       const after = contextAfter(next.context, put.putId, next.time, limits.record);
-      context = sealContext(after, self, this.#sealOf(key));
+      context = this.contexts.sealed(key, after, self);
       if (outcomes.push(context) >= limits.record.seenPutsMax || isFull) break;
     }
     if (context === undefined) return { outcomes, minted: undefined };
@@ -255,7 +253,7 @@ export class Replica {
     if (objection !== undefined) return refuse('NOT_READY', objection);
     const untimely = timeRefusal(put, clocks, nowMs, limits);
     if (untimely !== undefined) return untimely;
-    const context = this.contextOfPut(put);
+    const context = this.contexts.ofPut(put);
     if (context instanceof CoterieError) return { type: 'refused', error: context };
 
     const living = this.#livingMe(me, record);
@@ -399,24 +397,6 @@ export class Replica {
     return this.read(key);
   }
 
-  /** The context of a whole record, as a get returns it. */
-  readerContext(key: Key, record: RecordOfKey, fastest: NodeId): Uint8Array {
-    return sealContext(contextOf(record), fastest, this.#sealOf(key));
-  }
-
-  sealed(key: Key, context: CausalContext): Uint8Array {
-    return sealContext(context, undefined, this.#sealOf(key));
-  }
-
-  /** The node that answered the preceding read fastest, if the context of `put` names it (paper § 5). */
-  fastestIn(put: PutCommand): NodeId | undefined {
-    for (const bytes of put.contexts) {
-      const opened = openContext(bytes, this.#sealOf(put.key));
-      if (opened.type === 'context' && opened.fastest !== undefined) return opened.fastest;
-    }
-    return undefined;
-  }
-
   /**
    * Keeps a hint that `owner` lacks `key`, for a coordinator that found no fallback. If this node's
    * copy has gone to the owners in the meantime, they tell one another.
@@ -484,24 +464,6 @@ export class Replica {
     return { ...slot, held: 'nothing' };
   }
 
-  /** What the contexts of `put` have seen together. */
-  contextOfPut(put: PutCommand): CausalContext | CoterieError {
-    let context = BLIND;
-    for (const bytes of put.contexts) {
-      const opened = openContext(bytes, this.#sealOf(put.key));
-      if (opened.type === 'refused') {
-        return new CoterieError(
-          opened.code,
-          opened.code === 'BAD_CONTEXT'
-            ? 'expected a context that a get or put of this cluster returned'
-            : `the context belongs to another key than ${showKey(put.key)}`,
-        );
-      }
-      context = joinContexts(context, opened.context);
-    }
-    return context;
-  }
-
   /** A4: an actor goes on only if it was born in this start and the vector still ends with its dot. */
   #livingMe(me: StoredRecord['me'], record: RecordOfKey): StoredRecord['me'] {
     const own = this.#ownMe(me);
@@ -516,15 +478,6 @@ export class Replica {
     const living = this.#livingMe(me, record);
     if (living !== undefined) return { actor: living.actor, n: living.n + 1 };
     return { actor: actorId(this.#parts.start, this.#births++), n: 1 };
-  }
-
-  #sealOf(key: Key): ContextSeal {
-    const { digest, ring, contextSecret } = this.#parts;
-    return {
-      // The place of a plain key is known already; the rows of a range have not been placed.
-      keyTag: () => (needsPacking(key) ? fingerprintOf(key) : ring.placeOf(key).fingerprint),
-      sign: (bytes, end) => digest.keyed(contextSecret(), bytes, end),
-    };
   }
 }
 

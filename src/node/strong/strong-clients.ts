@@ -51,7 +51,7 @@ export type ClientsDependencies = Pick<
   'self' | 'config' | 'clock' | 'trace' | 'turns'
 > & {
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'agreedMs'>;
-  readonly replica: Pick<Replica, 'contextOfPut' | 'sealed'>;
+  readonly replica: Pick<Replica, 'contexts'>;
   readonly store: RecordStore;
   readonly prefixDefaults: PrefixDefaults;
   readonly strongKeys: StrongKeys;
@@ -105,7 +105,7 @@ export class StrongClients {
           type: 'value',
           state: value !== undefined ? 'found' : version > 0 ? 'deleted' : 'never-seen',
           values,
-          context: replica.sealed(key, contextOfVersion(version, value !== undefined)),
+          context: replica.contexts.sealed(key, contextOfVersion(version, value !== undefined)),
           node: self,
           version,
           ...(value?.expiresAt !== undefined && { expiresAt: value.expiresAt }),
@@ -151,7 +151,10 @@ export class StrongClients {
         const { outcome, acks } = reply;
         if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked));
         const { version } = outcome;
-        const context = replica.sealed(key, contextOfVersion(version, value !== undefined));
+        const context = replica.contexts.sealed(
+          key,
+          contextOfVersion(version, value !== undefined),
+        );
         answer({ type: 'applied', acks, durable: acks, context, version });
       },
     );
@@ -159,7 +162,7 @@ export class StrongClients {
 
   /** A value that the context has not seen can neither stay beside the put nor be lost to it. */
   #seenBy(asked: PutRequest, put: ReturnType<typeof resolved>): Seen | CoterieError | undefined {
-    const context = this.#dependencies.replica.contextOfPut(put);
+    const context = this.#dependencies.replica.contexts.ofPut(put);
     if (context instanceof CoterieError) return context;
     if (asked.onlyIf === 'absent') return ABSENT;
     const isBlind = asked.contexts.length === 0 || asked.mode === 'last-write-wins';

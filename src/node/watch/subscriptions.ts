@@ -27,7 +27,7 @@ import { Topics } from './topics.ts';
 
 export type SubscriptionsDependencies = Pick<NodeBasics, 'clock' | 'config' | 'nextNumber'> & {
   readonly ring: RingView;
-  readonly replica: Pick<Replica, 'readerContext'>;
+  readonly replica: Pick<Replica, 'contexts'>;
   readonly router: Router;
   /** To this node itself it delivers within the call. */
   readonly send: (to: NodeId, message: Watching) => void;
@@ -282,7 +282,11 @@ export class Subscriptions {
     const { entries, ...rest } = answer;
     const rows = entries.map(({ key, record: bytes }): ReadRow => {
       const record = bytes.length === 0 ? EMPTY_RECORD : decodeRecord(bytes);
-      return { key, record, context: this.#dependencies.replica.readerContext(key, record, owner) };
+      return {
+        key,
+        record,
+        context: this.#dependencies.replica.contexts.ofRecord(key, record, owner),
+      };
     });
     return { ...rest, rows };
   }

@@ -52,7 +52,7 @@ const told = (
         reply({ type: 'value', record, fastest: nodeId('n1') }),
     },
     replica: {
-      readerContext: () => new Uint8Array([1]),
+      contexts: { ofRecord: () => new Uint8Array([1]) },
       receive: (_: unknown, reply: (answer: object) => void) =>
         reply({ type: 'answer', role: 'owner', record: encodeRecord(record, 'with-values') }),
     },
@@ -91,7 +91,7 @@ handlers('many requests are done when the last is answered, whichever it is', ()
       readingModeOf: () => 'causal',
       get: (_: unknown, reply: (answer: object) => void) => waiting.push(reply),
     },
-    replica: { readerContext: () => new Uint8Array([1]) },
+    replica: { contexts: { ofRecord: () => new Uint8Array([1]) } },
   });
   const heard: (string | number)[] = [];
   handler.handle({ type: 'get-many', requests: [GET, GET, GET] }, (reply) =>

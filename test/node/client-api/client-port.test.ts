@@ -4,7 +4,7 @@ import { CoterieError } from '../../../src/core/base/errors.ts';
 import { keyOfText, nodeId, putId } from '../../../src/core/base/ids.ts';
 import { Listing } from '../../../src/core/datatypes/listing.ts';
 import { ClientPort } from '../../../src/node/client-api/client-port.ts';
-import type { ClientPortParts } from '../../../src/node/client-api/client-port.ts';
+import type { ClientPortParts } from '../../../src/node/client-api/client-session.ts';
 import { MemoryBudget } from '../../../src/node/memory/memory-budget.ts';
 import { Turns } from '../../../src/node/turns/turns.ts';
 import type { Clock } from '../../../src/ports/clock.ts';

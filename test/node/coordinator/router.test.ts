@@ -69,7 +69,11 @@ routers('nor is it handed on again, though this node is no owner either', () => 
       config: DEFAULT_CONFIG,
       store: { refusalOf: () => undefined },
     },
-    ...{ prefixDefaults: [], sites: ONE_SITE, replica: { fastestIn: () => undefined } },
+    ...{
+      prefixDefaults: [],
+      sites: ONE_SITE,
+      replica: { contexts: { fastestIn: () => undefined } },
+    },
     nursery: {
       ...{ isFull: false, alive: 0, upcoming: 1 },
     },
@@ -154,7 +158,7 @@ routers(
       },
       ...{
         store: { refusalOf: () => undefined },
-        replica: { fastestIn: () => undefined },
+        replica: { contexts: { fastestIn: () => undefined } },
         admission: { timed: () => undefined },
       },
     } as unknown as RouterParts);
@@ -189,7 +193,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
         prefixDefaults: [],
         sites: ONE_SITE,
         store: { refusalOf: () => undefined },
-        replica: { fastestIn: () => undefined },
+        replica: { contexts: { fastestIn: () => undefined } },
       },
       nursery: {
         ...{ isFull: false, alive: 0, upcoming: 1 },

@@ -162,10 +162,15 @@ replicas('refuses a context that knows a later dot of its own than it has minted
   const held = replica.read(key)!;
   // The next acknowledged write would get that dot, and every reader of this context would drop it.
   const vector = held.vector.map((entry) => ({ ...entry, n: entry.n + 1 }));
-  const ahead = write('00000000000000a2', [replica.readerContext(key, { ...held, vector }, SELF)]);
+  const ahead = write('00000000000000a2', [
+    replica.contexts.ofRecord(key, { ...held, vector }, SELF),
+  ]);
   assert.ok(ahead.type === 'refused' && ahead.error.code === 'BAD_CONTEXT');
   assert.equal(replica.read(key), held);
-  assert.equal(write('00000000000000a2', [replica.readerContext(key, held, SELF)]).type, 'minted');
+  assert.equal(
+    write('00000000000000a2', [replica.contexts.ofRecord(key, held, SELF)]).type,
+    'minted',
+  );
 });
 
 replicas('keeps a hint by reference to its copy, and none once that is gone', () => {

@@ -1,0 +1,488 @@
+/**
+ * The session of one client connection (protocol.md): HELLO first, then requests by id. It
+ * limits their number, and the answers that wait for a slow reader; the handler does the rest.
+ *
+ *   accepted ──HELLO in time──▶ serving ──closed──▶ gone (nobody hears what is in flight)
+ *       └────── silence ──────▶ close 4408
+ *
+ * A refused request never ends a greeted connection; a frame of the protocol between nodes, a token
+ * that is no longer valid, or a client that does not read its answers does.
+ */
+import { CoterieError } from '../../core/base/errors.ts';
+import type { ErrorCode } from '../../core/base/errors.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { NumberMap } from '../../core/collections/number-map.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
+import { heldBytesIn } from '../../core/datatypes/results.ts';
+import { Rate } from '../../core/load/rate.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Connection, ConnectionEvents } from '../../ports/links.ts';
+import type { Trace } from '../../ports/trace.ts';
+import { partsOfChanges } from '../../wire/changes-codec.ts';
+import { PROTOCOL_VERSION, PUSH_ID, WORD_BYTES } from '../../wire/client-messages.ts';
+import type {
+  ChangesReply,
+  ClientHandler,
+  ClientRequest,
+  HandledRequest,
+  HelloRequest,
+  OpenWatch,
+  Push,
+  RequestLimits,
+  ServerReply,
+} from '../../wire/client-messages.ts';
+import type { OperatedReply } from '../../wire/operation-messages.ts';
+import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
+import { decodeClientRequest } from '../../wire/request-decoder.ts';
+import { encodeResults, isLongList } from '../../wire/result-bytes.ts';
+import type { ServedRequest } from '../capability/client-requests.ts';
+import type { Config } from '../config/config.ts';
+import { ALWAYS_ANSWERED, crashed, TOO_LATE } from '../coordinator/refusals.ts';
+import { REQUEST_COPIES } from '../memory/memory-budget.ts';
+import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
+import { TurnQueue } from '../turns/turn-queue.ts';
+import type { Turns } from '../turns/turns.ts';
+import { tooFast } from './client-access.ts';
+import type { Admit, ClientAccess } from './client-access.ts';
+import { afterWait } from './client-handler.ts';
+import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
+import { FrameQueue, REQUEST_STEPS } from './frame-queue.ts';
+import type { Wait } from './frame-queue.ts';
+import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
+
+export type ClientPortParts = {
+  readonly clock: Clock;
+  readonly config: RequestLimits &
+    Pick<
+      Config,
+      'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs' | 'watches'
+    >;
+  readonly handler: ClientHandler;
+  readonly turns: Turns;
+  readonly budget: MemoryBudget;
+  /** What the bearer of a token may do; if absent, all clients may do everything. */
+  readonly admit?: Admit | undefined;
+  readonly needs: ServedRequest['needs'];
+  readonly trace?: Trace;
+  /** Told of each request that is refused before the handler sees it. */
+  readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
+};
+
+export type PortState = { readonly state: 'serving' | 'going-away' };
+
+const CLIENT_CLOSE = {
+  /** A wrong token, or none where one is needed. */
+  unauthorized: 4401,
+  /** A frame of the protocol between nodes. */
+  foreign: 4403,
+  /** No HELLO in time. */
+  silent: 4408,
+} as const;
+
+/** A client with fewer unread answers than this part of `clientBufferBytesMax` is not behind. */
+const BEHIND_FROM = 32;
+
+/** Less than this is part of what any connection costs. */
+const COUNTED_FROM_BYTES = 256;
+
+/** Refusals before HELLO; the next one cuts the connection. */
+const STRANGER_REFUSALS_MAX = 8;
+
+/** Answers from this size on are announced: on a slow wire they take longer than a heartbeat. */
+const LARGE_BYTES = 64 * 1024;
+
+/** Clients use the nodes' time only if theirs is further off than this, ms. */
+const NEAR_MS = 5000;
+
+const wordsIn = (request: ClientRequest): number =>
+  request.type === 'operate' ? request.commands.reduce((sum, { args }) => sum + args.length, 0) : 0;
+
+export class ClientSession implements ConnectionEvents, Reader {
+  readonly #connection: Connection;
+  readonly #parts: ClientPortParts;
+  readonly #port: PortState;
+  readonly #gone: () => void;
+  #long: TurnQueue | undefined;
+  /** What the long replies hold that wait to be encoded. */
+  #longBytes = 0;
+  readonly #inFlight = new NumberMap<HandledRequest>();
+  readonly #watches: ConnectionWatches;
+  readonly #frames: FrameQueue;
+  /** The frames of the requests that the handler has not answered yet, cancelled or not. */
+  #requestBytes = 0;
+  /** As last recorded in the budget. */
+  #heldBytes = 0;
+  /** Unread bytes of messages that other subscribers share. They are counted elsewhere. */
+  #sharedBytes = 0;
+  #isReading = true;
+  #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
+  readonly #silence: Timer;
+  readonly #rate: Rate;
+  /** Before HELLO. */
+  #refusals = 0;
+  #access: ClientAccess | undefined;
+  /**
+   * What the clock that WELCOME told showed when our monotonic one was at 0. If it told none, the
+   * client's own clock, by its first put.
+   */
+  #originMs: number | undefined;
+
+  constructor(connection: Connection, parts: ClientPortParts, port: PortState, gone: () => void) {
+    this.#connection = connection;
+    this.#parts = parts;
+    this.#port = port;
+    this.#gone = gone;
+    const { clock, config } = parts;
+    this.#rate = new Rate(config.requestsPerSecondMax, clock.monotonicMs());
+    this.#watches = new ConnectionWatches({
+      clock,
+      isBehind: () => this.#isBehind,
+      denialOf: (request) => this.#denialOf(request),
+      send: (id, reply) => this.#send(id, reply),
+    });
+    this.#frames = new FrameQueue({
+      clock,
+      turns: parts.turns,
+      stalls: parts.handler.stalls,
+      take: (frame, wait) => this.#decode(frame, wait),
+      advanced: () => this.review(),
+    });
+    this.#silence = clock.setTimeout(
+      () => this.#close(CLIENT_CLOSE.silent, 'HELLO was expected'),
+      config.helloTimeoutMs,
+    );
+  }
+
+  /** An accepted connection is open from the start. */
+  opened(): void {}
+
+  received(frame: Uint8Array): void {
+    if (this.#state === 'closing') return;
+    // The reader may have caught up, and a frame that is whole is no part any more.
+    if (this.#heldBytes > 0) this.review();
+    // HELLO never waits, since a stranger may send only a few bytes.
+    if (this.#state === 'awaiting-hello') this.#decode(frame);
+    else this.#frames.add(frame);
+    this.review();
+  }
+
+  buffersChanged(): void {
+    this.review();
+  }
+
+  /** Records what it holds, and reads on if its frames have had their turn and there is memory. */
+  review(): void {
+    const { budget } = this.#parts;
+    const connection = this.#connection;
+    if (this.#state === 'closing') return;
+    const partBytes = connection.partBytes?.() ?? 0;
+    const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
+    this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
+    this.#hold(connection.bufferedBytes() - this.#sharedBytes + this.#longBytes + inputBytes);
+    const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
+    if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
+    budget.enforce();
+  }
+
+  #hold(bytes: number): void {
+    const held = bytes < COUNTED_FROM_BYTES ? 0 : bytes;
+    if (held === this.#heldBytes) return;
+    this.#heldBytes = held;
+    this.#parts.budget.record(this, { held, reserved: 0 });
+  }
+
+  #decode(frame: Uint8Array, wait?: Wait): void {
+    if (this.#state === 'closing') return;
+    const decoded = decodeClientRequest(frame, this.#parts.config);
+    if (decoded.type === 'foreign') {
+      this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
+    } else if (decoded.type === 'bad') {
+      this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
+    } else {
+      const words = wordsIn(decoded.request);
+      this.#frames.spend(words * ENTRY_STEPS);
+      this.#take(decoded.id, decoded.request, frame.length + words * WORD_BYTES, wait);
+    }
+  }
+
+  closed(): void {
+    this.#state = 'closing';
+    this.#parts.clock.clearTimeout(this.#silence);
+    this.#inFlight.clear();
+    this.#watches.close();
+    this.#frames.clear();
+    this.#hold(0);
+    this.#gone();
+  }
+
+  push(push: Push): void {
+    if (this.#state === 'serving') this.#send(PUSH_ID, push);
+  }
+
+  checkToken(): void {
+    if (this.#access?.isValid() === false) this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+  }
+
+  checkAccess(): void {
+    this.checkToken();
+    this.#watches.checkGrants();
+  }
+
+  checkTime(originMs: number): void {
+    if (Math.abs(originMs - (this.#originMs ?? originMs)) <= NEAR_MS) return;
+    this.#originMs = originMs;
+    this.push({ type: 'going-away' });
+  }
+
+  #take(id: number, request: ClientRequest, bytes: number, wait: Wait | undefined): void {
+    if (this.#state === 'awaiting-hello') {
+      if (request.type === 'hello') return this.#greet(id, request);
+      const message = `expected HELLO as the first message, found ${request.type}`;
+      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', message));
+    }
+    if (request.type === 'cancel') return this.#cancel(id);
+    if (request.type === 'more') return this.#watches.more(id);
+    const refusal = this.#refusalOf(id, request.type, bytes);
+    if (refusal !== undefined) return this.#turnAway(id, request, refusal);
+    if (request.type === 'ping') {
+      this.checkToken();
+      return this.#send(id, { type: 'pong' });
+    }
+    if (request.type === 'hello') {
+      return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO may be sent only once'));
+    }
+    const denial = this.#access?.refusalOf(this.#parts.needs(request));
+    if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    else if (denial !== undefined) this.#turnAway(id, request, denial);
+    else this.#begin(id, request, bytes, wait);
+  }
+
+  /** A request that has waited for its turn begins only with the time that is left (RULES A17). */
+  #begin(id: number, request: HandledRequest, bytes: number, wait: Wait | undefined): void {
+    const stalled = this.#parts.handler.stalls?.refusalOf(request, wait?.mark);
+    const inTime = wait === undefined ? request : afterWait(request, wait.ms);
+    if (stalled === undefined && inTime !== undefined) return this.#handle(id, inTime, bytes);
+    const refusal = stalled ?? TOO_LATE;
+    this.#parts.turnedAway?.(request.type, refusal.code);
+    this.#send(id, refusal);
+  }
+
+  /** Counts the request, too, since the handler never sees it. */
+  #turnAway(id: number, { type }: ClientRequest, error: CoterieError): void {
+    this.#parts.turnedAway?.(type, error.code);
+    this.#refuse(id, error);
+  }
+
+  #greet(id: number, { versionMin, versionMax, token }: HelloRequest): void {
+    const { clock, handler, admit } = this.#parts;
+    if (versionMin > PROTOCOL_VERSION || versionMax < PROTOCOL_VERSION) {
+      const wanted = `found ${versionMin} to ${versionMax}`;
+      const message = `this node speaks version ${PROTOCOL_VERSION}, ${wanted}`;
+      const spoken = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
+      return this.#refuse(id, new CoterieError('UNSUPPORTED_VERSION', message, spoken));
+    }
+    const access = admit?.(token);
+    if (access === 'unauthorized') {
+      return this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    }
+    this.#access = access;
+    this.#connection.greeted();
+    clock.clearTimeout(this.#silence);
+    this.#state = 'serving';
+    const welcome = handler.welcome();
+    if (welcome.nowMs !== undefined) this.#originMs = welcome.nowMs - clock.monotonicMs();
+    this.#send(id, { type: 'welcome', version: PROTOCOL_VERSION, ...welcome });
+    if (this.#port.state === 'going-away') this.push({ type: 'going-away' });
+  }
+
+  /** Why this connection may start no request now, if so. */
+  #refusalOf(id: number, type: ClientRequest['type'], bytes: number): CoterieError | undefined {
+    const { budget, config } = this.#parts;
+    const { inFlightMax } = config;
+    const tooMany = this.#rateRefusal();
+    if (tooMany !== undefined) return tooMany;
+    if (this.#isInUse(id)) {
+      return new CoterieError('DUPLICATE_REQUEST', `the id ${id} is in flight already`);
+    }
+    // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
+    if (type === 'ping') return undefined;
+    if (this.#isOwedMuch) {
+      return overloaded(READ_FIRST.message);
+    }
+    const holdsTooMuch = this.#requestBytes >= LARGE_BYTES && budget.holdsTooMuch(this);
+    if (holdsTooMuch || !budget.hasRoomFor(bytes)) {
+      return overloaded('this node is short of memory: wait for the requests in flight');
+    }
+    if (this.#inFlight.size >= inFlightMax) {
+      return overloaded(`at most ${inFlightMax} requests may be in flight on one connection`);
+    }
+    if (this.#port.state === 'going-away' && !ALWAYS_ANSWERED.has(type)) {
+      return new CoterieError('GOING_AWAY', 'this node is stopping: ask another one');
+    }
+    return undefined;
+  }
+
+  /** Counts every frame against the rate of this connection, malformed ones too. */
+  #rateRefusal(): CoterieError | undefined {
+    const { clock, config } = this.#parts;
+    const { requestsPerSecondMax } = config;
+    const retryAfterMs = this.#rate.take(requestsPerSecondMax, clock.monotonicMs());
+    if (retryAfterMs === 0) return undefined;
+    return tooFast('a connection', requestsPerSecondMax, retryAfterMs);
+  }
+
+  #handle(id: number, request: HandledRequest, bytes: number): void {
+    if ('requests' in request) this.#frames.spend(request.requests.length * REQUEST_STEPS);
+    this.#requestBytes += bytes;
+    const put = request.type === 'put-many' ? request.requests[0] : request;
+    if (put?.type === 'put') {
+      this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();
+    }
+    this.#inFlight.set(id, request);
+    const answer = (reply: ServerReply): void => {
+      if (reply.type !== 'part') {
+        this.#requestBytes -= bytes;
+        bytes = 0;
+      }
+      // The request may be cancelled, and its id in use again.
+      const watch = reply.type === 'changes' ? reply.watch : undefined;
+      if (this.#inFlight.get(id) !== request) return watch?.cancel();
+      const isLong = reply.type === 'operated' && reply.results.some(isLongList);
+      if (isLong && this.#paced(request, reply) === reply)
+        return this.#sendLong(id, request, reply);
+      if (reply.type !== 'part') this.#inFlight.delete(id);
+      if (watch === undefined) this.#send(id, this.#paced(request, reply));
+      else this.#keep(id, request, watch, reply as ChangesReply);
+    };
+    try {
+      this.#parts.handler.handle(request, answer);
+    } catch (error) {
+      // A request that crashes must neither end the node nor stay without an answer.
+      this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
+      answer(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
+    }
+  }
+
+  /** Long replies are encoded in slices, one after another. Each stays in flight until then. */
+  #sendLong(id: number, request: HandledRequest, reply: OperatedReply): void {
+    const heldBytes = reply.results.reduce<number>((sum, each) => sum + heldBytesIn(each), 0);
+    const isAwaited = (): boolean => this.#inFlight.get(id) === request;
+    const end = (last: ServerReply): void => {
+      this.#longBytes -= heldBytes;
+      if (!isAwaited()) return this.review();
+      this.#inFlight.delete(id);
+      this.#send(id, last);
+    };
+    function* encoding(): Slices<void> {
+      if (isAwaited()) yield* encodeResults(reply.results);
+      end(reply);
+    }
+    this.#longBytes += heldBytes;
+    this.review();
+    this.#long ??= new TurnQueue(this.#parts.turns);
+    this.#long.add(encoding, () => end(crashed('unknown')));
+  }
+
+  /** From its first batch on, a watch does not count as a request in flight. */
+  #keep(id: number, request: HandledRequest, watch: OpenWatch, first: ChangesReply): void {
+    const { perConnectionMax } = this.#parts.config.watches;
+    const isFull = this.#watches.size >= perConnectionMax;
+    if (!isFull && !this.#isOwedMuch) return this.#watches.add(id, request, watch, first);
+    watch.cancel();
+    this.#send(id, isFull ? failedReply(tooManyWatches(perConnectionMax)) : READ_FIRST);
+  }
+
+  /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
+  #denialOf(request: HandledRequest): CoterieError | undefined {
+    const denial = this.#access?.denialOfNeeds(this.#parts.needs(request));
+    if (denial !== 'unauthorized') return denial;
+    this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    return new CoterieError('FORBIDDEN', 'the token is no longer valid');
+  }
+
+  #isInUse(id: number): boolean {
+    return this.#inFlight.has(id) || this.#watches.has(id);
+  }
+
+  /**
+   * Large values may be ready faster than a client can read them. One that is behind is told to ask
+   * again, rather than cut off for answers that it had no time to read.
+   */
+  #paced(request: HandledRequest, reply: ServerReply): ServerReply {
+    if (!this.#isOwedMuch) return reply;
+    const { type } = reply.type === 'part' ? reply.answer : reply;
+    const isRead =
+      type === 'operated'
+        ? request.type === 'operate' && isReadOnly(request)
+        : type === 'value' || type === 'replica-is' || type === 'rows';
+    return isRead ? inPlaceOf(reply, READ_FIRST) : reply;
+  }
+
+  /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
+  get #isOwedMuch(): boolean {
+    const { budget } = this.#parts;
+    const bytes = this.#connection.bufferedBytes() + this.#longBytes;
+    return bytes > budget.shareBytes || (bytes > 0 && budget.holdsTooMuch(this));
+  }
+
+  get #isBehind(): boolean {
+    return this.#connection.bufferedBytes() > this.#parts.config.clientBufferBytesMax / BEHIND_FROM;
+  }
+
+  #cancel(id: number): void {
+    if (!this.#isInUse(id)) return;
+    const error = new CoterieError('CANCELLED', 'cancelled by its client');
+    if (this.#inFlight.delete(id)) this.#refuse(id, error);
+    else this.#watches.end(id, error);
+  }
+
+  #refuse(id: number, error: CoterieError): void {
+    const isStranger = this.#state === 'awaiting-hello';
+    if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.cut();
+    // Under the id of a request in flight it would pass for its answer.
+    else this.#send(this.#isInUse(id) ? PUSH_ID : id, failedReply(error));
+  }
+
+  #send(id: number, reply: ServerReply): void {
+    if (this.#state === 'closing') return;
+    const isShared = reply.type === 'changes' && reply.whenUncounted !== undefined;
+    const parts = isShared ? partsOfChanges(id, reply) : [encodeServerReply(id, reply)];
+    let [length, sharedBytes] = [0, 0];
+    parts.forEach((part, at) => {
+      length += part.length;
+      if (at % 2 === 1) sharedBytes += part.length;
+    });
+    this.#frames.spend(length - sharedBytes);
+    const { clientBufferBytesMax: bytesMax } = this.#parts.config;
+    if (length >= LARGE_BYTES) {
+      const error = replyRefusal(reply, length, this.#connection.bufferedBytes(), bytesMax);
+      if (error !== undefined && reply.type === 'changes') return this.#watches.end(id, error);
+      if (error !== undefined) return this.#send(id, inPlaceOf(reply, failedReply(error)));
+      this.push({ type: 'coming', bytes: length });
+    }
+    if (isShared && sharedBytes > 0 && this.#connection.sendShared?.(parts) === true) {
+      this.#sharedBytes += sharedBytes;
+      reply.whenUncounted(() => {
+        this.#sharedBytes = Math.max(0, this.#sharedBytes - sharedBytes);
+        this.review();
+      });
+    } else this.#connection.send(sharedBytes === 0 ? parts[0]! : encodeServerReply(id, reply));
+    if (this.#connection.bufferedBytes() > bytesMax) this.cut();
+    else this.review();
+  }
+
+  /** Without a goodbye, which would wait for a client that does not read. */
+  cut(): void {
+    this.#state = 'closing';
+    this.#frames.clear();
+    this.#hold(0);
+    this.#connection.terminate();
+  }
+
+  #close(code: number, reason: string): void {
+    if (this.#state === 'closing') return;
+    this.#state = 'closing';
+    this.#connection.close(code, reason);
+  }
+}
