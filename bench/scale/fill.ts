@@ -29,9 +29,10 @@ const COMMIT_DEADLINE_MS = 600_000;
 
 type Open = { readonly storage: Storage; readonly forest: Forest; readonly unlock: () => void };
 
-/** The key of each index, and which directory is to lack which of them. */
+/** The key of each index, its lifetime, and which directory is to lack which of them. */
 export type Contents = {
   readonly keyAt: (index: number) => Key;
+  readonly lifetimeMsOf?: (index: number) => number | undefined;
   readonly lacks?: (dir: number, index: number) => boolean;
 };
 
@@ -47,7 +48,7 @@ export const fill = async (
   keys: number,
   valueBytes: number,
   owners?: readonly (readonly number[])[],
-  { keyAt, lacks }: Contents = PLAIN_KEYS,
+  { keyAt, lifetimeMsOf, lacks }: Contents = PLAIN_KEYS,
 ): Promise<void> => {
   const opened = dirs.map(open);
   try {
@@ -56,7 +57,9 @@ export const fill = async (
     const nowMs = Date.now();
     for (const [index, indexes] of indexesByPartition(keys, partitions, keyAt).entries()) {
       const partition = partitionId(index);
-      const rows = rowsOf(partition, indexes, keyAt, (i) => recordOf(i, value, nowMs));
+      const rows = rowsOf(partition, indexes, keyAt, (i) =>
+        recordOf(i, value, nowMs, lifetimeMsOf?.(i)),
+      );
       const commits = (owners?.[index] ?? [...opened.keys()]).map((at) => {
         const held = lacks === undefined ? rows : rows.filter((row) => !lacks(at, row.index));
         return commit(opened[at]!, partition, partitions, held);
@@ -134,10 +137,14 @@ const rowsOf = (
     return { index, name, position, row, hash };
   }).sort((a, b) => compareBytes(a.name, b.name));
 
-const recordOf = (index: number, value: Uint8Array, nowMs: number): RecordOfKey => {
+const recordOf = (index: number, value: Uint8Array, nowMs: number, ttlMs?: number): RecordOfKey => {
   const putId = index.toString(16).padStart(16, '0') as PutId;
   const mint = { actor: actorId(LIFE, index), putId, value, writtenAt: nowMs, nowMs };
-  const written = write(EMPTY_RECORD, BLIND, { ...mint, mode: 'causal' });
+  const written = write(EMPTY_RECORD, BLIND, {
+    ...mint,
+    expiresAt: ttlMs && nowMs + ttlMs,
+    mode: 'causal',
+  });
   if (written.type !== 'minted') throw new Error('a first write is always minted');
   return written.record;
 };

@@ -20,8 +20,8 @@ const cpuOf = (path: number | string): number => {
   return (Number(fields[11]) + Number(fields[12])) / TICKS;
 };
 
-/** Pages of mapped files that processes had to read from disk (major faults). */
-export const diskReads = (pids: readonly number[]): number =>
+/** Pages of mapped files that processes or threads had to read from disk (major faults). */
+export const diskReads = (pids: readonly (number | string)[]): number =>
   sum(pids.map((pid) => Number(statOf(pid)[9])));
 
 export type Cpu = {

@@ -1,0 +1,104 @@
+/** One node on a filled directory, which can be restarted with its file out of the page cache. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../../src/client/index.ts';
+import type { Client } from '../../src/client/index.ts';
+import { keyOfText } from '../../src/core/base/ids.ts';
+import { keyOf } from '../cluster/jobs.ts';
+import { Nodes } from '../cluster/nodes.ts';
+import { fill } from '../scale/fill.ts';
+import { temporaryFolder } from '../support/folder.ts';
+import type { Folder } from '../support/folder.ts';
+import { diskReads } from '../support/processes.ts';
+
+export const VALUE_BYTES = 1024;
+const DAY_MS = 86_400_000;
+/** The scrub is as good as paused, and sweeps come sooner than by default. */
+const FLAGS = ['--n', '1', '--scrub-pace-ms', '60000', '--reap-interval-ms', '2000'];
+
+export class ColdNode {
+  readonly program: string;
+  readonly folder: Folder = temporaryFolder('size');
+  #nodes: Nodes | undefined;
+  #client: Client | undefined;
+
+  private constructor(program: string) {
+    this.program = program;
+  }
+
+  /** A third of the keys live for a day. The node has read what a first start on them makes it read. */
+  static async filled(program: string, keys: number): Promise<ColdNode> {
+    const node = new ColdNode(program);
+    try {
+      await node.restart();
+      await node.#stop();
+      await fill([join(node.folder.path, 'n1')], keys, VALUE_BYTES, undefined, {
+        keyAt: (index) => keyOfText(keyOf(index)),
+        lifetimeMsOf: (index) => (index % 3 === 0 ? DAY_MS : undefined),
+      });
+      await node.restart('warm');
+      await node.#untilIdle();
+      return node;
+    } catch (error) {
+      await node.remove();
+      throw error;
+    }
+  }
+
+  get client(): Client {
+    return (this.#client ??= connect(this.url));
+  }
+
+  get url(): string {
+    return this.#nodes!.addresses[0]!;
+  }
+
+  get pid(): number {
+    return this.#nodes!.pids[0]!;
+  }
+
+  get file(): string {
+    return join(this.folder.path, 'n1', 'coterie.mdb');
+  }
+
+  get fileBytes(): number {
+    return statSync(this.file).size;
+  }
+
+  /** What the process has had the device read since it started. */
+  get readBytes(): number {
+    return Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${this.pid}/io`, 'utf8'))![1]);
+  }
+
+  /** How often the thread of the event loop has waited for a page. */
+  get faults(): number {
+    return diskReads([`${this.pid}/task/${this.pid}`]);
+  }
+
+  async restart(file: 'cold' | 'warm' = 'cold'): Promise<void> {
+    const isCold = file === 'cold' && this.#nodes !== undefined;
+    await this.#stop();
+    if (isCold) execFileSync('dd', [`if=${this.file}`, 'iflag=nocache', 'count=0', 'status=none']);
+    const { program, folder } = this;
+    this.#nodes = await Nodes.start({ nodes: 1, program, dir: folder.path, flags: FLAGS });
+  }
+
+  async remove(): Promise<void> {
+    await this.#stop();
+    this.folder.remove();
+  }
+
+  async #stop(): Promise<void> {
+    await this.#client?.close();
+    this.#client = undefined;
+    await this.#nodes?.stop();
+  }
+
+  async #untilIdle(): Promise<void> {
+    for (let before = -Infinity; this.#nodes!.cpu.seconds - before > 0.4; await sleep(4000)) {
+      before = this.#nodes!.cpu.seconds;
+    }
+  }
+}
