@@ -13,12 +13,24 @@ export type StreamReport = {
   /** Estimates, absent until a page has come. */
   readonly bytesLeft?: number;
   readonly secondsLeft?: number;
+  /** What the last page waited for; absent while none come. */
+  readonly limitedBy?: StreamLimit;
 };
 
-/** `120 MiB received at 30.5 MiB/s, about 610 MiB and 20 s left`. */
+/** `clients`: it yields to them, down to its floor. `settings`: an operator's most. `capacity`: it never rests. */
+export type StreamLimit = 'clients' | 'settings' | 'capacity';
+
+const LIMIT_TEXTS: Readonly<Record<StreamLimit, string>> = {
+  clients: 'yielding to clients',
+  settings: 'held to streams.bytesPerSecondMax or repairPaceMs',
+  capacity: 'as fast as disks, links and CPU allow',
+};
+
+/** `120 MiB received at 30.5 MiB/s (yielding to clients), about 610 MiB and 20 s left`. */
 export const streamText = (report: StreamReport): string => {
-  const { bytes, bytesPerSecond, bytesLeft, secondsLeft } = report;
-  const received = `${bytesText(bytes)} received at ${bytesText(bytesPerSecond)}/s`;
+  const { bytes, bytesPerSecond, bytesLeft, secondsLeft, limitedBy } = report;
+  const limit = limitedBy === undefined ? '' : ` (${LIMIT_TEXTS[limitedBy]})`;
+  const received = `${bytesText(bytes)} received at ${bytesText(bytesPerSecond)}/s${limit}`;
   if (bytesLeft === undefined || bytesLeft === 0) return received;
   const time = secondsLeft === undefined ? '' : ` and ${ageText(1000 * secondsLeft)}`;
   return `${received}, about ${bytesText(bytesLeft)}${time} left`;

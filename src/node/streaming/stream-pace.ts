@@ -4,6 +4,7 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
+import type { StreamLimit } from '../../core/load/stream-report.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { batchBytesThatFit } from '../config/config-checks.ts';
 import type { PageSize } from './stream.ts';
@@ -47,12 +48,17 @@ export class StreamPace {
   /** When the pages so far are within the floor rate, and within the operator's limits. */
   #floorAtMs = -Infinity;
   #allowedAtMs = -Infinity;
-  #isHeldBack = false;
+  #limit: StreamLimit = 'capacity';
   #needsRests = false;
   #isFilling = false;
 
   constructor(parts: PaceParts) {
     this.#parts = parts;
+  }
+
+  /** What the page after the last one had to wait for. */
+  get limit(): StreamLimit {
+    return this.#limit;
   }
 
   /** Among clients a move begins with a rest, since every node has just computed a new ring. */
@@ -84,7 +90,9 @@ export class StreamPace {
    */
   waitsFor(paging: readonly NodeId[], source: NodeId, isShortOfCopy: boolean): boolean {
     if (this.#needsRests && !this.#hasFloor(isShortOfCopy)) return paging.length > 0;
-    return (this.#isHeldBack || this.#parts.config.repairPaceMs > 0) && paging.includes(source);
+    return (
+      (this.#limit !== 'capacity' || this.#parts.config.repairPaceMs > 0) && paging.includes(source)
+    );
   }
 
   charge(page: PagePaced): void {
@@ -107,7 +115,9 @@ export class StreamPace {
     const pausesMs = config.repairPaceMs * Math.ceil(rows / ROWS_PER_PAUSE);
     this.#allowedAtMs =
       Math.max(this.#allowedAtMs, askedAtMs) + Math.max(msFor(bytes, bytesPerSecondMax), pausesMs);
-    this.#isHeldBack = this.nextPageAtMs(source, page.isShortOfCopy) > nowMs;
+    const nextMs = this.nextPageAtMs(source, page.isShortOfCopy);
+    if (nextMs <= nowMs) this.#limit = 'capacity';
+    else this.#limit = nextMs === this.#allowedAtMs ? 'settings' : 'clients';
   }
 
   #hasFloor(isShortOfCopy: boolean): boolean {

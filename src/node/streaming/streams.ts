@@ -154,7 +154,8 @@ export class Streams implements StreamsPorts {
       const after = cursors.of(partition)?.after;
       unstreamed += after === undefined ? 1 : 1 - reachOf(after, ring.inForce.partitions);
     }
-    return this.#progress.report(unfilled.length, unstreamed);
+    const report = this.#progress.report(unfilled.length, unstreamed);
+    return report.bytesPerSecond === 0 ? report : { ...report, limitedBy: this.#pace.limit };
   }
 
   #take(open: Open, phase: Phase & Question, answer: StreamAnswer): boolean {
