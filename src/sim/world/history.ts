@@ -171,8 +171,10 @@ export class History {
     const forgotten = [...(this.#forgotten.get(write.key) ?? [])];
     // Any later write may have dropped an expired one (A2). Where few seen puts are kept, that
     // includes a write that came late and that other nodes know to be overwritten.
-    if (there.length + forgotten.length > 0 || this.#limits === 'tiny') {
-      forgotten.push(...this.#expiredOf(write.key));
+    // Two that were retried after their expiry may each have dropped the other, which leaves none.
+    const expired = this.#expiredOf(write.key);
+    if (there.length + forgotten.length > 0 || expired.length > 1 || this.#limits === 'tiny') {
+      forgotten.push(...expired);
     }
     if (forgotten.some((name) => this.#knows(name, write))) return true;
     if (!this.#lastWriteWins.has(write.key)) return false;
