@@ -39,6 +39,8 @@ const FIRST_ROUND_MS = 60_000;
 const MISS_ROWS_PER_SECOND = 2500;
 /** A check costs as much as this many rows, besides those of its leaf. */
 const MISS_ROWS_EACH = 16;
+/** A check that waits for the disk counts by its time instead, so that they take a tenth of it. */
+const MISS_ROWS_BY_TIME = { perMs: MISS_ROWS_PER_SECOND / 100, max: 1000 } as const;
 
 type Slice = { readonly cursor: ScrubCursor; readonly partitionsLeft: number };
 
@@ -102,8 +104,11 @@ export class ScrubService implements ScrubPorts {
     const cost = MISS_ROWS_EACH + this.#lastMissWork + store.buffered / MISS_ROWS_EACH;
     this.#missRate ??= new Rate(MISS_ROWS_PER_SECOND, clock.monotonicMs());
     if (this.#missRate.take(MISS_ROWS_PER_SECOND, clock.monotonicMs(), cost) > 0) return;
+    const beganMs = clock.monotonicMs();
     const found = store.audit.look(partition, leaf, 1, key);
-    this.#lastMissWork = found.work;
+    const { perMs, max } = MISS_ROWS_BY_TIME;
+    const byTime = Math.min(max, perMs * (clock.monotonicMs() - beganMs));
+    this.#lastMissWork = Math.max(found.work, byTime);
     this.#repair(partition, found);
     // The same page held rows of other partitions, too.
     if (found.miscounted.length > 0) this.hurry();
