@@ -115,7 +115,7 @@ export const startNode = async (
   let links: WsLinks | undefined;
   let redis: RedisListener | undefined;
   try {
-    storage = openStorage(options.dataDir, config.replica.logBytes);
+    storage = openStorage(options.dataDir, config.replica.logBytes, options.readAhead === true);
     const { id, founders } = claimDataDirectory(storage, claim);
     const strong = founders && withHomeSite(claim.strong, options.strongSite, founders);
     const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>

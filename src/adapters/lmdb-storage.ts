@@ -18,7 +18,8 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
-import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { fillUp, mapSizeFor, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { Prefetcher } from './lmdb-prefetch.ts';
 import { once } from './once.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
 import { syncFile, syncFileAsync, syncFolder } from './sync-to-disk.ts';
@@ -34,17 +35,21 @@ const CLOSE_TIMEOUT_MS = 2000;
 
 type Table = Database<Uint8Array, Uint8Array>;
 
+/** Without `readAhead`, a read that misses the page cache fetches only the pages that it needs. */
+export type LmdbOptions = { readonly commitDeadlineMs?: number; readonly readAhead?: boolean };
+
 /**
  * Opens or creates the store in `dataDir`, which the caller has locked. Throws DataDirectoryError
  * if the file there is not an intact LMDB file, and leaves it untouched.
  */
 export const openLmdbStorage = (
   dataDir: string,
-  commitDeadlineMs = COMMIT_DEADLINE_MS,
+  { commitDeadlineMs = COMMIT_DEADLINE_MS, readAhead = true }: LmdbOptions = {},
 ): Storage => {
   // Whole, since the program around us may change its working directory.
   const path = resolve(dataDir, FILE);
-  const { root, tables } = openIntact(path);
+  const prefetcher = new Prefetcher();
+  const { root, tables } = openIntact(path, readAhead);
   let isOpen = true;
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
@@ -103,6 +108,8 @@ export const openLmdbStorage = (
         throw failedRead(error);
       }
     },
+    isCold: () => prefetcher.isCold(),
+    prefetch: (name, keys, done) => prefetcher.prefetch(tables[name], keys, done),
     commit: (ops, done) => {
       let bytes = 0;
       for (const op of ops) {
@@ -125,6 +132,7 @@ export const openLmdbStorage = (
       return [...counted, { table: 'free', pages: freePages }];
     },
     close: (done) => {
+      prefetcher.close();
       commits.whenIdle(() => {
         const end = once(() => {
           clearTimeout(deadline);
@@ -214,7 +222,7 @@ type Environment = {
   readonly tables: Readonly<Record<StorageTable, Table>>;
 };
 
-const openIntact = (path: string): Environment => {
+const openIntact = (path: string, readAhead: boolean): Environment => {
   const lock = `${path}-lock`;
   try {
     refuseDamagedFile(path);
@@ -222,7 +230,7 @@ const openIntact = (path: string): Environment => {
     // LMDB kills the process if it may not write to its lock file.
     if (hadLock) accessSync(lock, constants.R_OK | constants.W_OK);
     if (!hadLock || !existsSync(path) || statSync(path).size === 0) refuseFullDisk(path);
-    const environment = openEnvironment(path);
+    const environment = openEnvironment(path, readAhead);
     // Root may inspect the files of a node that runs as another user.
     if (!hadLock && process.getuid?.() === 0) keepOwner(lock, statSync(path));
     // A process killed between write and sync of a commit leaves it readable in the page cache.
@@ -252,10 +260,10 @@ const COPYING = {
   },
 };
 
-const openEnvironment = (path: string): Environment => {
+const openEnvironment = (path: string, readAhead: boolean): Environment => {
   const binary = { keyEncoding: 'binary', encoding: 'binary' } as const;
-  // LMDB documents this option, but its types lack it.
-  const prompt = { txnStartThreshold: 1 };
+  // LMDB documents these options, but its types lack them.
+  const undeclared = { txnStartThreshold: 1, noReadAhead: !readAhead };
   const root = open({
     path,
     noSubdir: true,
@@ -263,7 +271,8 @@ const openEnvironment = (path: string): Environment => {
     overlappingSync: false,
     // Batches by turn have promises that nobody can catch: one that fails would end the process.
     eventTurnBatching: false,
-    ...prompt,
+    ...mapSizeFor(path),
+    ...undeclared,
     ...binary,
   });
   if (hasOtherReaders(root)) {

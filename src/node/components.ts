@@ -5,7 +5,7 @@
  *                                                                      └──▶ Replica ◀──┘
  */
 import type { NodeId, StartId } from '../core/base/ids.ts';
-import { FEATURES, STREAMS } from '../core/ring/features.ts';
+import { FEATURES, GROUPS, STREAMS } from '../core/ring/features.ts';
 import { digestOf } from '../core/ring/gossip.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import type { Announcement, MembershipEvent } from '../core/ring/members.ts';
@@ -42,6 +42,7 @@ import { MovePause } from './ring/move-pause.ts';
 import type { RingView } from './ring/ring-view.ts';
 import { countingFailedReads } from './scrub/disk-damage.ts';
 import { META } from './storage/meta-rows.ts';
+import { PrefetchGate } from './storage/prefetch-gate.ts';
 import { RecordStore } from './storage/record-store.ts';
 import { Witness } from './storage/witness.ts';
 import { Pulls } from './streaming/pulls.ts';
@@ -91,6 +92,7 @@ export type Components = NodeBasics &
     readonly phases: Phases;
     readonly witness: Witness;
     readonly store: RecordStore;
+    readonly gate: PrefetchGate;
     readonly completeness: Completeness;
     readonly rebuild: Rebuild;
     readonly pulls: Pulls;
@@ -109,6 +111,7 @@ export type Components = NodeBasics &
     readonly topics: TopicTable;
     readonly mailboxes: Mailboxes;
     readonly start: StartId;
+    readonly incarnation: number;
     readonly strongKeys: StrongKeys;
     readonly prefixDefaults: PrefixDefaults;
     readonly scripts: NodeParts['scripts'];
@@ -206,6 +209,7 @@ export const composeComponents = (
     passedMs: () => clocks.passedMs(),
     limits: config.replica,
     pruneAtLeast: config.reap.pruneAtLeast,
+    hasSpans: () => features.enabled.includes(GROUPS),
     segments: {
       cacheBytes: config.collections.cacheBytes,
       endOfTurn: (task) => clock.endOfTurn(task),
@@ -366,6 +370,7 @@ export const composeComponents = (
     ...hooks,
     ...shared,
     start,
+    incarnation,
     stalls,
     phases,
     strongKeys,
@@ -379,6 +384,7 @@ export const composeComponents = (
     map,
     movePause,
     rebuild,
+    gate: new PrefetchGate({ ring, storage, store, strongKeys, trace, state: hooks.state }),
     segmentFetches: new SegmentFetches({ ...shared, peers, nextNumber, state: hooks.state }),
     pulls: new Pulls(() => tell('streams', { type: 'streams.wanted' })),
     features,

@@ -1,11 +1,13 @@
 /** Dispatches peer messages to their handlers, and drops those that this node must not act on. */
-import { carriedBy } from '../wire/message-records.ts';
+import type { NodeId } from '../core/base/ids.ts';
+import { carriedBy, payloadBytesOf } from '../wire/message-records.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { MessageHandler } from './capability/capability.ts';
 import type { Components } from './components.ts';
 import { featureAwaitedBy } from './membership/message-features.ts';
-import { fetchAwaitedBy } from './segments/carried-records.ts';
+import type { Reply } from './peers/peers-parts.ts';
+import { fetchAwaitedBy, segmentsReadBy } from './segments/carried-records.ts';
 
 type Dependencies = Pick<
   Components,
@@ -21,6 +23,8 @@ type Dependencies = Pick<
   | 'store'
   | 'nursery'
   | 'segmentFetches'
+  | 'gate'
+  | 'state'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -41,7 +45,13 @@ export const dispatcher = (
 ): MessageHandler => {
   const { map, rounds, admission, replica, coordinators, takesPart, features, config, forwarded } =
     dependencies;
-  return function dispatch(from, message, reply, hasSegments: boolean = false) {
+  const { gate, state, store } = dependencies;
+  const dispatch = (
+    from: NodeId,
+    message: PeerMessage,
+    reply: Reply,
+    hasSegments = false,
+  ): void => {
     // The sender has the enabling event on its disk, and this node will in a moment (B6).
     const awaited = featureAwaitedBy(message, features.enabled);
     if (awaited !== undefined) {
@@ -85,5 +95,16 @@ export const dispatcher = (
         if (!forwarded.take(from, message, reply)) return;
     }
     for (const handle of capabilities.handlersOf(message.type)) handle(from, message, reply);
+  };
+  // All checks of a message follow its wait for the disk (A22).
+  return (from, message, reply) => {
+    const key = 'key' in message ? message.key : undefined;
+    const segments = key === undefined ? undefined : segmentsReadBy(store, message);
+    if (key === undefined || !gate.holds(key, segments !== undefined))
+      return dispatch(from, message, reply);
+    const run = (): void => {
+      if (state() !== 'stopped') dispatch(from, message, reply);
+    };
+    gate.hold(key, { bytes: payloadBytesOf(message), segments, run });
   };
 };

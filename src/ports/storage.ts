@@ -97,6 +97,13 @@ export type Storage = {
   get(table: StorageTable, key: Uint8Array): Uint8Array | undefined;
   /** Copies of committed entries, in ascending byte order unless `reverse` is set. */
   range(table: StorageTable, range: StorageRange): readonly StorageEntry[];
+  /** Whether reads have lately had to wait for the disk. Present if `prefetch` is. */
+  isCold?(): boolean;
+  /**
+   * Brings the values of `keys` into memory without holding this thread. `done` is called once,
+   * never within this call, unless the storage is closed before.
+   */
+  prefetch?(table: StorageTable, keys: readonly Uint8Array[], done: () => void): void;
   /**
    * Applies all of `ops` in order in one atomic transaction, or none. `done` is called exactly
    * once, never within this call, in the order of the commits; after a failure every later commit
@@ -130,7 +137,7 @@ export type Storage = {
   pages?(): readonly TablePages[];
   /**
    * How many committed records there are, including those that are only in the log. It is an
-   * estimate while the log holds more than a thousand. Absent without a log or without pages.
+   * estimate while there are many of those. Absent without a log or without pages.
    */
   recordCount?(): number;
   /** Finishes the commits under way, then calls `done`. No other call may follow. */

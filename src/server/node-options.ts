@@ -92,6 +92,8 @@ export type NodeOptions = {
   readonly stopping?: 'at-once' | 'hand-over' | undefined;
   /** Keeps the cluster from enabling new features until `coterie features enable`. */
   readonly holdFeatures?: boolean | undefined;
+  /** Lets the system read ahead in the data file (src/docs/operations.md). */
+  readonly readAhead?: boolean | undefined;
   /** Certificate, cluster secret and tokens (src/docs/operations.md). */
   readonly security?: SecurityFiles | undefined;
   /** Allows listening beyond loopback without proof of who nodes and clients are. */
@@ -150,6 +152,7 @@ const EXPECTED: Readonly<Record<keyof NodeOptions, Expected>> = {
   security: 'any',
   insecure: 'any',
   holdFeatures: 'any',
+  readAhead: 'any',
   origins: 'texts',
   hosts: 'texts',
   config: 'any',

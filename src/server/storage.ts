@@ -7,8 +7,8 @@ import { withWriteLog, writeLogLimitsOf } from '../node/storage/write-log.ts';
 import type { Storage } from '../ports/storage.ts';
 
 /** Throws DataDirectoryError if the data in `dataDir` is damaged, and leaves it untouched. */
-export const openStorage = (dataDir: string, logBytes?: number): Storage =>
-  underLog(dataDir, openLmdbStorage(dataDir), logBytes);
+export const openStorage = (dataDir: string, logBytes?: number, readAhead = true): Storage =>
+  underLog(dataDir, openLmdbStorage(dataDir, { readAhead }), logBytes);
 
 /** The storage `base` with its write log. Throws DataDirectoryError if the log is damaged. */
 export const underLog = (dataDir: string, base: Storage, logBytes?: number): Storage => {

@@ -155,3 +155,10 @@ const FINDERS: { readonly [Type in PeerMessage['type']]: Finder<Variant<PeerMess
 
 export const carriedBy = (message: PeerMessage): Carried | undefined =>
   (FINDERS[message.type] as Finder<PeerMessage>)(message);
+
+/** About what the bytes and texts within a message or a request take in memory. */
+export const payloadBytesOf = (part: unknown): number => {
+  if (part instanceof Uint8Array || typeof part === 'string') return part.length;
+  if (typeof part !== 'object' || part === null) return 0;
+  return Object.values(part).reduce<number>((sum, each) => sum + payloadBytesOf(each), 0);
+};

@@ -53,7 +53,7 @@ const onLmdb = (over: Over = plain): StorageHarness => {
     // A deadline that no commit of some MiB keeps stands in for a disk that is stuck.
     breakCommits: async () => {
       await close();
-      storage = over(openLmdbStorage(dir, 0));
+      storage = over(openLmdbStorage(dir, { commitDeadlineMs: 0 }));
       isOpen = true;
     },
     end: async () => {

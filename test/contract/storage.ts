@@ -72,6 +72,15 @@ export const storageContract = (name: string, open: () => StorageHarness): void 
     assert.equal(harness.storage().get('hints', text('a')), undefined);
   });
 
+  it('a prefetch ends later, for keys that are there and for others', async (harness) => {
+    await commit(harness, [put(text('a'), text('1'))]);
+    let ends = 0;
+    harness.storage().prefetch!('records', [text('a'), text('b')], () => ends++);
+    assert.equal(ends, 0);
+    await harness.until(() => ends === 1);
+    assert.equal(show(harness.storage().get('records', text('a'))), '1');
+  });
+
   it('a commit answers later, never within the call, and shows nothing until then', async (harness) => {
     let answers = 0;
     harness.storage().commit([put(text('a'), text('1'))], () => (answers += 1));

@@ -240,4 +240,24 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
     story: ['test/sim/late-write-stories', 'given up in its owner'],
   },
+  // Two writes of one client must meet at a node just as its reads stop missing the page cache.
+  {
+    name: 'a request that passes an earlier one at the prefetch gate (A22)',
+    changes: [['src/node/storage/prefetch-gate', 'this.#queues.size > 0 &&', 'false &&']],
+    story: ['test/sim/cold-stories', 'keep their order'],
+  },
+  // The disk must take longer than the request has.
+  {
+    name: 'a write that gets its whole time after a prefetch (A22)',
+    changes: [
+      ['src/node/client-api/client-handler', 'request, deadlines.nowMs() - sinceMs', 'request, 0'],
+    ],
+    story: ['test/sim/cold-stories', 'whose time passes'],
+  },
+  // A strong key must be written after its shard's sweep, and the node restart before the next.
+  {
+    name: 'a saved time of a shard whose rows have changed since (A21)',
+    changes: [['src/node/strong/sweep-times', 'if (this.#times.delete(shard))', 'if (false)']],
+    story: ['test/sim/cold-stories', 'only those shards'],
+  },
 ];

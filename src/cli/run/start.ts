@@ -63,6 +63,7 @@ const optionsFrom = (settings: readonly Effective[]): NodeOptions => {
     origins: lists['origins']!,
     stopping: values.get('drain') === true ? 'hand-over' : 'at-once',
     defaults: checkedDefaults(lists['defaults']!),
+    readAhead: values.get('readAhead') === true,
     holdFeatures: values.get('holdFeatures') === true,
     insecure: values.get('insecure') === true,
     showValues: values.get('showValues') === true,

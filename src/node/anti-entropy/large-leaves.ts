@@ -1,5 +1,5 @@
 /**
- * Compares a Merkle leaf that holds a large group, one span of rows at a time (RULES G3). The asker
+ * Compares a large Merkle leaf, one span of rows at a time (RULES G3). The asker
  * names its next rows by their end and their hash. The other side lists its own only if they
  * differ, so equal spans cost a read on each side and a few bytes. The comparison ends early once
  * the two leaves are equal: the difference was a write on its way, or has been repaired.

@@ -1,18 +1,28 @@
 /** Takes the requests of clients, over a socket or in this process, to the capabilities that serve them. */
-import type { HandledRequest } from '../../wire/client-messages.ts';
+import type { HandledRequest, StallCheck } from '../../wire/client-messages.ts';
+import { payloadBytesOf } from '../../wire/message-records.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Watch } from '../../ports/watch.ts';
 import type { CapabilitySet } from '../capability/capability-set.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Answer, ServedRequest } from '../capability/client-requests.ts';
-import { ALWAYS_ANSWERED, TOO_LATE, siteRefusal, stateRefusal } from '../coordinator/refusals.ts';
+import {
+  ALWAYS_ANSWERED,
+  TOO_LATE,
+  crashed,
+  siteRefusal,
+  stateRefusal,
+} from '../coordinator/refusals.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { featureAwaitedByKeys } from '../membership/message-features.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
+import type { PrefetchGate } from '../storage/prefetch-gate.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
+  readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
+  readonly stalls: StallCheck;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
@@ -39,7 +49,7 @@ export const afterWait = (request: HandledRequest, ms: number): HandledRequest |
 
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { config, state, deadlines, ring, features, watch }: Dependencies,
+  { config, state, deadlines, gate, stalls, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
   /** If `feature` is not enabled, the request starts over once it is, or is refused (RULES B6). */
@@ -74,5 +84,26 @@ export const anyRequest = (
     if (traceparent === undefined || watch === undefined) serve(request, answer);
     else watch.traced(traceparent, () => serve(request, answer));
   };
-  return { needs: (request) => capabilities.served(request.type).needs(request), handle };
+  /** A request that has waited for the disk begins only with the time that is left (A17, A22). */
+  const afterPrefetch = (request: HandledRequest, answer: Answer): void => {
+    const key = 'key' in request ? request.key : undefined;
+    if (key === undefined || !gate.holds(key)) return handle(request, answer);
+    const [sinceMs, mark] = [deadlines.nowMs(), stalls.mark()];
+    const run = (): void => {
+      const stalled = stalls.refusalOf(request, mark);
+      const inTime = afterWait(request, deadlines.nowMs() - sinceMs);
+      if (stalled !== undefined || inTime === undefined) return answer(stalled ?? TOO_LATE);
+      try {
+        handle(inTime, answer);
+      } catch (error) {
+        answer(crashed('unknown'));
+        throw error;
+      }
+    };
+    gate.hold(key, { bytes: payloadBytesOf(request), run });
+  };
+  return {
+    needs: (request) => capabilities.served(request.type).needs(request),
+    handle: afterPrefetch,
+  };
 };

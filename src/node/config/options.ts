@@ -137,6 +137,9 @@ export const OPTIONS = {
     about:
       'How the state machines of requests and of the write buffer run: as compiled code, or in XState itself, which gives the same results but uses more CPU.',
   },
+  readAhead: flag(
+    'Let the system read ahead in the data file. If that is larger than memory, backups and scans may get faster, but each get reads far more.',
+  ),
   drain: flag('On shutdown, first deliver the hints kept for reachable nodes.'),
   holdFeatures: flag(
     'Do not enable new cluster features until `coterie features enable`, so that an upgrade can still be rolled back.',

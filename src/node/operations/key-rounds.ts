@@ -16,6 +16,7 @@ import type { Outcome } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -35,6 +36,7 @@ import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import { ColdSegment } from '../storage/segment-store.ts';
 import type { Turns } from '../turns/turns.ts';
 import { LONG_TURNS } from '../turns/turns.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
@@ -77,6 +79,8 @@ export class KeyRounds {
   readonly #isAwaited: (request: RequestId) => boolean;
   /** The keys whose round is reading or computing, each with that round's operations, then those that came since. */
   readonly #queues = new Map<Key, Waiting[]>();
+  /** The segments that were prefetched for the first round in the queue of a key. */
+  readonly #prefetched = new Map<Key, Set<SegmentId>>();
   readonly #counts = { rounds: 0, operations: 0 };
 
   constructor(dependencies: KeyRoundsDependencies, isAwaited: (request: RequestId) => boolean) {
@@ -120,6 +124,7 @@ export class KeyRounds {
     const queue = this.#queues.get(key)!.filter(({ request }) => this.#isAwaited(request));
     if (queue.length === 0 || nursery.isStopped || nursery.isFull) {
       this.#queues.delete(key);
+      this.#prefetched.delete(key);
       if (queue.length > 0) this.#failAll(queue, overloaded(nursery.alive));
       return;
     }
@@ -159,17 +164,26 @@ export class KeyRounds {
   #run(round: Round, read: Found | undefined): void {
     const { trace, turns } = this.#dependencies;
     const { request, operation } = round[0]!;
+    const { key } = operation;
+    const prefetched = this.#prefetched.get(key) ?? new Set<SegmentId>();
+    let cold: ColdSegment | undefined;
     const crash = (error: unknown): void => {
+      if (error instanceof ColdSegment) return void (cold = error);
       const isMissing = error instanceof MissingSegment;
       if (!isMissing) trace.log('error', 'coordinator.crashed', { request, error: String(error) });
       const left = round.filter((each) => this.#isAwaited(each.request));
       this.#failAll(left, isMissing ? failedReply(error) : crashed('unknown'));
     };
-    turns.run(this.#apply(round, read), crash, () => this.#next(operation.key));
+    turns.run(this.#apply(round, read, prefetched), crash, () => {
+      this.#prefetched.delete(key);
+      if (cold === undefined) return this.#next(key);
+      this.#prefetched.set(key, prefetched);
+      cold.prefetch(() => this.#next(key));
+    });
   }
 
   /** Those of `all` that it leaves in the queue get another round. */
-  *#apply(all: Round, read: Found | undefined): Slices<void> {
+  *#apply(all: Round, read: Found | undefined, prefetched: Set<SegmentId>): Slices<void> {
     const { self, deadlines, nursery, random, replica, store } = this.#dependencies;
     // An operation that has been answered, by its timeout, must not be applied any later.
     const awaited = all.filter(({ request }) => this.#isAwaited(request));
@@ -189,7 +203,8 @@ export class KeyRounds {
     const late = awaited.filter(({ beginByMs }) => beginByMs <= beginMs);
     const round: Waiting[] = [];
     const timely = awaited.filter(({ beginByMs }) => beginByMs > beginMs);
-    const computing = this.#computed(key, open, timely, round);
+    const reader = { record: open.record, prefetched };
+    const computing = store.segments.inMemory(reader, this.#computed(key, open, timely, round));
     const outcome = yield* store.segments.pinning(key, open.record, computing);
     if (outcome === undefined) return;
     const isSentAgain = outcome.results.every(isOvertaken);

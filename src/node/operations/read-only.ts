@@ -15,6 +15,7 @@ import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { SegmentFetches } from '../segments/segment-fetches.ts';
 import type { RecordStore } from '../storage/record-store.ts';
+import { ColdSegment } from '../storage/segment-store.ts';
 
 export type ReadOnlyDependencies = Pick<
   NodeBasics,
@@ -63,11 +64,14 @@ export const readOnly = (
 };
 
 const compute = (
-  { self, clocks, config, features, random, scripts, store, trace, turns }: ReadOnlyDependencies,
+  dependencies: ReadOnlyDependencies,
   operation: OperationCommand,
-  { record, degraded }: Found,
+  found: Found,
   done: (reply: OperationReply | MissingSegment) => void,
+  prefetched = new Set<SegmentId>(),
 ): void => {
+  const { self, clocks, config, features, random, scripts, store, trace, turns } = dependencies;
+  const { record, degraded } = found;
   const { key } = operation;
   const nowMs = clocks.nowMs();
   const write = {
@@ -77,17 +81,27 @@ const compute = (
     mark: '',
     limits: limitsWith(config, features.enabled),
   };
-  let reply: OperationReply | MissingSegment;
+  let reply: OperationReply | MissingSegment | ColdSegment;
   function* slices(): Slices<void> {
     const state = store.segments.stateOf(key, record, nowMs);
     const { results } = yield* applying(state, [operation], write, { key, scripts, random });
     reply = { type: 'operated', results: results[0]!, node: self, degraded: degraded === true };
   }
   const failed = (error: unknown): void => {
-    reply = error instanceof MissingSegment ? error : crashed('refused');
+    reply =
+      error instanceof MissingSegment || error instanceof ColdSegment ? error : crashed('refused');
     if (reply !== error) trace.log('error', 'coordinator.crashed', { error: String(error) });
   };
-  turns.run(store.segments.pinning(key, record, slices()), failed, () => done(reply));
+  const reading = store.segments.inMemory({ record, prefetched }, slices());
+  turns.run(store.segments.pinning(key, record, reading), failed, () => {
+    if (!(reply instanceof ColdSegment)) return done(reply);
+    // A write in the meantime must not take away what the read has found (L6).
+    const release = store.segments.pin(key, record);
+    reply.prefetch(() => {
+      compute(dependencies, operation, found, done, prefetched);
+      release();
+    });
+  });
 };
 
 type Reading = {

@@ -4,6 +4,7 @@ import { rowKey } from '../../core/base/row-keys.ts';
 import { decodeRecord, isSegmentedForm } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, UNLIMITED, merge } from '../../core/record/record.ts';
 import { segmentIdsIn } from '../../core/record/segment-list.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
 import { carriedBy } from '../../wire/message-records.ts';
 import type { Carried } from '../../wire/message-records.ts';
 import type { KeyedRecord, PeerMessage, RequestId } from '../../wire/peer-messages.ts';
@@ -25,6 +26,9 @@ export type CarriedDependencies = {
 /** What a write sends ahead of itself. Its replicas fetch the rest at their own pace. */
 const AHEAD_BYTES_MAX = 1024 * 1024;
 
+/** An answer holds only the first of the segments that were asked for, about so many. */
+const ASKED_AHEAD_MAX = 32;
+
 const NONE: readonly never[] = [];
 
 /** The segments to send ahead of `message`, if it is a write that has just made some. */
@@ -34,6 +38,16 @@ export const segmentsAhead = (store: RecordStore, message: PeerMessage): Segment
   if (key === undefined) return undefined;
   const segments = store.segments.read(key, store.segments.lastAddedTo(key), AHEAD_BYTES_MAX);
   return segments.length === 0 ? undefined : { type: 'segments', request: 0, key, segments };
+};
+
+/** If `message` makes this node read segments of its key, a function that names them. */
+export const segmentsReadBy = (
+  store: RecordStore,
+  message: PeerMessage,
+): (() => readonly SegmentId[]) | undefined => {
+  if (message.type === 'segments.ask') return () => message.ids.slice(0, ASKED_AHEAD_MAX);
+  if (message.type !== 'write' || !isLarge(message)) return undefined;
+  return () => store.segments.replacedBy(message.key, decodeRecord(message.record));
 };
 
 /** What `message` has to wait for before it is handled, if anything. */

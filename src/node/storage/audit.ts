@@ -10,7 +10,7 @@ import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
 import type { LogCheck } from '../../ports/storage.ts';
 import type { Forest } from './forest.ts';
-import type { RowParts } from './row-cursor.ts';
+import type { LeafParts } from './leaf-rows.ts';
 import {
   Row,
   eachEntry,
@@ -36,7 +36,7 @@ import { EMPTY_RECORD } from '../../core/record/record.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { hasItsSegments } from './segment-store.ts';
 
-type AuditParts = RowParts & { readonly forest: Forest };
+type AuditParts = LeafParts & { readonly forest: Forest };
 
 /** What was found in some leaves of a partition. */
 export type Findings = {
@@ -92,7 +92,8 @@ export class Audit {
       const inPlace = this.#isInPlace(name);
       // A damaged page can lead to sound rows of another place, which must not be removed.
       if (inPlace && (placeOf(name, partitions).partition !== partition || at < leaf)) continue;
-      if (inPlace && at === last.leaf && isLargeLeaf(work - last.work, name)) leftAt = last.name;
+      if (inPlace && at === last.leaf && isLargeLeaf(this.#parts, work - last.work))
+        leftAt = last.name;
       // Any other leaf is read to its end: its hash covers all its rows.
       if (leftAt !== undefined || (inPlace && work >= workMax && at !== last.leaf)) {
         next = at;

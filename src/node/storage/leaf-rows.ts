@@ -8,7 +8,6 @@ import { RowCursor, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
 import { POSITION_AT, leafRange, within, workOf } from './stored.ts';
 import type { Place } from './stored.ts';
-import { isPackedPosition } from '../../core/ring/position.ts';
 
 type RowHashes = {
   readonly hashes: ReadonlyMap<Key, bigint>;
@@ -32,22 +31,22 @@ export type Span = Pick<Place, 'partition' | 'leaf'> & {
 /** `last`: the name of the last row that was read; undefined if the span has ended. */
 export type SpanRows = RowHashes & { readonly last: Uint8Array | undefined };
 
-/** A leaf whose groups take more work than this many small rows is never read in one step. */
+/** `hasSpans`: whether all peers can compare a leaf in spans. A release without groups cannot. */
+export type LeafParts = RowParts & { readonly hasSpans: () => boolean };
+
+/** A leaf that takes more work than this many small rows is not read in one step. */
 const LEAF_WORK_MAX = 1024;
 
-/**
- * Whether a leaf is large, if so much `work` on it has led to the row `name`. Only packed keys
- * make it so: a release without groups expects every leaf in one piece.
- */
-export const isLargeLeaf = (work: number, name: Uint8Array): boolean =>
-  work >= LEAF_WORK_MAX && isPackedPosition(name, POSITION_AT);
+/** Whether a leaf is large, if so much `work` on it has not led to its end. */
+export const isLargeLeaf = ({ hasSpans }: LeafParts, work: number): boolean =>
+  work >= LEAF_WORK_MAX && hasSpans();
 
 /**
  * Reads ascending `leaves`. It stops at the end of a leaf after the work of `rowsMax` small rows,
  * and before a large leaf.
  */
 export const rowsOfLeaves = (
-  parts: RowParts,
+  parts: LeafParts,
   partition: PartitionId,
   leaves: readonly number[],
   rowsMax = Infinity,
@@ -67,7 +66,7 @@ export const rowsOfLeaves = (
         if (work >= rowsMax) return Math.min(count, leaf - first);
         begun = { leaf, work, entries: entries.length };
       }
-      if (isLargeLeaf(work - begun.work, name)) {
+      if (isLargeLeaf(parts, work - begun.work)) {
         entries.length = begun.entries;
         isNextLarge = begun.leaf - first < count;
         return Math.min(count, begun.leaf - first);

@@ -15,6 +15,7 @@ const MEANINGS = {
   passed: 'the time that had passed for certain at the last commit (passed-time.ts)',
   features: 'the cluster features that each peer last announced (announced-features.ts)',
   due: 'with a partition after it: when its leaves need a sweep or a reap round (due-index.ts)',
+  swept: 'when the strong rows of each shard need their sweep (sweep-times.ts)',
 } as const;
 
 const utf8 = new TextEncoder();

@@ -28,8 +28,7 @@ import type { DiskRefusal } from './free-space.ts';
 import { HintStore } from './hint-store.ts';
 import { rowsOfLeaves, rowsOfSpan } from './leaf-rows.ts';
 import type { ReplicaLimits } from '../config/config.ts';
-import type { LeafRows, Span, SpanRows } from './leaf-rows.ts';
-import type { RowParts } from './row-cursor.ts';
+import type { LeafParts, LeafRows, Span, SpanRows } from './leaf-rows.ts';
 import { Memtable } from './memtable.ts';
 import type { Layer } from './memtable.ts';
 import { passedTimeOps } from './passed-time.ts';
@@ -72,6 +71,7 @@ export type RecordStoreParts = {
   readonly passedMs?: () => number;
   readonly limits: ReplicaLimits;
   readonly pruneAtLeast: number;
+  readonly hasSpans?: LeafParts['hasSpans'];
   /** Not needed by tools that meet no large collection. */
   readonly segments?: SegmentOptions;
   /** The record of `key` has changed, or is gone. */
@@ -117,7 +117,7 @@ export class RecordStore {
   readonly #memtable = new Memtable();
   readonly #rows: RowCache;
   readonly #space: FreeSpace;
-  readonly #looking: RowParts;
+  readonly #looking: LeafParts;
   readonly #waiting: { readonly sequence: number; readonly task: () => void }[] = [];
   #takeShare: () => CommitShare | undefined = () => undefined;
   #hurried = 0;
@@ -133,7 +133,7 @@ export class RecordStore {
     this.forest = new Forest(parts.storage);
     this.index = new DueIndex({ ...parts, forest: this.forest });
     this.hints = new HintStore(parts.storage, parts.digest, this.#memtable, parts.limits.hintsMax);
-    this.#looking = { ...parts, memtable: this.#memtable };
+    this.#looking = { hasSpans: () => true, ...parts, memtable: this.#memtable };
     this.segments = new SegmentStore({
       ...this.#looking,
       ...(parts.segments ?? WITHOUT_SEGMENTS),
@@ -234,6 +234,10 @@ export class RecordStore {
   /** Whether the record of `key` has a change that is not durable yet. */
   isBuffered(key: Key): boolean {
     return this.#memtable.record(key) !== undefined;
+  }
+
+  isInMemory(key: Key): boolean {
+    return this.isBuffered(key) || this.#rows.has(key);
   }
 
   /** For each of these ascending names, whether storage has such a row (sorted-rows.ts). */

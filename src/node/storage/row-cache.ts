@@ -70,6 +70,11 @@ export class RowCache {
     return { hits: this.#hits, misses: this.#misses, bytes: this.#reached * UNIT_BYTES };
   }
 
+  /** Unlike `find`, it counts as no read. It may err for a key with the hash of another. */
+  has(key: Key): boolean {
+    return this.#find(fnv1a(key)) !== undefined;
+  }
+
   find(key: Key): Entry | undefined {
     const slot = this.#find(fnv1a(key));
     const entry = slot === undefined ? undefined : this.#entryOf(slot);

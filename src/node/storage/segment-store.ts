@@ -37,12 +37,29 @@ type Dependencies = RowParts & SegmentOptions & { readonly open: (key: Key) => S
 
 type Disk = { readonly storage: Pick<Storage, 'get'>; readonly digest: Digest };
 
+/** A computation has stopped at a segment that is only on disk. It may run again after `prefetch`. */
+export class ColdSegment extends Error {
+  readonly prefetch: (done: () => void) => void;
+
+  constructor(prefetch: (done: () => void) => void) {
+    super('a segment is not in memory');
+    this.prefetch = prefetch;
+  }
+}
+
+/** The computation whose slice is running, and the segments that were prefetched for it. */
+type Reader = { readonly record: RecordOfKey; readonly prefetched: Set<SegmentId> };
+
+/** So many segments are prefetched one by one, and then all of the record. */
+const SINGLE_PREFETCHES_MAX = 4;
+
 const NO_IDS: ReadonlySet<SegmentId> = new Set();
 
 export class SegmentStore {
   readonly #dependencies: Dependencies;
   readonly #cache: SegmentCache;
   readonly #merges: MergedStates;
+  #reader: Reader | undefined;
   #lastAdded: { readonly key: Key; readonly ids: readonly SegmentId[] } | undefined;
 
   constructor(dependencies: Dependencies) {
@@ -64,6 +81,11 @@ export class SegmentStore {
     return this.#merges.stateOf(key, record, nowMs, this.sourceOf(key));
   }
 
+  /** Keeps what this node has of the segments of `record`, until the returned function is called. */
+  pin(key: Key, record: RecordOfKey): () => void {
+    return this.#cache.pin(key, record);
+  }
+
   /** Runs `slices`, which keep what this node has of the segments of `record`, whatever is written. */
   *pinning<T>(key: Key, record: RecordOfKey, slices: Slices<T>): Slices<T> {
     const release = record.siblings.some(hasSegments) ? this.#cache.pin(key, record) : undefined;
@@ -72,6 +94,40 @@ export class SegmentStore {
     } finally {
       release?.();
     }
+  }
+
+  /** Runs `slices`. While reads wait for the disk, they throw ColdSegment instead (RULES A22). */
+  *inMemory<T>(reader: Reader, slices: Slices<T>): Slices<T> {
+    const isCold =
+      reader.record.siblings.some(hasSegments) && this.#dependencies.storage.isCold?.();
+    if (isCold !== true) return yield* slices;
+    for (;;) {
+      let next: IteratorResult<number, T>;
+      this.#reader = reader;
+      try {
+        next = slices.next();
+      } finally {
+        this.#reader = undefined;
+      }
+      if (next.done === true) return next.value;
+      yield next.value;
+    }
+  }
+
+  /** Calls `done` when the segments are in memory. False, and it does not, if they are already. */
+  prefetch(key: Key, ids: readonly SegmentId[], done: () => void): boolean {
+    const uncached = ids.filter((id) => this.#cache.get(key, id) === undefined);
+    if (uncached.length === 0) return false;
+    const prefix = prefixOf(this.#dependencies.digest, this.#nameOf(key));
+    const names = uncached.map((id) => bytesOfString(prefix + id));
+    this.#dependencies.storage.prefetch!('segments', names, done);
+    return true;
+  }
+
+  /** The stored segments of `key` that `record` does not name. */
+  replacedBy(key: Key, record: RecordOfKey): readonly SegmentId[] {
+    const named = segmentIdsIn(record);
+    return [...idsOf(this.#dependencies.open(key).held)].filter((id) => !named.has(id));
   }
 
   /** Those of the segments that this node has, up to the one that reaches `bytesMax`. */
@@ -141,10 +197,21 @@ export class SegmentStore {
   #load(key: Key, id: SegmentId): Uint8Array | undefined {
     const cached = this.#cache.get(key, id);
     if (cached !== undefined) return cached;
-    const { partition, position } = this.#dependencies.ring.placeOf(key);
-    const stored = this.#stored(recordKey(partition, position, key), id);
+    if (this.#reader?.prefetched.has(id) === false) throw this.#cold(key, id, this.#reader);
+    const stored = this.#stored(this.#nameOf(key), id);
     if (stored !== undefined) this.#cache.set(key, id, stored);
     return stored;
+  }
+
+  #cold(key: Key, id: SegmentId, { record, prefetched }: Reader): ColdSegment {
+    const ids = prefetched.size < SINGLE_PREFETCHES_MAX ? [id] : [id, ...segmentIdsIn(record)];
+    for (const each of ids) prefetched.add(each);
+    return new ColdSegment((done) => this.prefetch(key, ids, done) || done());
+  }
+
+  #nameOf(key: Key): Uint8Array {
+    const { partition, position } = this.#dependencies.ring.placeOf(key);
+    return recordKey(partition, position, key);
   }
 
   #stored(recordName: Uint8Array, id: SegmentId): Uint8Array | undefined {

@@ -5,11 +5,13 @@ import type { Storage } from '../../ports/storage.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { counter, gauge, one, total } from '../telemetry/metric-kinds.ts';
 import { Committer } from './committer.ts';
+import type { PrefetchGate } from './prefetch-gate.ts';
 import type { RecordStore } from './record-store.ts';
 
 type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 'tell'> & {
   readonly storage: Storage;
   readonly store: RecordStore;
+  readonly gate: PrefetchGate;
   readonly failed: (reason: string) => void;
 };
 
@@ -17,7 +19,7 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 't
 const SLOW_COMMIT_MS = 1000;
 
 export const localStorage = (dependencies: Dependencies): Capability => {
-  const { self, config, store } = dependencies;
+  const { self, config, gate, store } = dependencies;
   const committer = new Committer(dependencies);
   const remedy = (): string =>
     store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
@@ -25,6 +27,7 @@ export const localStorage = (dependencies: Dependencies): Capability => {
       : 'deletes go on, and make room';
   return {
     actors: { writeBuffer: { groupCommitMs: config.groupCommitMs, ports: committer } },
+    on: { stopping: () => gate.releaseAll() },
     status: () => ({
       buffered: store.buffered,
       damaged: store.corruptFound,
@@ -40,7 +43,7 @@ export const localStorage = (dependencies: Dependencies): Capability => {
   };
 };
 
-const metricsOf = ({ storage, store }: Dependencies): readonly Metric[] => {
+const metricsOf = ({ gate, storage, store }: Dependencies): readonly Metric[] => {
   const { fileBytes, freeBytes } = storage.usage();
   const tables = storage.pages?.() ?? [];
   return [
@@ -58,6 +61,12 @@ const metricsOf = ({ storage, store }: Dependencies): readonly Metric[] => {
       'Memory taken by the row cache; it grows up to replica.rowCacheBytes.',
       store.rowCache.bytes,
     ),
+    total(
+      'coterie_prefetches_total',
+      'Keys whose rows were read on another thread first, since reads were missing the page cache.',
+      gate.prefetches,
+    ),
+    one('coterie_prefetches_waiting', 'Keys whose requests wait for the disk.', gate.waiting),
     total(
       'coterie_damaged_rows_total',
       'Reads that found a row with a wrong checksum.',

@@ -79,8 +79,8 @@ const HELD_BACK = { ofFile: 1 / 32, least: 1 / 128, most: 1 / 8 };
 const PLACED_SIZE_FACTOR = 2;
 /** Obsolete log rows that a commit removes, besides four for each new one. */
 const TRIMMED_ROWS = 64;
-/** Held records that are looked up in their table to count the records. */
-const COUNTED_ROWS_MAX = 1000;
+/** Held records that are looked up to count the records. In a large table each may wait for the disk. */
+const COUNTED_ROWS = { max: 1000, inLargeTable: 32, largeFrom: 100_000 } as const;
 
 type Pass = {
   /** All log rows up to this one are obsolete once the pass is done. */
@@ -113,6 +113,9 @@ export const withWriteLog = (
       ? {}
       : { pages: () => base.pages!(), recordCount: () => log.recordCount() }),
     ...(base.reusableBytes === undefined ? {} : { reusableBytes: () => base.reusableBytes!() }),
+    ...(base.prefetch === undefined
+      ? {}
+      : { isCold: () => base.isCold!(), prefetch: (...args) => base.prefetch!(...args) }),
     saveSpace: (spareBytes) => log.saveSpace(spareBytes),
     close: (done) => log.close(done),
   };
@@ -279,11 +282,12 @@ class WriteLog {
   /** Keys are in the order of their hashes, so the first held records are a fair sample of all. */
   recordCount(): number {
     const placed = this.#base.pages?.().find(({ table }) => table === 'records')?.entries ?? 0;
+    const sampledMax = COUNTED_ROWS[placed < COUNTED_ROWS.largeFrom ? 'max' : 'inLargeTable'];
     let [sampled, added] = [0, 0];
     for (const row of this.#held.between(undefined, undefined)) {
       const isInTable = this.#base.get('records', row.key) !== undefined;
       added += Number(row.value !== undefined) - Number(isInTable);
-      if (++sampled === COUNTED_ROWS_MAX) break;
+      if (++sampled === sampledMax) break;
     }
     return Math.max(0, placed + Math.round((added * this.#held.size) / Math.max(1, sampled)));
   }

@@ -19,15 +19,17 @@ import type { Published } from './published.ts';
 import type { Shards } from './shards.ts';
 import type { StrongRequests } from './strong-requests.ts';
 import type { StrongStore } from './strong-store.ts';
+import type { SweepTimes } from './sweep-times.ts';
 
 export type SweepDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'send'> & {
-  readonly clocks: Pick<PeerClocks, 'passedMs'>;
+  readonly clocks: Pick<PeerClocks, 'passedMs' | 'nowMs'>;
   readonly rows: StrongStore;
   readonly shards: Shards;
   readonly calls: Calls;
   readonly acceptor: AcceptorService;
   readonly published: Published;
   readonly requests: StrongRequests;
+  readonly times: SweepTimes;
 };
 
 /** In one gossip round. */
@@ -48,21 +50,30 @@ export class RowSweep {
 
   /** Its rows may hold states that nobody has published. */
   include(shard: ShardId): void {
+    this.#dependencies.times.changed(shard);
     this.#ahead.set(shard, undefined);
   }
 
   /** Call once each gossip round. */
   round(): void {
-    const { acceptor, clock, config, rows, shards } = this.#dependencies;
+    const { acceptor, clock, clocks, config, rows, shards, times } = this.#dependencies;
+    // The sweep is also the scrub of these rows.
+    const [passedMs, latestMs] = [clocks.passedMs(), clocks.nowMs() + config.scrubIntervalMs];
     for (const each of acceptor.takeUnsettled()) this.#writeBack(each);
     if (this.#ahead.size === 0 && clock.monotonicMs() >= this.#nextPassMs) {
       this.#nextPassMs = clock.monotonicMs() + config.reap.scanIntervalMs;
-      for (const shard of rows.votes.keys()) this.include(shard);
+      for (const shard of rows.votes.keys()) {
+        if (times.isDue(shard, passedMs, latestMs)) this.#ahead.set(shard, undefined);
+      }
     }
     let left = ROWS_MAX;
     for (const [shard, after] of this.#ahead) {
-      if (left <= 0 || this.#writeBacks >= WRITE_BACKS_MAX) return;
-      const stored = shards.standingIn(shard) === 'voting' ? rows.page(shard, after, left) : [];
+      if (left <= 0 || this.#writeBacks >= WRITE_BACKS_MAX) break;
+      const isVoting = shards.standingIn(shard) === 'voting';
+      if (after === undefined) times.beginReading(shard, latestMs);
+      if (!isVoting || (after === undefined && !rows.isDurable(shard))) times.changed(shard);
+      const stored = isVoting ? rows.page(shard, after, left) : [];
+      if (stored.length === 0) times.endReading(shard);
       left -= stored.length;
       if (stored.length === 0) this.#ahead.delete(shard);
       else this.#ahead.set(shard, stored.at(-1)!.name);
@@ -72,10 +83,11 @@ export class RowSweep {
           stored.map(({ key }) => key!),
         );
     }
+    times.saveNewTimes();
   }
 
   #lookAt(shard: ShardId, keys: readonly Key[]): void {
-    const { self, acceptor, clocks, config, published, shards } = this.#dependencies;
+    const { self, acceptor, clocks, config, published, shards, times } = this.#dependencies;
     const passedMs = clocks.passedMs();
     // The later acceptors leave it to the first one for a while.
     const rank = shards.inReach(shards.epochOf(shard)!).indexOf(self);
@@ -88,10 +100,12 @@ export class RowSweep {
       const isDue = hasExpired(state, rank === 0 ? passedMs : longAgoMs);
       if (row.isDoubtful || isDue || key === SUCCESSOR || published.isBehind(key, state)) {
         this.#writeBack({ shard, key });
+        times.found(shard, passedMs);
       } else if (state.value === undefined) {
         const lastMs = Math.max(state.writtenAt, withDropped(recent.forgotten, recent.writes).any);
         if (lastMs < longAgoMs) deleted.push({ key, stamp: row.stamp });
-      }
+        times.found(shard, lastMs + config.replica.retryHorizonMs);
+      } else times.found(shard, state.value.expiresAt ?? Infinity);
     }
     if (deleted.length > 0) this.#reap(shard, deleted);
   }

@@ -28,6 +28,8 @@ import { StrongStore } from './strong-store.ts';
 import type { StrongStoreDependencies } from './strong-store.ts';
 import { StrongWork } from './strong-work.ts';
 import type { WorkDependencies } from './strong-work.ts';
+import { SweepTimes } from './sweep-times.ts';
+import type { SweepTimesDependencies } from './sweep-times.ts';
 
 export type StrongParts = {
   readonly rows: StrongStore;
@@ -57,13 +59,15 @@ export type StrongDependencies = Omit<
     FirstEpochsDependencies &
     EpochChangesDependencies &
     SweepDependencies &
+    SweepTimesDependencies &
     SearchDependencies &
     CommandsDependencies & { readonly map: Pick<ClusterMap, 'historyDigest'> },
-  keyof StrongParts | 'work'
+  keyof StrongParts | 'work' | 'times'
 >;
 
 export const strongParts = (dependencies: StrongDependencies): StrongParts => {
-  const rows = new StrongStore(dependencies);
+  const times = new SweepTimes(dependencies);
+  const rows = new StrongStore({ ...dependencies, times });
   const shards = new Shards(
     { ...dependencies, rows },
     {
@@ -88,7 +92,7 @@ export const strongParts = (dependencies: StrongDependencies): StrongParts => {
   const calls = new Calls(stored, serve);
   const all = { ...stored, acceptor, requests, calls };
   const firstEpochs = new FirstEpochs(all);
-  const sweep = new RowSweep(all);
+  const sweep = new RowSweep({ ...all, times });
   const changes = new EpochChanges(all, (shard) => sweep.include(shard));
   const searches = new PrefixSearches(all);
   const [clients, declarations] = [new StrongClients(all), new Declarations(all)];

@@ -24,11 +24,14 @@ import type { FirstEpochs, ShardEpoch } from '../../wire/strong-forms.ts';
 import { shardKey } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { CommitShare, RecordStore } from '../storage/record-store.ts';
+import { strongRowName } from '../storage/strong-row-name.ts';
 import { CHECKSUM_BYTES, eachEntry, successorOf } from '../storage/stored.ts';
+import type { SweepTimes } from './sweep-times.ts';
 
 export type StrongStoreDependencies = Pick<NodeBasics, 'digest' | 'random' | 'trace'> & {
   readonly storage: Storage;
   readonly store: Pick<RecordStore, 'shareCommits' | 'changedElsewhere' | 'whenAllDurable'>;
+  readonly times: Pick<SweepTimes, 'changed'>;
 };
 
 /** A node's vote on the first epochs of the site `home` (S2). */
@@ -159,19 +162,25 @@ export class StrongStore {
   rowOf(shard: ShardId, key: Key): Row | 'damaged' | undefined {
     const change = this.#buffered.get(`${shard}\0${key}`);
     if (change !== undefined) return change.row;
-    const name = nameOf(shard, key);
+    const name = strongRowName(shard, key);
     const bytes = this.#dependencies.storage.get('strong', name);
     return bytes && this.#decode(forms.row, name, bytes);
   }
 
   /** Without a row it removes the key's. */
   put(shard: ShardId, key: Key, row: Row | undefined): void {
-    this.#change(`${shard}\0${key}`, { name: nameOf(shard, key), row });
+    this.#dependencies.times.changed(shard);
+    this.#change(`${shard}\0${key}`, { name: strongRowName(shard, key), row });
   }
 
   remove(shard: ShardId, { name, key }: StoredRow): void {
     if (key !== undefined) this.put(shard, key, undefined);
     else this.#change(name.join(), { name, row: undefined });
+  }
+
+  /** Whether `page` shows all rows of the shard as they are. */
+  isDurable(shard: ShardId): boolean {
+    return ![...this.#buffered.keys()].some((id) => id.startsWith(`${shard}\0`));
   }
 
   /** Durable rows behind the name `after`; none at the end. Buffered changes do not show. */
@@ -260,14 +269,6 @@ export class StrongStore {
     return (this.#dependencies.digest.crc32(body) ^ fnv1aOfBytes(name, 0)) >>> 0;
   }
 }
-
-const nameOf = (shard: ShardId, key: Key): Uint8Array => {
-  const writer = new ByteWriter();
-  writer.byteString(shard);
-  writer.byte(0);
-  shardKey.write(writer, key);
-  return writer.take();
-};
 
 const keyIn = (shard: ShardId, name: Uint8Array): Key | undefined => {
   try {

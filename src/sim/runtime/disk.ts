@@ -31,6 +31,8 @@ const COMMIT_DEADLINE_MS = 10_000;
 export type DiskFaults = {
   /** How long a commit takes, ms: from, to. */
   commitMs: readonly [number, number];
+  /** How long a prefetch takes, ms: from, to. Undefined while all of the file is in memory. */
+  readMs?: readonly [number, number] | undefined;
   /** A commit of more bytes than this fails: the disk is full. */
   freeBytes: number;
   /** The next commit fails, and every later one of the same life. */
@@ -53,6 +55,8 @@ export class SimDisk {
   readonly faults: DiskFaults = { commitMs: [0.2, 3], freeBytes: 2 ** 40, failing: false };
   /** Commits begun in all lives. */
   commits = 0;
+  /** The gets that have held the thread, since their rows had not been prefetched. */
+  readonly coldGets: { readonly table: StorageTable; readonly name: string }[] = [];
   /** Hears the result of each commit. */
   observe: ((ops: readonly StorageOp[], result: CommitResult) => void) | undefined;
   #tables = new Map<StorageTable, SortedTable>();
@@ -69,6 +73,8 @@ export class SimDisk {
     for (const ops of this.#pageCache.splice(0)) this.#apply(ops);
     const life: Life = { underWay: [], closing: undefined };
     this.#life = life;
+    const prefetched = new Set<string>();
+    let isClosed = false;
     let lastDue = 0;
     let failure: string | undefined;
     const endOldest = (): void => {
@@ -97,7 +103,19 @@ export class SimDisk {
     return {
       get: (table, key) => {
         checkStorageKey(key);
-        return this.#table(table).get(byteString(key))?.slice();
+        const name = byteString(key);
+        if (this.faults.readMs !== undefined && !prefetched.has(table + name))
+          this.coldGets.push({ table, name });
+        return this.#table(table).get(name)?.slice();
+      },
+      isCold: () => this.faults.readMs !== undefined,
+      prefetch: (table, keys, done) => {
+        const [least, most] = this.faults.readMs ?? [0, 0];
+        const end = (): void => {
+          for (const key of keys) prefetched.add(table + byteString(key));
+          if (this.#life === life && !isClosed) done();
+        };
+        clock.setTimeout(end, least + random.fraction() * (most - least));
       },
       range: (table, range) => this.#table(table).range(range),
       commit: (ops, done) => {
@@ -119,6 +137,7 @@ export class SimDisk {
       }),
       reusableBytes: () => this.#reusableBytes(),
       close: (done) => {
+        isClosed = true;
         const finish = (): void => {
           life.closing = undefined;
           clock.endOfTurn(done);

@@ -32,6 +32,7 @@ export type FaultName =
   | 'clock-drift'
   | 'slow-turns'
   | 'slow-disk'
+  | 'cold-reads'
   | 'full-disk'
   | 'failing-disk'
   | 'damaged-vote'

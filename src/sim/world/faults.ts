@@ -225,6 +225,16 @@ export const FAULTS = {
       world.during(3000, () => (host.disk.faults.commitMs = HEALTHY_COMMIT_MS));
     },
   },
+  /** Rows have to be prefetched, which ends in any order, and sometimes after a request's time. */
+  'cold-reads': {
+    perSecondMax: 1,
+    strike: (world, { where, size, chance }) => {
+      const host = hostAt(world, where);
+      world.say(`${host.id}'s reads miss the page cache`);
+      host.disk.faults.readMs = [0.1, 1 + chance ** 3 * 1000];
+      world.during(1000 + size * 5000, () => (host.disk.faults.readMs = undefined));
+    },
+  },
   /**
    * Free space falls below the floor, where deletes go on, or below the hard reserve; sometimes to
    * nothing, so that a commit fails: the node ends.

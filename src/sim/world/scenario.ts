@@ -391,7 +391,7 @@ const SPLITS: readonly FaultName[] = ['cut', 'partition'];
 /** Faults after which hints alone still bring every write to every owner. */
 const LOSES_NOTHING: readonly FaultName[] = [
   ...(['cut', 'clog', 'partition', 'reset', 'congestion', 'narrow-link', 'pause'] as const),
-  ...(['clock-jump', 'clock-drift', 'slow-turns', 'slow-disk'] as const),
+  ...(['clock-jump', 'clock-drift', 'slow-turns', 'slow-disk', 'cold-reads'] as const),
   ...(['sleep', 'restart', 'flap'] as const),
 ];
 const NEVER_MS = 600_000;

@@ -29,7 +29,10 @@ const mortal: RecordOfKey = {
 
 const clientHandler = (parts) => {
   const capabilities = new CapabilitySet();
-  const requestPart = anyRequest({ ...parts, ring: {}, features: { enabled: [] } }, capabilities);
+  const requestPart = anyRequest(
+    { ...parts, gate: { holds: () => false }, ring: {}, features: { enabled: [] } },
+    capabilities,
+  );
   const status = { handle: (_, answer) => answer({ type: 'status-is' }) };
   capabilities.add({ requests: { ...recordRequests(parts), status } });
   capabilities.add(clientApi({ requestPart }));

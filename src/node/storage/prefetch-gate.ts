@@ -1,0 +1,128 @@
+/**
+ * Holds the requests and messages of a key, in their order, while another thread brings its rows
+ * into memory (RULES A22). The reads that follow stay synchronous.
+ */
+import type { Key } from '../../core/base/ids.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
+import type { Storage } from '../../ports/storage.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import type { RingView } from '../ring/ring-view.ts';
+import type { StrongKeys } from '../ring/strong-keys.ts';
+import type { RecordStore } from './record-store.ts';
+import { recordKey } from './stored.ts';
+import { strongRowName } from './strong-row-name.ts';
+
+type Dependencies = Pick<NodeBasics, 'state' | 'trace'> & {
+  readonly ring: RingView;
+  readonly storage: Pick<Storage, 'isCold' | 'prefetch'>;
+  readonly store: Pick<RecordStore, 'isInMemory' | 'segments'>;
+  readonly strongKeys: Pick<StrongKeys, 'shardOf'>;
+};
+
+export type Held = {
+  /** The size of what it carries. */
+  readonly bytes: number;
+  /** The segments that it will read. Asked once the record is in memory. */
+  readonly segments?: (() => readonly SegmentId[]) | undefined;
+  readonly run: () => void;
+};
+
+/** `isReleased`: it waits for the disk no more. */
+type Queue = { readonly held: Held[]; isReleased: boolean; isRunning: boolean };
+
+/** Beyond this the oldest key goes on at once. Its read then holds the thread, and so all senders. */
+const HELD_BYTES_MAX = 16 * 1024 * 1024;
+/** What each request counts for besides. */
+const ENTRY_BYTES = 4096;
+
+export class PrefetchGate {
+  /** Keys whose rows were prefetched. */
+  prefetches = 0;
+  readonly #dependencies: Dependencies;
+  /** The oldest first. */
+  readonly #queues = new Map<Key, Queue>();
+  #bytes = 0;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  get waiting(): number {
+    return this.#queues.size;
+  }
+
+  /** Whether work on `key` has to be given to `hold`. */
+  holds(key: Key, readsSegments = false): boolean {
+    const { ring, state, storage, store, strongKeys } = this.#dependencies;
+    if (this.#queues.size > 0 && this.#queues.has(key)) return true;
+    if (storage.isCold?.() !== true || state() !== 'serving') return false;
+    const isInMemory = !readsSegments && store.isInMemory(key);
+    if (isInMemory && strongKeys.shardOf(key) === undefined) return false;
+    return ring.isHolder(ring.placeOf(key).partition);
+  }
+
+  hold(key: Key, held: Held): void {
+    this.#bytes += ENTRY_BYTES + held.bytes;
+    const earlier = this.#queues.get(key);
+    if (earlier !== undefined) earlier.held.push(held);
+    else {
+      const queue = { held: [held], isReleased: false, isRunning: false };
+      this.#queues.set(key, queue);
+      this.#prefetchRows(key, () => this.#advance(key, queue));
+    }
+    this.#releaseAbove(HELD_BYTES_MAX);
+  }
+
+  /** Runs all that waits, whether or not its rows have come. */
+  releaseAll(): void {
+    this.#releaseAbove(0);
+  }
+
+  #releaseAbove(bytesMax: number): void {
+    if (this.#bytes <= bytesMax) return;
+    for (const [key, queue] of this.#queues) {
+      if (this.#bytes <= bytesMax) return;
+      queue.isReleased = true;
+      this.#advance(key, queue);
+    }
+  }
+
+  #prefetchRows(key: Key, done: () => void): void {
+    const { ring, storage, strongKeys } = this.#dependencies;
+    const { partition, position } = ring.placeOf(key);
+    const shard = strongKeys.shardOf(key);
+    this.prefetches += 1;
+    storage.prefetch!('records', [recordKey(partition, position, key)], () => {
+      if (shard === undefined) done();
+      else storage.prefetch!('strong', [strongRowName(shard, key)], done);
+    });
+  }
+
+  /** Work that arrives while an earlier one runs is added to the queue, and runs after it. */
+  #advance(key: Key, queue: Queue): void {
+    if (this.#queues.get(key) !== queue || queue.isRunning) return;
+    queue.isRunning = true;
+    while (queue.held.length > 0 && this.#runFirst(key, queue)) {
+      this.#bytes -= ENTRY_BYTES + queue.held.shift()!.bytes;
+    }
+    queue.isRunning = false;
+    if (queue.held.length === 0) this.#queues.delete(key);
+  }
+
+  /** False if it has to wait for segments. */
+  #runFirst(key: Key, queue: Queue): boolean {
+    const { store, trace } = this.#dependencies;
+    const { bytes, segments, run } = queue.held[0]!;
+    try {
+      const ids = queue.isReleased ? [] : (segments?.() ?? []);
+      if (store.segments.prefetch(key, ids, () => this.#advance(key, queue))) {
+        queue.held[0] = { bytes, run };
+        return false;
+      }
+      run();
+    } catch (error) {
+      trace.log('error', 'coordinator.crashed', { key, error: String(error) });
+    }
+    return true;
+  }
+}

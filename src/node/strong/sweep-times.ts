@@ -1,0 +1,99 @@
+/**
+ * When the rows of each shard next need the sweep (RULES A21). A shard without a time needs it now,
+ * and a change of one of its rows removes the time in the same commit.
+ *
+ * The saved times name the incarnation that has kept them. An older build raises that without
+ * saving any, so they are void after it.
+ */
+import { uint32At } from '../../core/base/bytes.ts';
+import { ByteWriter } from '../../core/base/byte-writer.ts';
+import type { ShardId } from '../../core/strong/epochs.ts';
+import type { Storage } from '../../ports/storage.ts';
+import { finite, list, object, uint } from '../../wire/binary.ts';
+import * as forms from '../../wire/strong-forms.ts';
+import type { NodeBasics } from '../capability/capability.ts';
+import { META } from '../storage/meta-rows.ts';
+import type { RecordStore } from '../storage/record-store.ts';
+import { CHECKSUM_BYTES } from '../storage/stored.ts';
+
+export type SweepTimesDependencies = Pick<NodeBasics, 'digest'> & {
+  readonly incarnation: number;
+  readonly storage: Pick<Storage, 'get'>;
+  readonly store: Pick<RecordStore, 'change' | 'putMeta'>;
+};
+
+type Time = { readonly shard: ShardId; readonly atMs: number };
+type Saved = { readonly incarnation: number; readonly times: readonly Time[] };
+
+const saved = object<Saved>({
+  incarnation: uint,
+  times: list(object<Time>({ shard: forms.shard, atMs: finite })),
+});
+
+export class SweepTimes {
+  readonly #dependencies: SweepTimesDependencies;
+  readonly #times = new Map<ShardId, number>();
+  /** Of shards that are being read and have not changed since: the earliest time found so far. */
+  readonly #readings = new Map<ShardId, number>();
+  #hasToSave: boolean;
+
+  constructor(dependencies: SweepTimesDependencies) {
+    this.#dependencies = dependencies;
+    for (const { shard, atMs } of this.#loaded()) this.#times.set(shard, atMs);
+    this.#hasToSave = this.#times.size > 0;
+  }
+
+  /** A time after `latestMs` was set by a wrong clock, or with another setting. */
+  isDue(shard: ShardId, passedMs: number, latestMs: number): boolean {
+    const atMs = this.#times.get(shard);
+    return atMs === undefined || atMs <= passedMs || atMs > latestMs;
+  }
+
+  changed(shard: ShardId): void {
+    this.#readings.delete(shard);
+    if (this.#times.delete(shard)) this.#save();
+  }
+
+  /** `latestMs`: when it is to be read again even if no row asks for that. */
+  beginReading(shard: ShardId, latestMs: number): void {
+    this.#readings.set(shard, latestMs);
+  }
+
+  /** A row of a shard that is being read needs the sweep from `atMs` on. */
+  found(shard: ShardId, atMs: number): void {
+    const earliestMs = this.#readings.get(shard);
+    if (earliestMs !== undefined) this.#readings.set(shard, Math.min(earliestMs, atMs));
+  }
+
+  endReading(shard: ShardId): void {
+    const atMs = this.#readings.get(shard);
+    this.#readings.delete(shard);
+    if (atMs === undefined || !Number.isFinite(atMs)) return this.changed(shard);
+    this.#times.set(shard, atMs);
+    this.#hasToSave = true;
+  }
+
+  saveNewTimes(): void {
+    if (this.#hasToSave) this.#save();
+  }
+
+  #save(): void {
+    const { digest, incarnation, store } = this.#dependencies;
+    const times = Array.from(this.#times, ([shard, atMs]) => ({ shard, atMs }));
+    const writer = new ByteWriter();
+    saved.write(writer, { incarnation, times });
+    writer.uint32(digest.crc32(writer.view()) >>> 0);
+    this.#hasToSave = false;
+    store.change(() => store.putMeta(META.swept, writer.take()));
+  }
+
+  #loaded(): readonly Time[] {
+    const { digest, incarnation, storage } = this.#dependencies;
+    const row = storage.get('meta', META.swept);
+    if (row === undefined || row.length <= CHECKSUM_BYTES) return [];
+    const body = row.subarray(0, -CHECKSUM_BYTES);
+    if (digest.crc32(body) >>> 0 !== uint32At(row, body.length)) return [];
+    const last = forms.decodeAs(saved, body);
+    return last.incarnation === incarnation - 1 ? last.times : [];
+  }
+}
