@@ -8,6 +8,7 @@ import { settingNow, writeJson } from '../support/table.ts';
 import { bareCopy } from './bare-copy.ts';
 import { FilledCluster, buildIn } from './filled-cluster.ts';
 import type { Setup } from './filled-cluster.ts';
+import { handoffUnderLoad } from './hints.ts';
 import { idleJoin, idleLeave, idleRefill, peaksOfJoin, polledLeave } from './idle-moves.ts';
 import type { IdleMove } from './idle-moves.ts';
 import { killedJoin } from './killed-join.ts';
@@ -128,6 +129,17 @@ const polling = async ({ setup, options }: Context): Promise<Result> => {
   };
 };
 
+const hints = async ({ setup, options: { rate: perSecond = 100 } }: Context): Promise<Result> => {
+  const data = await handoffUnderLoad(setup, perSecond);
+  const { megabytes, seconds, failed, p99Ms } = data;
+  const line: Line = [
+    `hints among ${figure(perSecond)} operations a second`,
+    `${rate(megabytes / seconds)}: ${figure(megabytes)} MB in ${figure(seconds)} s`,
+    `clients' p99: ${figure(p99Ms)} ms`,
+  ];
+  return { lines: [line], problems: failed === 0 ? [] : [`${failed} operations failed`], data };
+};
+
 const kill =
   (side: Side) =>
   async ({ setup }: Context): Promise<Result> => {
@@ -148,6 +160,7 @@ const MEASURES = {
   refill: besideCopy('refill of a wiped node', idleRefill),
   leave: besideCopy('leave, 4 → 3', idleLeave),
   load,
+  hints,
   memory,
   polling,
   'kill-sender': kill('sender'),

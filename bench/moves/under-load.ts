@@ -34,7 +34,7 @@ const SECONDS = { warm: 10, saturated: 2, before: 5, run: 1 };
 const SATURATING = { type: 'closed', inFlight: 64 } as const;
 
 /** Every put follows a get, and so replaces the value: blind puts would make the rows grow. */
-const jobOf = ({ keys, valueBytes }: Setup, pace: Job['pace'], seconds: number): Job => ({
+export const jobOf = ({ keys, valueBytes }: Setup, pace: Job['pace'], seconds: number): Job => ({
   type: 'run',
   mix: YCSB['f']!.mix,
   choice: 'uniform',
@@ -46,7 +46,7 @@ const jobOf = ({ keys, valueBytes }: Setup, pace: Job['pace'], seconds: number):
   seconds,
 });
 
-const p99MsOf = (runs: readonly JobResult[]): number =>
+export const p99MsOf = (runs: readonly JobResult[]): number =>
   percentile(
     runs.flatMap(({ eachMs }) => Object.values(eachMs).flat()),
     99,

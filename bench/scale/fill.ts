@@ -76,7 +76,7 @@ export const fill = async (
 
 const open = (dir: string): Open => {
   const unlock = lockDataDirectory(dir);
-  const storage = openLmdbStorage(dir, COMMIT_DEADLINE_MS);
+  const storage = openLmdbStorage(dir, { commitDeadlineMs: COMMIT_DEADLINE_MS });
   return { storage, forest: new Forest(storage), unlock };
 };
 

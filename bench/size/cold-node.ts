@@ -14,9 +14,19 @@ import type { Folder } from '../support/folder.ts';
 import { diskReads } from '../support/processes.ts';
 
 export const VALUE_BYTES = 1024;
+export const LOG_BYTES = 4 * 2 ** 20;
 const DAY_MS = 86_400_000;
 /** The scrub is as good as paused, and sweeps come sooner than by default. */
-const FLAGS = ['--n', '1', '--scrub-pace-ms', '60000', '--reap-interval-ms', '2000'];
+const FLAGS = [
+  '--n',
+  '1',
+  '--scrub-pace-ms',
+  '60000',
+  '--reap-interval-ms',
+  '2000',
+  '--replica-log-bytes',
+  `${LOG_BYTES}`,
+];
 
 export class ColdNode {
   readonly program: string;
@@ -32,13 +42,13 @@ export class ColdNode {
   static async filled(program: string, keys: number): Promise<ColdNode> {
     const node = new ColdNode(program);
     try {
-      await node.restart();
+      await node.#start();
       await node.#stop();
       await fill([join(node.folder.path, 'n1')], keys, VALUE_BYTES, undefined, {
         keyAt: (index) => keyOfText(keyOf(index)),
         lifetimeMsOf: (index) => (index % 3 === 0 ? DAY_MS : undefined),
       });
-      await node.restart('warm');
+      await node.#start();
       await node.#untilIdle();
       return node;
     } catch (error) {
@@ -77,10 +87,18 @@ export class ColdNode {
     return diskReads([`${this.pid}/task/${this.pid}`]);
   }
 
-  async restart(file: 'cold' | 'warm' = 'cold'): Promise<void> {
-    const isCold = file === 'cold' && this.#nodes !== undefined;
+  /** Stops the node, and drops its file from the page cache. */
+  async evict(): Promise<void> {
     await this.#stop();
-    if (isCold) execFileSync('dd', [`if=${this.file}`, 'iflag=nocache', 'count=0', 'status=none']);
+    execFileSync('dd', [`if=${this.file}`, 'iflag=nocache', 'count=0', 'status=none']);
+  }
+
+  async restart(): Promise<void> {
+    await this.evict();
+    await this.#start();
+  }
+
+  async #start(): Promise<void> {
     const { program, folder } = this;
     this.#nodes = await Nodes.start({ nodes: 1, program, dir: folder.path, flags: FLAGS });
   }
