@@ -9,7 +9,14 @@ import { bareCopy } from './bare-copy.ts';
 import { FilledCluster, buildIn } from './filled-cluster.ts';
 import type { Setup } from './filled-cluster.ts';
 import { handoffUnderLoad } from './hints.ts';
-import { idleJoin, idleLeave, idleRefill, peaksOfJoin, polledLeave } from './idle-moves.ts';
+import {
+  emptyJoin,
+  idleJoin,
+  idleLeave,
+  idleRefill,
+  peaksOfJoin,
+  polledLeave,
+} from './idle-moves.ts';
 import type { IdleMove } from './idle-moves.ts';
 import { killedJoin } from './killed-join.ts';
 import type { Side } from './killed-join.ts';
@@ -129,6 +136,17 @@ const polling = async ({ setup, options }: Context): Promise<Result> => {
   };
 };
 
+const handover = async ({ setup }: Context): Promise<Result> => {
+  const data = await emptyJoin(setup);
+  const { seconds, partitions, cpuSeconds } = data;
+  const line: Line = [
+    'join without data',
+    `${partitions} partitions in ${figure(seconds)} s`,
+    `CPU of all nodes for each: ${figure((1000 * cpuSeconds) / partitions)} ms`,
+  ];
+  return { lines: [line], problems: [], data };
+};
+
 const hints = async ({ setup, options: { rate: perSecond = 100 } }: Context): Promise<Result> => {
   const data = await handoffUnderLoad(setup, perSecond);
   const { megabytes, seconds, failed, p99Ms } = data;
@@ -159,6 +177,7 @@ const MEASURES = {
   join: besideCopy('join, 3 → 4', idleJoin),
   refill: besideCopy('refill of a wiped node', idleRefill),
   leave: besideCopy('leave, 4 → 3', idleLeave),
+  handover,
   load,
   hints,
   memory,

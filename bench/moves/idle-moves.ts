@@ -10,6 +10,13 @@ export type IdleMove = Omit<Move, 'arrivals'> & { readonly problems: readonly st
 /** The most anonymous memory during a join: of any old node, and of the new one. */
 export type Peaks = { readonly senderMb: number; readonly receiverMb: number };
 
+export type Handover = {
+  readonly seconds: number;
+  readonly partitions: number;
+  /** Of all nodes. */
+  readonly cpuSeconds: number;
+};
+
 const SAMPLE_MS = 20;
 
 const checked = async (cluster: FilledCluster, { arrivals, ...move }: Move): Promise<IdleMove> => ({
@@ -21,6 +28,16 @@ export const idleJoin = (setup: Setup): Promise<IdleMove> =>
   FilledCluster.with(3, setup, async (cluster) =>
     checked(cluster, await cluster.join(await cluster.addSpare())),
   );
+
+/** What a join costs apart from its bytes: the same move with next to no keys. */
+export const emptyJoin = (setup: Setup): Promise<Handover> =>
+  FilledCluster.with(3, { ...setup, keys: 100 }, async (cluster) => {
+    const spare = await cluster.addSpare();
+    const before = cluster.nodes.cpu.seconds;
+    const { seconds, arrivals } = await cluster.join(spare);
+    await cluster.settled();
+    return { seconds, partitions: arrivals.length, cpuSeconds: cluster.nodes.cpu.seconds - before };
+  });
 
 export const idleRefill = (setup: Setup): Promise<IdleMove> =>
   FilledCluster.with(3, setup, async (cluster) => checked(cluster, await cluster.refill(2)));

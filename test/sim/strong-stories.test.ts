@@ -272,7 +272,7 @@ stories('a wiped first acceptor gets its vote back while it objects to a stream 
 });
 
 stories('an acceptor gets its vote back although nobody heard that it took a new disk name', () => {
-  const made = strong({ config: REAPING });
+  const made = strong({ config: { ...REAPING, scrubIntervalMs: 1000 } });
   const { world, owners, put, cutOff } = made;
   put(0, 'v', { key: keyOfText('key whose middle is damaged') });
   const mend = cutOff(owners[1]);
