@@ -340,7 +340,8 @@ export class Workload {
     const limit = 1 + (plan.index % 3);
     const ask = (page: number, after?: Uint8Array): void =>
       this.#tries.begin({
-        plan,
+        // To miss the same answers for each of many pages would outlast the run.
+        plan: page <= 3 ? plan : { ...plan, deaf: plan.deaf.map(() => false) },
         from: TRIES_MAX,
         build: () => ({
           ...{ type: 'scan', partition, limit, timeoutMs: this.#scenario.timeoutMs },
