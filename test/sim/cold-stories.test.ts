@@ -56,6 +56,13 @@ for (const [line, result] of [
   });
 }
 
+stories('nor does a get of all of it', () => {
+  const { ask, coldGets } = coldAfter((made) => made.run(0, `sadd ${MEMBERS.join(' ')}`));
+  const get = { type: 'get', key: KEY, typed: true, strict: false, timeoutMs: 3000 };
+  assert.equal(ask(0, get, 500).content.members.length, 400);
+  assert.deepEqual(coldGets(), []);
+});
+
 stories('requests of one key keep their order, and other keys go on', () => {
   const { world, first, run } = coldAfter((made) => made.run(0, 'rpush 0'));
   const { faults } = world.hosts[first].disk;

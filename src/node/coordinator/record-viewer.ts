@@ -88,11 +88,18 @@ export class RecordViewer {
       const show = (): void => hear(this.#atOnce(viewing, bytes));
       return this.#dependencies.turns.isSpent ? this.#tiny.add(show, crashed) : show();
     }
-    const decodings = rows.map((row) =>
-      hasTyped(row.record) ? this.#join(row, viewing) : undefined,
-    );
-    const queue = bytes <= SHORT_BYTES ? this.#short : this.#long;
-    queue.add(() => this.#inSlices(viewing, decodings, hear), crashed);
+    this.#dependencies.store.segments.whenAllInMemory(rows, () => {
+      let decodings: readonly (Decoding | undefined)[];
+      try {
+        decodings = rows.map((row) =>
+          hasTyped(row.record) ? this.#join(row, viewing) : undefined,
+        );
+      } catch (error) {
+        return hear(this.#failureOf(error));
+      }
+      const queue = bytes <= SHORT_BYTES ? this.#short : this.#long;
+      queue.add(() => this.#inSlices(viewing, decodings, hear), crashed);
+    });
   }
 
   #atOnce({ rows, mode, nowMs }: Viewing, typedBytes: number): readonly View[] | FailedReply {

@@ -124,6 +124,25 @@ export class SegmentStore {
     return true;
   }
 
+  /** Calls `task` at once or, while reads wait for the disk, after a prefetch of all segments. */
+  whenAllInMemory(
+    rows: readonly { readonly key: Key; readonly record: RecordOfKey }[],
+    task: () => void,
+  ): void {
+    if (this.#dependencies.storage.isCold?.() !== true) return task();
+    const releases = rows.map(({ key, record }) => this.pin(key, record));
+    let left = rows.length + 1;
+    const arrived = (): void => {
+      if (--left > 0) return;
+      task();
+      for (const release of releases) release();
+    };
+    for (const { key, record } of rows) {
+      if (!this.prefetch(key, [...segmentIdsIn(record)], arrived)) arrived();
+    }
+    arrived();
+  }
+
   /** The stored segments of `key` that `record` does not name. */
   replacedBy(key: Key, record: RecordOfKey): readonly SegmentId[] {
     const named = segmentIdsIn(record);
