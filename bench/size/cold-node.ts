@@ -14,19 +14,9 @@ import type { Folder } from '../support/folder.ts';
 import { diskReads } from '../support/processes.ts';
 
 export const VALUE_BYTES = 1024;
-export const LOG_BYTES = 4 * 2 ** 20;
 const DAY_MS = 86_400_000;
 /** The scrub is as good as paused, and sweeps come sooner than by default. */
-const FLAGS = [
-  '--n',
-  '1',
-  '--scrub-pace-ms',
-  '60000',
-  '--reap-interval-ms',
-  '2000',
-  '--replica-log-bytes',
-  `${LOG_BYTES}`,
-];
+const FLAGS = ['--n', '1', '--scrub-pace-ms', '60000', '--reap-interval-ms', '2000'];
 
 export class ColdNode {
   readonly program: string;

@@ -8,7 +8,7 @@ import { keyOf } from '../cluster/jobs.ts';
 import { percentile } from '../support/numbers.ts';
 import { anonymousMb } from '../support/processes.ts';
 import { Worker } from '../support/worker.ts';
-import { LOG_BYTES, VALUE_BYTES } from './cold-node.ts';
+import { VALUE_BYTES } from './cold-node.ts';
 import type { ColdNode } from './cold-node.ts';
 import type { Reading } from './readers.ts';
 
@@ -19,6 +19,7 @@ const [KiB, MiB] = [2 ** 10, 2 ** 20];
 const EXPIRING = 3000;
 /** Few enough for the file to stay cold. */
 const REQUESTS = 1000;
+const FILLERS = 70_000;
 const READING_MS = 5000;
 const LARGE_BYTES = 100 * KiB;
 
@@ -57,7 +58,7 @@ export const coldRequests = async (node: ColdNode, keys: number): Promise<Figure
   for (const at of times(REQUESTS)) await node.client.put(`large${at}`, large);
   for (const at of times(REQUESTS)) await node.client.increment(`counter${at}`, 1);
   // These push the counters out of the write log, which a start reads into memory.
-  await putMany(node, 4 * (LOG_BYTES / KiB), (at) => `filler${at}`);
+  await putMany(node, FILLERS, (at) => `filler${at}`);
   await node.restart();
   const { client } = node;
   const get = async (key: string, bytes?: number): Promise<void> =>
