@@ -144,8 +144,8 @@ const nodesOf = (page: Buffer): readonly number[] =>
 
 const numberAt = (page: Buffer, at: number): number => Number(page.readBigUInt64LE(at));
 
-/** Half of the address space of the smallest 64-bit Linux. */
-const MAP_BYTES = 2 ** 38;
+/** Other processors may have as little as 512 GiB of address space, for all stores of a process. */
+const MAP_BYTES = process.arch === 'x64' ? 2 ** 38 : 2 ** 35;
 
 /**
  * Address space for all that the file may become. LMDB would map it anew at each growth and keep

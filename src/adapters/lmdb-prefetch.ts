@@ -1,40 +1,30 @@
 /**
  * Brings rows of LMDB into the page cache on libuv's threads, and tells by the major faults of the
- * process whether that is needed.
+ * process whether that is needed. All stores of a process share the threads, and so one prefetcher.
  */
-import { clearTimeout, setTimeout } from 'node:timers';
-import type { Database } from 'lmdb';
+import { clearInterval, setImmediate, setInterval } from 'node:timers';
 import { once } from './once.ts';
 
-type Table = Pick<Database<Uint8Array, Uint8Array>, 'prefetch'>;
+export type PrefetchedTable = { prefetch(keys: Uint8Array[], done: () => void): unknown };
 
-type Batch = {
-  readonly table: Table;
-  readonly keys: Uint8Array[];
-  readonly ends: (() => void)[];
+type Prefetch = {
+  readonly table: PrefetchedTable;
+  readonly keys: readonly Uint8Array[];
+  readonly done: () => void;
 };
 
 /** Commits use the same threads, so two are left to them and to other files. */
 const THREADS = Math.max(1, (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2);
-/** A thread reads the keys of a batch one after another, and the first waits for the last. */
-const BATCH_KEYS_MAX = 16;
-/** After so long the caller reads by itself. So a disk that hangs still stops the node's thread. */
-const DEADLINE_MS = 1000;
+/** A thread takes its share of the waiting prefetches, since it gets no more until a later turn. */
+const BATCH = { min: 16, max: 1024 } as const;
+/** The callers have given up on any that are older than so many others. */
+const WAITING_MAX = 8192;
+/** Without a fault or an end for so long, the threads have other work, or the disk hangs. */
+const SILENCE_MS = 50;
 /** Each fault pays for so many prefetches, which therefore stop once nearly all are in vain. */
 const PREFETCHES = { perFault: 100, savedMax: 10_000 } as const;
 /** While the file seems to be in memory, the faults are counted for one question in so many. */
 const QUESTIONS_PER_COUNT = 16;
-
-/** All stores of a process share the threads. */
-const waiting: (() => void)[] = [];
-let busyThreads = 0;
-
-const startWaiting = (): void => {
-  while (waiting.length > 0) {
-    if (busyThreads === THREADS) return;
-    waiting.shift()!();
-  }
-};
 
 /** Windows counts faults that need no disk as major ones. */
 const majorFaults = (): number =>
@@ -42,12 +32,15 @@ const majorFaults = (): number =>
 
 export class Prefetcher {
   readonly #countFaults: () => number;
-  /** The batches that wait for a thread and have room. */
-  readonly #open = new Map<Table, Batch>();
+  readonly #waiting: Prefetch[] = [];
+  readonly #batches = new Set<readonly Prefetch[]>();
+  #timer: NodeJS.Timeout | undefined;
+  #hasAdvanced = false;
+  /** Callers read by themselves, until a batch ends. */
+  #isStuck = false;
   #faults: number;
   #prefetchesLeft = 0;
   #questions = 0;
-  #isClosed = false;
 
   constructor(countFaults: () => number = majorFaults) {
     this.#countFaults = countFaults;
@@ -56,48 +49,57 @@ export class Prefetcher {
 
   isCold(): boolean {
     if (this.#prefetchesLeft <= 0 && this.#questions++ % QUESTIONS_PER_COUNT === 0) this.#count();
-    return this.#prefetchesLeft > 0;
+    return this.#prefetchesLeft > 0 && !this.#isStuck;
   }
 
-  prefetch(table: Table, keys: readonly Uint8Array[], done: () => void): void {
-    let batch = this.#open.get(table);
-    if (batch === undefined) {
-      const fresh: Batch = (batch = { table, keys: [], ends: [] });
-      this.#open.set(table, fresh);
-      waiting.push(() => this.#start(fresh));
-    }
-    for (const key of keys) batch.keys.push(key);
-    batch.ends.push(done);
-    if (batch.keys.length >= BATCH_KEYS_MAX) this.#open.delete(table);
+  prefetch(table: PrefetchedTable, keys: readonly Uint8Array[], done: () => void): void {
     this.#prefetchesLeft = Math.max(0, this.#prefetchesLeft - 1);
-    startWaiting();
+    this.#waiting.push({ table, keys, done: once(done) });
+    if (this.#waiting.length > WAITING_MAX) setImmediate(this.#waiting.shift()!.done);
+    this.#startBatches();
   }
 
-  close(): void {
-    this.#isClosed = true;
+  #startBatches(): void {
+    while (this.#batches.size < THREADS && this.#waiting.length > 0) this.#start();
   }
 
-  #start(batch: Batch): void {
-    if (this.#open.get(batch.table) === batch) this.#open.delete(batch.table);
-    if (this.#isClosed) return;
-    const end = once(() => {
-      clearTimeout(deadline);
+  #start(): void {
+    const { table } = this.#waiting[0]!;
+    const share = Math.min(Math.max(BATCH.min, this.#waiting.length / THREADS), BATCH.max);
+    const first = this.#waiting.splice(0, share);
+    const batch = first.filter((each) => each.table === table);
+    this.#waiting.unshift(...first.filter((each) => each.table !== table));
+    if (this.#batches.size === 0) this.#hasAdvanced = true;
+    this.#batches.add(batch);
+    this.#timer ??= setInterval(this.#look, SILENCE_MS).unref();
+    const keys = batch.flatMap((each) => each.keys);
+    table.prefetch(keys, () => {
+      this.#batches.delete(batch);
+      [this.#hasAdvanced, this.#isStuck] = [true, false];
       this.#count();
-      if (!this.#isClosed) for (const done of batch.ends) done();
-    });
-    const deadline = setTimeout(end, DEADLINE_MS);
-    busyThreads += 1;
-    void batch.table.prefetch(batch.keys, () => {
-      busyThreads -= 1;
-      startWaiting();
-      end();
+      this.#startBatches();
+      for (const { done } of batch) done();
     });
   }
+
+  readonly #look = (): void => {
+    this.#count();
+    const isSilent = !this.#hasAdvanced;
+    this.#hasAdvanced = false;
+    if (this.#batches.size === 0) {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+    } else if (isSilent) {
+      this.#isStuck = true;
+      for (const { done } of [...this.#batches, this.#waiting.splice(0)].flat()) done();
+    }
+  };
 
   #count(): void {
     const faults = this.#countFaults();
     const earned = (faults - this.#faults) * PREFETCHES.perFault;
     this.#prefetchesLeft = Math.min(this.#prefetchesLeft + earned, PREFETCHES.savedMax);
+    this.#hasAdvanced ||= earned > 0 && !this.#isStuck;
     this.#faults = faults;
   }
 }

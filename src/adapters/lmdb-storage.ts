@@ -5,7 +5,7 @@
  */
 import { accessSync, constants, existsSync, mkdirSync, statSync, statfsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { clearTimeout, setTimeout } from 'node:timers';
+import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
 import type { Database, RootDatabase } from 'lmdb';
 import { kept, plainView } from '../core/base/bytes.ts';
@@ -20,6 +20,7 @@ import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
 import { fillUp, mapSizeFor, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { Prefetcher } from './lmdb-prefetch.ts';
+import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { once } from './once.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
 import { syncFile, syncFileAsync, syncFolder } from './sync-to-disk.ts';
@@ -32,6 +33,8 @@ const TABLES = [...STORAGE_TABLES, LOG_TABLE] as const;
 const COMMIT_DEADLINE_MS = 10_000;
 /** A failed environment may never finish closing; the process is about to exit anyway. */
 const CLOSE_TIMEOUT_MS = 2000;
+
+const prefetcher = new Prefetcher();
 
 type Table = Database<Uint8Array, Uint8Array>;
 
@@ -48,9 +51,17 @@ export const openLmdbStorage = (
 ): Storage => {
   // Whole, since the program around us may change its working directory.
   const path = resolve(dataDir, FILE);
-  const prefetcher = new Prefetcher();
   const { root, tables } = openIntact(path, readAhead);
-  let isOpen = true;
+  let [isOpen, isClosing] = [true, false];
+  const prefetched = new Map(
+    TABLES.map((name): [StorageTable, PrefetchedTable] => [
+      name,
+      {
+        prefetch: (keys, done) =>
+          isClosing ? setImmediate(done) : tables[name].prefetch(keys, done),
+      },
+    ]),
+  );
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
     const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
@@ -109,7 +120,8 @@ export const openLmdbStorage = (
       }
     },
     isCold: () => prefetcher.isCold(),
-    prefetch: (name, keys, done) => prefetcher.prefetch(tables[name], keys, done),
+    prefetch: (name, keys, done) =>
+      prefetcher.prefetch(prefetched.get(name)!, keys, () => isClosing || done()),
     commit: (ops, done) => {
       let bytes = 0;
       for (const op of ops) {
@@ -132,7 +144,7 @@ export const openLmdbStorage = (
       return [...counted, { table: 'free', pages: freePages }];
     },
     close: (done) => {
-      prefetcher.close();
+      isClosing = true;
       commits.whenIdle(() => {
         const end = once(() => {
           clearTimeout(deadline);

@@ -1,5 +1,5 @@
 /** Dispatches peer messages to their handlers, and drops those that this node must not act on. */
-import type { NodeId } from '../core/base/ids.ts';
+import type { Key, NodeId } from '../core/base/ids.ts';
 import { carriedBy, payloadBytesOf } from '../wire/message-records.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
@@ -25,6 +25,7 @@ type Dependencies = Pick<
   | 'segmentFetches'
   | 'gate'
   | 'state'
+  | 'trace'
 >;
 
 /** Messages about the cluster that carry no records. Even a node that is gone may send them. */
@@ -39,13 +40,16 @@ const ALWAYS_ACCEPTED: ReadonlySet<PeerMessage['type']> = new Set([
   'round.at',
 ]);
 
+const keyOf = (message: PeerMessage): Key | undefined =>
+  message.type === 'forward' ? message.put.key : 'key' in message ? message.key : undefined;
+
 export const dispatcher = (
   dependencies: Dependencies,
   capabilities: CapabilitySet,
 ): MessageHandler => {
   const { map, rounds, admission, replica, coordinators, takesPart, features, config, forwarded } =
     dependencies;
-  const { gate, state, store } = dependencies;
+  const { gate, state, store, trace } = dependencies;
   const dispatch = (
     from: NodeId,
     message: PeerMessage,
@@ -98,12 +102,17 @@ export const dispatcher = (
   };
   // All checks of a message follow its wait for the disk (A22).
   return (from, message, reply) => {
-    const key = 'key' in message ? message.key : undefined;
+    const key = keyOf(message);
     const segments = key === undefined ? undefined : segmentsReadBy(store, message);
     if (key === undefined || !gate.holds(key, segments !== undefined))
       return dispatch(from, message, reply);
     const run = (): void => {
-      if (state() !== 'stopped') dispatch(from, message, reply);
+      try {
+        if (state() !== 'stopped') dispatch(from, message, reply);
+      } catch (error) {
+        const facts = { peer: from, type: message.type, error: String(error) };
+        trace.log('error', 'peer.message.failed', facts);
+      }
     };
     gate.hold(key, { bytes: payloadBytesOf(message), segments, run });
   };

@@ -1,5 +1,6 @@
 import * as assert from 'node:assert/strict';
 import { Prefetcher } from '../../src/adapters/lmdb-prefetch.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const prefetching = suite('prefetches of LMDB');
@@ -18,16 +19,36 @@ prefetching('they begin with a major fault, and end when faults do', () => {
   assert.equal(prefetches, 200);
 });
 
-prefetching('all stores together leave two of the four threads to commits', () => {
+prefetching(
+  'they leave two of the four threads to commits, and take more keys as more wait',
+  () => {
+    const prefetcher = new Prefetcher(() => 0);
+    const underWay = [];
+    const table = { prefetch: (_, done) => underWay.push(done) };
+    let [ended, batches] = [0, 0];
+    for (let at = 0; at < 1000; at++) prefetcher.prefetch(table, KEYS, () => ended++);
+    assert.equal(underWay.length, 2);
+    for (; underWay.length > 0; batches++) {
+      assert.ok(underWay.length <= 2);
+      underWay.shift()();
+    }
+    assert.equal(ended, 1000);
+    assert.ok(batches < 12, `${batches} batches`);
+  },
+);
+
+prefetching('callers read by themselves while the threads do not get to them', async () => {
+  let faults = 0;
+  const prefetcher = new Prefetcher(() => faults);
   const underWay = [];
   const table = { prefetch: (_, done) => underWay.push(done) };
   let ended = 0;
-  for (const prefetcher of [new Prefetcher(() => 0), new Prefetcher(() => 0)]) {
-    for (let at = 0; at < 50; at++) prefetcher.prefetch(table, KEYS, () => ended++);
-  }
-  assert.equal(underWay.length, 2);
-  for (; underWay.length > 0; underWay.shift()()) assert.ok(underWay.length <= 2);
-  assert.equal(ended, 100);
+  faults += 1;
+  for (let at = 0; at < 5; at++) prefetcher.prefetch(table, KEYS, () => ended++);
+  await eventually('all have ended', () => ended === 5);
+  assert.equal(prefetcher.isCold(), false);
+  for (const done of underWay) done();
+  assert.deepEqual([ended, prefetcher.isCold()], [5, true]);
 });
 
 prefetching.run();

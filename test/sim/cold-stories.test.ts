@@ -37,6 +37,14 @@ stories('a get, a put and an INCR wait for no page', () => {
   assert.deepEqual(coldGets(), []);
 });
 
+stories('nor does a put that another node forwards', () => {
+  const { world, put, coldGets } = coldAfter((made) => made.put(0, 'old', {}, 100), { nodes: 4 });
+  const owners = world.hosts[0].node.ringView.ownersOf(KEY);
+  const other = world.hosts.findIndex(({ id }) => !owners.includes(id));
+  assert.equal(codeOf(put(other, 'new', {}, 200)), 'applied');
+  assert.deepEqual(coldGets(), []);
+});
+
 stories('nor does a strong key', () => {
   const strong = [{ prefix: KEY, home: 'default' }];
   const { run, second, coldGets } = coldAfter((made) => made.run(0, 'incr'), { strong });

@@ -1,5 +1,5 @@
 /** Takes the requests of clients, over a socket or in this process, to the capabilities that serve them. */
-import type { HandledRequest, StallCheck } from '../../wire/client-messages.ts';
+import type { HandledRequest } from '../../wire/client-messages.ts';
 import { payloadBytesOf } from '../../wire/message-records.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Watch } from '../../ports/watch.ts';
@@ -22,7 +22,6 @@ import type { PrefetchGate } from '../storage/prefetch-gate.ts';
 type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
   readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
-  readonly stalls: StallCheck;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
@@ -49,7 +48,7 @@ export const afterWait = (request: HandledRequest, ms: number): HandledRequest |
 
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { config, state, deadlines, gate, stalls, ring, features, watch }: Dependencies,
+  { config, state, deadlines, gate, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
   /** If `feature` is not enabled, the request starts over once it is, or is refused (RULES B6). */
@@ -88,11 +87,10 @@ export const anyRequest = (
   const afterPrefetch = (request: HandledRequest, answer: Answer): void => {
     const key = 'key' in request ? request.key : undefined;
     if (key === undefined || !gate.holds(key)) return handle(request, answer);
-    const [sinceMs, mark] = [deadlines.nowMs(), stalls.mark()];
+    const sinceMs = deadlines.nowMs();
     const run = (): void => {
-      const stalled = stalls.refusalOf(request, mark);
       const inTime = afterWait(request, deadlines.nowMs() - sinceMs);
-      if (stalled !== undefined || inTime === undefined) return answer(stalled ?? TOO_LATE);
+      if (inTime === undefined) return answer(TOO_LATE);
       try {
         handle(inTime, answer);
       } catch (error) {
