@@ -126,7 +126,7 @@ export class NodeRequests {
             this.#waiting.add(pending);
             this.#resumeSoon();
           },
-          Math.min(leftMs, Number(retryAfterMs)),
+          Math.min(Math.ceil(leftMs), Number(retryAfterMs)),
         );
       }
     };
