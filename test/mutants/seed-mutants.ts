@@ -156,8 +156,8 @@ const WRITES: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'convergence',
-    options: { ...SPLITS, keys: 100 },
-    needs: ({ hintsOnly }) => hintsOnly,
+    options: { faults: ['cut', 'partition', 'flap', 'network'], keys: 100 },
+    needs: ({ hintsOnly, network }) => hintsOnly && network.loss > 0,
   },
   {
     name: 'a delivered hint that stays on disk',
