@@ -28,6 +28,8 @@ export type Watch = {
   ): void;
   /** Runs `task` as part of a client's trace, given by its `traceparent`. */
   traced(traceparent: string, task: () => void): void;
+  /** `task`, to be run later as part of the current work. */
+  bound(task: () => void): () => void;
   /** The log has named a request: people will look for its story. */
   named(request: RequestId): void;
   /** What is remembered of requests on `key`, newest first. */

@@ -1,6 +1,7 @@
 /** Nodes whose reads miss the page cache (RULES A22). */
 import * as assert from 'node:assert/strict';
 import { keyOfText } from '../../src/core/base/ids.ts';
+import { Recorder } from '../../src/inspector/recorder/recorder.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { suite } from '../suite.ts';
 import { codeOf, until } from './cluster.ts';
@@ -139,6 +140,21 @@ stories('the sweep of strong keys reads only those shards that have changed or a
   assert.ok(readsAfterRestart(6000) > 0, 'it was written');
   assert.equal(readsAfterRestart(2000), 0);
   until(world, 'its deletion', () => host.node.recordOf(KEY).siblings[0].value === 'tombstone');
+});
+
+stories('a recorded request is still recorded after its wait, on every node', () => {
+  const recorders = new Map();
+  const watch = (self, nowMs) => {
+    const clock = { monotonicMs: nowMs, wallMs: nowMs };
+    return recorders.set(self, new Recorder({ self, clock })).get(self);
+  };
+  const { world, first, second } = coldAfter((made) => made.run(0, 'incr'), { watch });
+  const [asked, owner] = [second, first].map((at) => recorders.get(world.hosts[at].id));
+  const { handler } = world.hosts[second].node;
+  asked.within('wanted', () => handler.handle(requestOf('incr'), () => undefined));
+  world.clock.advance(500);
+  for (const recorder of [asked, owner])
+    assert.ok(recorder.stories().some(({ cause }) => cause === 'wanted'));
 });
 
 stories.run();

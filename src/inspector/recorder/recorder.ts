@@ -345,6 +345,19 @@ export class Recorder implements Watch {
     }
   }
 
+  bound(task: () => void): () => void {
+    const work = [this.#cause, this.#isUnsampled, this.#isPassingOn] as const;
+    return () => {
+      const before = [this.#cause, this.#isUnsampled, this.#isPassingOn] as const;
+      [this.#cause, this.#isUnsampled, this.#isPassingOn] = work;
+      try {
+        task();
+      } finally {
+        [this.#cause, this.#isUnsampled, this.#isPassingOn] = before;
+      }
+    };
+  }
+
   /** Counts the latency of a coordinator's reply. `nowMs` is monotonic. */
   replied(machine: string, ms: number, nowMs: number): void {
     let latencies = this.#latencies.get(machine);

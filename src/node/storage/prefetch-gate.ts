@@ -5,6 +5,7 @@
 import type { Key } from '../../core/base/ids.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Storage } from '../../ports/storage.ts';
+import type { Watch } from '../../ports/watch.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
@@ -17,6 +18,7 @@ type Dependencies = Pick<NodeBasics, 'state' | 'trace'> & {
   readonly storage: Pick<Storage, 'isCold' | 'prefetch'>;
   readonly store: Pick<RecordStore, 'isInMemory' | 'segments'>;
   readonly strongKeys: Pick<StrongKeys, 'shardOf'>;
+  readonly watch?: Pick<Watch, 'bound'> | undefined;
 };
 
 export type Held = {
@@ -61,8 +63,9 @@ export class PrefetchGate {
     return ring.isHolder(ring.placeOf(key).partition);
   }
 
-  hold(key: Key, held: Held): void {
-    this.#bytes += ENTRY_BYTES + held.bytes;
+  hold(key: Key, { bytes, segments, run }: Held): void {
+    const held = { bytes, segments, run: this.#dependencies.watch?.bound(run) ?? run };
+    this.#bytes += ENTRY_BYTES + bytes;
     const earlier = this.#queues.get(key);
     if (earlier !== undefined) earlier.held.push(held);
     else {
