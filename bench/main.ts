@@ -11,7 +11,10 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'CPU and latency of requests, YCSB, and this build against another',
     run: () => import('./cluster/main.ts'),
   },
-  peers: { measures: 'coterie beside etcd and Valkey', run: () => import('./peers/main.ts') },
+  peers: {
+    measures: 'coterie beside etcd, Kvrocks and Valkey',
+    run: () => import('./peers/main.ts'),
+  },
   paper: {
     measures: 'the experiments of the Dynamo paper, beside its numbers',
     run: () => import('./paper/main.ts'),

@@ -1,14 +1,11 @@
 /** `npm run bench -- collections`: what one member costs in a small collection, and in a large one. */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import { connectionTo } from '../peers/valkey.ts';
 import { wakefulCommand } from '../support/awake.ts';
 import { positiveInteger } from '../support/flags.ts';
-import { temporaryFolder } from '../support/folder.ts';
+import { Probes } from '../support/probes.ts';
 import { writeJson } from '../support/table.ts';
 
 type Flags = {
@@ -80,7 +77,7 @@ const flags = wakefulCommand('npm run bench -- collections')
   .parse()
   .opts<Flags>();
 
-const stalls = temporaryFolder('stalls');
+const stalls = new Probes('longestStallMs');
 
 const fill = async (redis: Redis, write: Case, size: number): Promise<void> => {
   for (let from = 0; from < size; from += FILLED_AT_ONCE) {
@@ -91,17 +88,8 @@ const fill = async (redis: Redis, write: Case, size: number): Promise<void> => {
 };
 
 /** The longest stall of any node since the last call, ms. */
-const longestStall = async (nodes: Nodes): Promise<number> => {
-  let longestMs = 0;
-  for (const pid of nodes.pids) {
-    const path = join(stalls.path, String(pid));
-    process.kill(pid, 'SIGUSR2');
-    while (!existsSync(path) && nodes.surprises.length === 0) await sleep(5);
-    longestMs = Math.max(longestMs, Number(readFileSync(path, 'utf8')));
-    rmSync(path);
-  }
-  return longestMs;
-};
+const longestStall = async (nodes: Nodes): Promise<number> =>
+  Math.max(...(await stalls.take(nodes)));
 
 const costOf = async ({ nodes, sites }: Cluster, measured: Case, size: number): Promise<Cost> => {
   await longestStall(nodes);
@@ -150,8 +138,7 @@ const nodes = await Nodes.start({
   redisPorts: await freePorts(count),
   profileDir: flags.profile,
   settings: {
-    NODE_OPTIONS: `--import ${new URL('stall-probe.js', import.meta.url)}`,
-    STALLS_DIR: stalls.path,
+    ...stalls.settings,
     COTERIE_LINKS_SITE_DELAY_MS: '40',
   },
 });

@@ -51,7 +51,7 @@ const WARM_IN_FLIGHT = 64;
 const IDLE = { stepMs: 150, cpuSeconds: 0.021, stepsMax: 20 };
 
 /** Waits until the servers have done the work that they put off, and returns their CPU so far. */
-const cpuWhenIdle = async (pids: readonly number[]): Promise<number> => {
+export const cpuWhenIdle = async (pids: readonly number[]): Promise<number> => {
   let { seconds } = cpuSoFar(pids);
   for (let step = 0; step < IDLE.stepsMax; step++) {
     const before = seconds;

@@ -1,9 +1,12 @@
-/** `npm run bench:peers`: coterie beside etcd and Valkey or Redis, in turns within one run. */
+/** `npm run bench:peers`: coterie beside etcd, Kvrocks and Valkey or Redis, in turns within one run. */
 import { wakefulCommand } from '../support/awake.ts';
+import { chosen } from '../support/chosen.ts';
 import { listOf, positiveInteger, positiveNumber } from '../support/flags.ts';
 import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 import { CASES, casesNamed } from './cases.ts';
+import { commandsReportOf } from './commands-report.ts';
+import { COMMANDS, compareCommands } from './commands.ts';
 import { compare } from './compare.ts';
 import { ratiosOf, reportOf } from './report.ts';
 
@@ -15,6 +18,9 @@ type Options = {
   readonly warm: number;
   readonly keys: number;
   readonly valueBytes: number;
+  readonly commands?: true;
+  readonly against?: string;
+  readonly starts: number;
   readonly json?: string;
 };
 
@@ -34,12 +40,32 @@ const options = wakefulCommand('npm run bench -- peers')
   .option('--warm <seconds>', 'warm-up of each case', positiveNumber, 3)
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
+  .option('--commands', 'Redis commands under valkey-benchmark instead, also beside Kvrocks')
+  .option('--against <checkout>', 'with --commands: compare with the build there instead')
+  .option(
+    '--starts <count>',
+    'with --commands: how often the servers start anew',
+    positiveInteger,
+    1,
+  )
   .option('--json <file>', 'also write the results there')
   .addHelpText('after', `\nCases:\n${CASES.map((c) => `  ${c.name}: ${c.guarantee}`).join('\n')}`)
   .parse()
   .opts<Options>();
 
-const main = async (): Promise<void> => {
+const printCommands = async (): Promise<void> => {
+  const { only = [undefined], against, starts, rounds, seconds, keys, valueBytes, json } = options;
+  const wanted = only.flatMap((word) => chosen(COMMANDS, ({ name }) => name, word));
+  const commands = COMMANDS.filter((command) => wanted.includes(command));
+  const warmSeconds = options.warm;
+  const plan = { commands, against, starts, rounds, seconds, warmSeconds, keys, valueBytes };
+  const columns = await compareCommands(plan, console.error);
+  console.log(commandsReportOf(columns));
+  if (json !== undefined) writeJson(json, { plan, columns });
+};
+
+const printCases = async (): Promise<void> => {
+  if (options.against !== undefined) throw new Error('--against needs --commands');
   const { only, rounds, seconds, warm, keys, valueBytes, json } = options;
   const wanted = only === undefined ? CASES : casesNamed(only);
   for (const advice of new Set(wanted.map(({ system }) => system.missing()))) {
@@ -55,4 +81,4 @@ const main = async (): Promise<void> => {
     writeJson(json, { plan, ...comparison, ratios: ratiosOf(comparison.rows) });
 };
 
-await main().catch(reportFailure);
+await (options.commands ? printCommands() : printCases()).catch(reportFailure);
