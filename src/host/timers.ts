@@ -1,85 +1,95 @@
 /**
- * Many waits with few different delays, on one clock. Coordinators use the same few delays, and
- * cancel nearly every wait. Waits of one delay form a line, which is in order by itself, and only
- * the first of it needs a timer of the clock.
+ * Many waits on one timer of a clock. Coordinators cancel nearly every wait, so the waits lie in a
+ * binary heap, and the timer is set again only for one that ends sooner.
  *
- * A cancelled wait leaves the line at once. If it stayed for a while, it could reach V8's old
+ * A cancelled wait leaves the heap at once. If it stayed for a while, it could reach V8's old
  * generation, which keeps alive whatever it refers to until a full collection.
  */
-import { Line } from '../core/collections/line.ts';
-import { NumberMap } from '../core/collections/number-map.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
+/** The clock may fire so much too early. */
 const EARLY_MS = 0.5;
 
-/** `task` is undefined once the wait is over or cancelled. */
+/** `at` is its index in the heap, or -1 once it is over or cancelled. */
 type Wait = {
-  task: (() => void) | undefined;
+  readonly task: () => void;
   readonly dueMs: number;
-  readonly delay: Delay;
-  before: Wait | undefined;
-  after: Wait | undefined;
+  readonly serial: number;
+  at: number;
 };
 
-type Delay = {
-  readonly ms: number;
-  readonly waits: Line<Wait>;
-  /** `ringing` while due tasks are called; the next timer is set afterwards. */
-  timer: Timer | 'ringing' | undefined;
-};
+const isBefore = (a: Wait, b: Wait): boolean =>
+  a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.serial < b.serial);
 
 export class Timers implements Pick<Clock, 'setTimeout' | 'clearTimeout'> {
   readonly #clock: Clock;
-  readonly #delays = new NumberMap<Delay>();
+  readonly #heap: Wait[] = [];
+  #serial = 0;
+  #timer: Timer | undefined;
+  #timerDueMs = Infinity;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   setTimeout(task: () => void, delayMs: number): Timer {
-    let delay = this.#delays.get(delayMs);
-    if (delay === undefined) {
-      delay = { ms: delayMs, waits: new Line(), timer: undefined };
-      this.#delays.set(delayMs, delay);
-    }
     const dueMs = this.#clock.monotonicMs() + delayMs;
-    const wait: Wait = { task, dueMs, delay, before: undefined, after: undefined };
-    delay.waits.add(wait);
-    if (delay.timer === undefined) this.#arm(delay, delayMs);
+    const wait: Wait = { task, dueMs, serial: this.#serial++, at: -1 };
+    this.#place(wait, this.#heap.push(wait) - 1);
+    if (dueMs < this.#timerDueMs) this.#setTimer(dueMs, delayMs);
     return wait;
   }
 
   clearTimeout(timer: Timer): void {
     const wait = timer as Wait;
-    const { delay } = wait;
-    wait.task = undefined;
-    if (delay.waits.delete(wait) && delay.waits.size === 0) this.#end(delay);
+    if (wait.at < 0) return;
+    const last = this.#heap.pop()!;
+    if (last !== wait) this.#place(last, wait.at);
+    wait.at = -1;
+    if (this.#heap.length === 0) this.#setTimer(Infinity, 0);
   }
 
-  #arm(delay: Delay, inMs: number): void {
-    delay.timer = this.#clock.setTimeout(() => this.#ring(delay), Math.max(0, inMs));
-  }
-
-  /** Calls the tasks that are due, then sets the timer for the next. */
-  #ring(delay: Delay): void {
-    const { waits } = delay;
-    delay.timer = 'ringing';
-    const nowMs = this.#clock.monotonicMs();
-    // The clock may fire slightly early.
-    while (waits.first !== undefined && waits.first.dueMs <= nowMs + EARLY_MS) {
-      const { task } = waits.first;
-      this.clearTimeout(waits.first);
-      task?.();
+  /** Puts `wait` into the gap at `from`, or as far above or below it as it belongs. */
+  #place(wait: Wait, from: number): void {
+    const heap = this.#heap;
+    let at = from;
+    while (at > 0 && isBefore(wait, heap[(at - 1) >> 1]!)) at = this.#fill(at, (at - 1) >> 1);
+    for (let child = 2 * at + 1; child < heap.length; child = 2 * at + 1) {
+      if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child += 1;
+      if (!isBefore(heap[child]!, wait)) break;
+      at = this.#fill(at, child);
     }
-    delay.timer = undefined;
-    if (waits.first === undefined) this.#end(delay);
-    else this.#arm(delay, waits.first.dueMs - nowMs);
+    heap[at] = wait;
+    wait.at = at;
   }
 
-  /** Forgets a delay without waits, and its timer. */
-  #end({ ms, timer }: Delay): void {
-    if (timer === 'ringing') return;
-    if (timer !== undefined) this.#clock.clearTimeout(timer);
-    this.#delays.delete(ms);
+  /** Moves the wait at `from` into the gap, and returns where the gap is then. */
+  #fill(gap: number, from: number): number {
+    const moved = this.#heap[from]!;
+    this.#heap[gap] = moved;
+    moved.at = gap;
+    return from;
   }
+
+  #setTimer(dueMs: number, inMs: number): void {
+    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
+    this.#timerDueMs = dueMs;
+    this.#timer = dueMs === Infinity ? undefined : this.#clock.setTimeout(this.#ring, inMs);
+  }
+
+  /** Calls the tasks that are due, but none that those add, and sets the timer for the next. */
+  readonly #ring = (): void => {
+    const [heap, serial, nowMs] = [this.#heap, this.#serial, this.#clock.monotonicMs()];
+    this.#timer = undefined;
+    try {
+      for (let first = heap[0]; first !== undefined; first = heap[0]) {
+        if (first.dueMs > nowMs + EARLY_MS || first.serial >= serial) break;
+        this.clearTimeout(first);
+        first.task();
+      }
+    } finally {
+      const dueMs = heap[0]?.dueMs ?? Infinity;
+      this.#setTimer(dueMs, Math.max(0, dueMs - this.#clock.monotonicMs()));
+    }
+  };
 }
