@@ -57,7 +57,9 @@ export const dispatcher = (
     hasSegments = false,
   ): void => {
     // The sender has the enabling event on its disk, and this node will in a moment (B6).
-    const awaited = featureAwaitedBy(message, features.enabled);
+    const awaited = features.areAllEnabled
+      ? undefined
+      : featureAwaitedBy(message, features.enabled);
     if (awaited !== undefined) {
       return features.whenEnabled(awaited, config.requestTimeoutMs, (refusal) => {
         if (refusal === undefined) dispatch(from, message, reply);
@@ -72,7 +74,7 @@ export const dispatcher = (
       return reply(rounds.firstWord);
     }
     // The records of large collections wait for their segments, and are then checked again (L4).
-    const fetch = hasSegments ? undefined : fetchAwaitedBy(dependencies, from, message);
+    const fetch = hasSegments ? undefined : fetchAwaitedBy(dependencies, from, message, carried);
     if (fetch !== undefined) {
       return dependencies.segmentFetches.add({
         ...fetch,

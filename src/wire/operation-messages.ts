@@ -8,12 +8,12 @@ import {
   bytes,
   finite,
   flag,
+  isThere,
   key,
   list,
+  maybe,
   node,
-  object,
   oneOf,
-  optional,
   text,
   textOf,
   uint,
@@ -62,26 +62,69 @@ export type OperationMessage =
     })
   | { readonly type: 'operated'; readonly request: RequestId; readonly reply: OperationReply };
 
-export const commands: Form<readonly Command[]> = list(
-  object<Command>({ name: text, args: list(bytes) }),
-);
+type Operate = Extract<OperationMessage, { readonly type: 'operate' }>;
+
+const args = list(bytes);
+const scope = oneOf('site', 'all');
+const stampId = textOf('a put id', isPutId);
+
+export const commands: Form<readonly Command[]> = list({
+  write: (writer, command) => {
+    writer.text(command.name);
+    args.write(writer, command.args);
+  },
+  read: (reader) => ({ name: reader.text(), args: args.read(reader) }),
+});
+
+const stamp: Form<Stamp> = {
+  write: (writer, { time, count, id }) => {
+    writer.varint(time);
+    writer.varint(count);
+    writer.text(id);
+  },
+  read: (reader) => ({ time: reader.varint(), count: reader.varint(), id: stampId.read(reader) }),
+};
+
+/** Written out, as those of replica-forms.ts are. */
+const operate: Form<Operate> = {
+  write: (writer, message) => {
+    writer.varint(message.request);
+    key.write(writer, message.key);
+    commands.write(writer, message.commands);
+    flag.write(writer, message.stopsAtError);
+    writer.float64(message.timeoutMs);
+    maybe(writer, uint, message.r);
+    maybe(writer, uint, message.w);
+    maybe(writer, uint, message.dw);
+    maybe(writer, scope, message.scope);
+    maybe(writer, text, message.cause);
+    maybe(writer, bytes, message.header);
+    maybe(writer, finite, message.beginByMs);
+    maybe(writer, stamp, message.stamp);
+  },
+  read: (reader) => {
+    const message: { -readonly [Field in keyof Operate]: Operate[Field] } = {
+      type: 'operate',
+      request: reader.varint(),
+      key: key.read(reader),
+      commands: commands.read(reader),
+      stopsAtError: flag.read(reader),
+      timeoutMs: finite.read(reader),
+    };
+    if (isThere(reader)) message.r = reader.varint();
+    if (isThere(reader)) message.w = reader.varint();
+    if (isThere(reader)) message.dw = reader.varint();
+    if (isThere(reader)) message.scope = scope.read(reader);
+    if (isThere(reader)) message.cause = reader.text();
+    if (isThere(reader)) message.header = bytes.read(reader);
+    if (isThere(reader)) message.beginByMs = finite.read(reader);
+    if (isThere(reader)) message.stamp = stamp.read(reader);
+    return message;
+  },
+};
 
 export const operationShapes = (failed: Shape<FailedReply>): Shapes<OperationMessage> => ({
-  operate: {
-    request: uint,
-    key,
-    commands,
-    stopsAtError: flag,
-    timeoutMs: finite,
-    r: optional(uint),
-    w: optional(uint),
-    dw: optional(uint),
-    scope: optional(oneOf('site', 'all')),
-    cause: optional(text),
-    header: optional(bytes),
-    beginByMs: optional(finite),
-    stamp: optional(object<Stamp>({ time: uint, count: uint, id: textOf('a put id', isPutId) })),
-  },
+  operate: { form: operate },
   operated: {
     request: uint,
     reply: variants<OperationReply>({

@@ -23,7 +23,7 @@ type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
   readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
   readonly ring: RingView;
-  readonly features: Pick<ClusterFeatures, 'enabled' | 'whenEnabled'>;
+  readonly features: Pick<ClusterFeatures, 'enabled' | 'areAllEnabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
 };
 
@@ -70,7 +70,7 @@ export const anyRequest = (
   };
   const serve = (request: HandledRequest, answer: Answer): void => {
     const served = capabilities.served(request.type);
-    if (waitsFor(served.feature?.(request), request, answer)) return;
+    if (!features.areAllEnabled && waitsFor(served.feature?.(request), request, answer)) return;
     if (!capabilities.intercept(request, answer)) served.handle(request, answer);
   };
   const handle = (request: HandledRequest, answer: Answer): void => {

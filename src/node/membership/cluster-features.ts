@@ -4,7 +4,13 @@
  *   supported here ──all announce it, then answer a ping──▶ event issued ──event on this disk──▶ enabled
  */
 import { CoterieError } from '../../core/base/errors.ts';
-import { behindOn, enabledIn, pendingText, unsupported } from '../../core/ring/features.ts';
+import {
+  FEATURES,
+  behindOn,
+  enabledIn,
+  pendingText,
+  unsupported,
+} from '../../core/ring/features.ts';
 import type { Behind, FeatureSupport } from '../../core/ring/features.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { MembershipEvent } from '../../core/ring/members.ts';
@@ -49,6 +55,7 @@ export class ClusterFeatures {
   readonly #dependencies: ClusterFeaturesDependencies;
   readonly #waiters = new Set<Waiter>();
   #enabled: readonly string[];
+  #areAllEnabled: boolean;
   /** Gossip rounds in a row in which some feature could have been enabled. */
   #readyRounds = 0;
   /** Gossip rounds that are left of an operator's command to enable held features. */
@@ -59,11 +66,17 @@ export class ClusterFeatures {
   constructor(dependencies: ClusterFeaturesDependencies) {
     this.#dependencies = dependencies;
     this.#enabled = enabledIn(dependencies.map.book.history);
+    this.#areAllEnabled = unsupported(FEATURES, this.#enabled).length === 0;
   }
 
   /** The features whose enabling event is on this node's disk. */
   get enabled(): readonly string[] {
     return this.#enabled;
+  }
+
+  /** Then no request or message has to wait for one. */
+  get areAllEnabled(): boolean {
+    return this.#areAllEnabled;
   }
 
   report(): FeaturesReport {
@@ -154,6 +167,7 @@ export class ClusterFeatures {
       return failed(`the cluster has enabled ${unknown.join(', ')}: start a newer release here`);
     }
     this.#enabled = enabled;
+    this.#areAllEnabled = unsupported(FEATURES, enabled).length === 0;
     trace.log('info', 'cluster.enabled', { features: added.join(',') });
     for (const node of linked()) {
       const refusal = this.refusalOf(node);

@@ -55,8 +55,8 @@ export const fetchAwaitedBy = (
   dependencies: CarriedDependencies,
   from: NodeId,
   message: PeerMessage,
+  carried: Carried | undefined,
 ): Omit<Fetch, 'ended'> | undefined => {
-  const carried = carriedBy(message);
   let needs: readonly Need[] = NONE;
   try {
     if (carried !== undefined) needs = needsOf(dependencies, carried);
