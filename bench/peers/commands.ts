@@ -142,7 +142,7 @@ const measure = async (
     }
     filled.add(filledBy);
     for (let round = 0; round < plan.rounds; round++) {
-      for (const at of round % 2 === 0 ? all.keys() : [...all.keys()].reverse()) {
+      for (const at of round % 2 === 0 ? all.keys() : [...all.keys()].toReversed()) {
         const turn = await send(all[at]!, command, rates[at]! * plan.seconds, plan);
         const cost = costs[at]![name];
         if (cost === undefined) costs[at]![name] = turn;
@@ -168,7 +168,7 @@ export const compareCommands = async (
   const columns: Column[] = [];
   for (let start = 0; start < plan.starts; start++) {
     tell(`start ${start + 1} of ${plan.starts}`);
-    const order = start % 2 === 0 ? [...starters.keys()] : [...starters.keys()].reverse();
+    const order = start % 2 === 0 ? [...starters.keys()] : [...starters.keys()].toReversed();
     const all: Probed[] = [];
     try {
       for (const at of order) all.push(await starters[at]!());

@@ -101,6 +101,17 @@ peers('a server that does not start is reported with its own words', async () =>
   assert.match(output, /etcd did not start: it ended with 3\nno space left/);
 });
 
+peers('the table of commands needs their generator, and takes its rates', async () => {
+  const flags = ['GET', 'INCR', '--commands'];
+  const without = await run(flags, {});
+  assert.equal(without.code, 1);
+  assert.match(without.output, /valkey-benchmark or redis-benchmark is not on PATH/);
+  const { code, output } = await run(flags, { 'redis-benchmark': `echo '"GET","1234.00","1"'` });
+  assert.equal(code, 0, output);
+  assert.match(output, /conda-forge kvrocks/);
+  assert.match(output, /^\| INCR +\| 1,234; .* µs; .* kB.*\n\| GET .*\n\| resident.* \d+ MB/m);
+});
+
 const others = CASES.filter(({ system }) => system.name !== 'coterie' && !system.missing());
 (others.length > 0 ? peers : peers.skip)('the others answer as their cases promise', async () => {
   const { code, output, result } = await run(others.map(({ name }) => name));
