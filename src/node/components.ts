@@ -169,7 +169,10 @@ export const composeComponents = (
   const deadlines = new Deadlines(clock);
   const stalls = new Stalls({ config, clock, trace, tell, deadlines });
   const isFounding = incarnation === 1 && parts.founding !== undefined;
-  const phases = new Phases(self, ring, isFounding ? 'ready' : 'returning');
+  const phases = new Phases(self, isFounding ? 'ready' : 'returning', (unready) => {
+    ring.replaceUnready(unready);
+    events.phaseChanged();
+  });
   const nursery = new Nursery({
     self,
     clock,
@@ -295,7 +298,9 @@ export const composeComponents = (
       deadlines.forget(node);
       witness.met(node);
       completeness.met(node);
+      events.peerHeard(node);
     },
+    answeredLate: events.peerHeard,
     idled: (node) => completeness.unlinked(node),
     firstWords: (node) => [rounds.firstWord, ...witness.greetingOf(node)],
     digests: () => [

@@ -243,12 +243,9 @@ export class Pipeline {
 
   #settle<T>(outcome: T | Slices<T>, done: (result: T | Result) => void): void {
     if (!isSliced(outcome)) return done(outcome);
-    let result: T | Result;
-    function* computing(slices: Slices<T>): Slices<void> {
-      result = yield* slices;
-    }
-    const failed = (error: unknown): void => void (result = this.#resultOf(error));
-    this.#parts.node.turns.run(computing(outcome), failed, () => done(result));
+    let failure: Result | undefined;
+    const failed = (error: unknown): void => void (failure = this.#resultOf(error));
+    this.#parts.node.turns.run(outcome, failed, (result) => done(failure ?? (result as T)));
   }
 
   /** The first step has no name and writes nothing, so the command counts and answers once. */

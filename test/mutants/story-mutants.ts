@@ -189,19 +189,19 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The node that computes the change must also coordinate a plain write of the key.
   {
     name: 'a long change that goes on from a write which is not the last any more (L7)',
-    changes: [['src/node/operations/key-rounds', '&& open.reopen()', '&& (open.reopen() || true)']],
+    changes: [['src/node/operations/round', '&& open.reopen()', '&& (open.reopen() || true)']],
     story: ['test/sim/slice-stories', 'a delete that the same node writes'],
   },
   // It must be given up while it is still computed.
   {
     name: 'a long change that is written after its time (L7)',
-    changes: [['src/node/operations/key-rounds', 'round.some(isOver)', 'false']],
+    changes: [['src/node/operations/round', 'round.some(isOver)', 'false']],
     story: ['test/sim/slice-stories', 'never written'],
   },
   // It must share a round with a longer one, and time out before it is taken up.
   {
     name: 'an operation that is taken into a long round after its time (L7)',
-    changes: [['src/node/operations/key-rounds', '&& isOver(waiting)', '&& false']],
+    changes: [['src/node/operations/round', '&& isOver(next)', '&& false']],
     story: ['test/sim/slice-stories', 'behind a long one in its round'],
   },
   // Nothing but its time forbids it, and its client was told that the outcome is unknown.
@@ -231,7 +231,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // The only disk with the first removal must be lost, and the memory of the other nodes.
   {
     name: 'a write that changes nothing, acknowledged without its disks (T1)',
-    changes: [['src/node/operations/key-rounds', 'this.#lacksDisks(round, open)', 'false']],
+    changes: [['src/node/operations/round', 'lacksDisks(dependencies, round, open)', 'false']],
     story: ['test/sim/operation-stories', 'a removal that finds nothing'],
   },
   // A delete must wait at a frozen owner while the key still takes other changes.

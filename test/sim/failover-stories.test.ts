@@ -112,6 +112,30 @@ stories('a frozen owner leaves only the first operations unknown, and nobody wai
   assert.equal(run(second, 'get', { r: 3 }), `${sent.length - failed.length}`);
 });
 
+stories('a held operation goes on as soon as its overdue owner answers', () => {
+  for (const silentMs of [300, 400, 500]) {
+    const { world, put, first, second } = typed();
+    const link = [world.hosts[first].name, world.hosts[second].name];
+    world.network.clog(...link);
+    put(second, 'a question', { key: keyOfText('other') }, silentMs);
+    const held = send(world, second, requestOf('incr'));
+    world.clock.advance(10);
+    world.network.unclog(...link);
+    world.clock.advance(20);
+    assert.equal(held.reply?.node, world.hosts[first].id);
+  }
+});
+
+stories('and as soon as its owner has taken its keys back', () => {
+  const { world, first } = typed();
+  const owner = world.hosts[first];
+  const end = load(world, othersThan(world, first), 'incr', 1);
+  world.stop(owner, () => world.start(owner));
+  until(world, 'its return', () => owner.lives === 2 && !isReturning(owner), 8000);
+  world.clock.advance(100);
+  assert.ok(Math.max(...end().map(({ sentMs, atMs }) => atMs - sentMs)) < 40);
+});
+
 stories('an operation whose time runs out while it is held is refused', () => {
   const { world, ask, first, second } = typed();
   world.hosts[first].clock.pause(4000);

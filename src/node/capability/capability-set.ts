@@ -23,6 +23,8 @@ export class CapabilitySet {
     linksChanged: this.#emitter('linksChanged'),
     peerLost: this.#emitter('peerLost'),
     peerRecovered: this.#emitter('peerRecovered'),
+    peerHeard: this.#emitter('peerHeard'),
+    phaseChanged: this.#emitter('phaseChanged'),
     healthChanged: this.#emitter('healthChanged'),
     recordChanged: this.#emitter('recordChanged'),
     valuesExpired: this.#emitter('valuesExpired'),

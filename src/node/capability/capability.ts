@@ -69,6 +69,10 @@ export type NodeEvents = {
   peerLost(node: NodeId): void;
   /** `node` was down and is healthy again. */
   peerRecovered(node: NodeId): void;
+  /** `node` has greeted this one, or has answered after it was overdue (RULES T1). */
+  peerHeard(node: NodeId): void;
+  /** This node or a peer has entered another readiness phase (RULES D3). */
+  phaseChanged(): void;
   /** The failure detector has judged all peers anew. */
   healthChanged(): void;
   /** The record of `key` has changed here, or is gone. This runs for every write. */

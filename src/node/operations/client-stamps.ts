@@ -4,17 +4,9 @@ import type { Stamp } from '../../core/datatypes/state.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import type { OperateRequest } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
-import type { Config } from '../config/config.ts';
 import { failed } from '../coordinator/refusals.ts';
-import type { ClusterFeatures } from '../membership/cluster-features.ts';
-import type { PeerClocks } from '../peers/peer-clocks.ts';
+import type { Dependencies } from './dependencies.ts';
 import type { Operations } from './operations.ts';
-
-export type ClientStampsDependencies = {
-  readonly config: Config;
-  readonly clocks: Pick<PeerClocks, 'nowMs'>;
-  readonly features: Pick<ClusterFeatures, 'enabled'>;
-};
 
 /** A stamp beats concurrent writes for as long as it is ahead. Clients keep within half of this. */
 const AHEAD_MS_MAX = 10_000;
@@ -27,7 +19,7 @@ const NOT_REPEATED = failed(
 
 const usableStamp = (
   request: OperateRequest,
-  { config, clocks, features }: ClientStampsDependencies,
+  { config, clocks, features }: Dependencies,
 ): Stamp | undefined => {
   const { putId: id, writtenAt: time = 0 } = request;
   const aheadMs = time - clocks.nowMs();
@@ -38,7 +30,7 @@ const usableStamp = (
 };
 
 export const operateStamped = (
-  dependencies: ClientStampsDependencies,
+  dependencies: Dependencies,
   operations: Operations,
   request: OperateRequest,
   answer: (reply: OperationReply) => void,

@@ -11,26 +11,12 @@ import { isPlainSet } from '../../core/datatypes/stamped-set.ts';
 import type { Stamp } from '../../core/datatypes/state.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
 import type { RequestId } from '../../wire/peer-messages.ts';
-import type { NodeBasics } from '../capability/capability.ts';
-import type { Nursery } from '../coordinator/nursery.ts';
 import { failed } from '../coordinator/refusals.ts';
-import type { PeerClocks } from '../peers/peer-clocks.ts';
-import type { Peers } from '../peers/peers.ts';
-import { applierOf } from './appliers.ts';
-import type { AppliersDependencies } from './appliers.ts';
-import { writeRefusal } from './operation-terms.ts';
-import type { TermsDependencies } from './operation-terms.ts';
-
-export type OpenOperationsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'random'> &
-  AppliersDependencies &
-  TermsDependencies & {
-    readonly clocks: Pick<PeerClocks, 'nowMs'>;
-    readonly nursery: Nursery;
-    readonly peers: Pick<Peers, 'isOverdue' | 'hasMet'>;
-  };
-
-/** One that comes from a `peer` is applied here or nowhere. */
-export type Origin = 'client' | 'peer';
+import type { Dependencies } from './dependencies.ts';
+import { nextStep } from './next-step.ts';
+import type { Origin, Situation, Step } from './next-step.ts';
+import { applierOf, writeRefusal } from './operation-terms.ts';
+import type { Waiting } from './round.ts';
 
 /** The open operations of one key. */
 type OfKey = {
@@ -59,13 +45,13 @@ type Sending = {
   readonly node: NodeId;
   /** On the monotonic clock. */
   readonly lapsesAtMs: number;
+  /** Its place in the queue of its key, if `node` is this one. */
+  readonly waiting: Waiting | undefined;
   isLost: boolean;
 };
 
 type Wait = { readonly left: Set<Sending>; readonly done: () => void };
 
-/** How often held operations are looked at, ms. */
-const REVIEW_MS = 5;
 /** For so long after a start, a peer without a link may only not have been greeted yet, ms. */
 const GREETING_MS = 1000;
 
@@ -74,19 +60,20 @@ const NOBODY_LEFT = failed('GOING_AWAY', 'no node in reach takes the operation',
 });
 
 export class OpenOperations {
-  readonly #dependencies: OpenOperationsDependencies;
+  readonly #dependencies: Dependencies;
   readonly #open = new NumberMap<Open>();
   readonly #keys = new Map<Key, OfKey>();
   readonly #sendings = new NumberMap<Sending>();
   readonly #held = new Set<Open>();
   readonly #waits = new Set<Wait>();
-  readonly #isReviewDue = { soon: false, later: false };
-  readonly #startedMs: number;
+  readonly #greetingEndsMs: number;
+  #awaitsGreetingEnd = false;
+  #isReviewDue = false;
   #lastStamp: Stamp | undefined;
 
-  constructor(dependencies: OpenOperationsDependencies) {
+  constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
-    this.#startedMs = dependencies.clock.monotonicMs();
+    this.#greetingEndsMs = dependencies.clock.monotonicMs() + GREETING_MS;
   }
 
   get heldCount(): number {
@@ -112,34 +99,34 @@ export class OpenOperations {
       wasSent: false,
     };
     this.#open.set(request, open);
-    const route = origin === 'client' && ofKey.held > 0 ? 'wait' : this.#routeOf(open);
-    return typeof route === 'string' ? undefined : route;
+    const step = this.#stepOf(open, ofKey.held > 0);
+    return typeof step === 'string' ? undefined : this.#routeOf(open, step);
   }
 
   hold(request: RequestId, attempts: Attempts): void {
     const open = this.#open.get(request)!;
     open.attempts = attempts;
+    const mayGoOn = open.wasSent || this.#stepOf(open, open.ofKey.held > 0) !== 'wait';
     open.ofKey.held += 1;
     this.#held.add(open);
-    this.#reviewOnce(open.wasSent ? 'soon' : 'later');
+    if (mayGoOn) this.review();
     this.#endSending(open);
   }
 
   /** Notes that `node` may begin the operation within `withinMs`. Returns the number to send. */
-  sending(request: RequestId, node: NodeId, withinMs: number): RequestId {
+  sending(request: RequestId, node: NodeId, withinMs: number, waiting?: Waiting): RequestId {
     const { clock, nursery } = this.#dependencies;
     const open = this.#open.get(request)!;
     const number = open.wasSent ? nursery.nextRequest() : request;
     open.wasSent = true;
-    open.sending = {
-      number,
-      open,
-      node,
-      lapsesAtMs: clock.monotonicMs() + withinMs,
-      isLost: false,
-    };
+    const lapsesAtMs = clock.monotonicMs() + withinMs;
+    open.sending = { number, open, node, lapsesAtMs, waiting, isLost: false };
     this.#sendings.set(number, open.sending);
     return number;
+  }
+
+  isQueued(request: RequestId): boolean {
+    return this.#open.get(request)?.sending?.waiting?.isQueued === true;
   }
 
   /** Passes on what `node` says of the sending with this number. */
@@ -170,7 +157,7 @@ export class OpenOperations {
     if (ofKey.stamped === open) ofKey.stamped = undefined;
     if (ofKey.held > 0) {
       if (this.#held.delete(open)) ofKey.held -= 1;
-      this.#reviewOnce('soon');
+      this.review();
     }
     this.#endSending(open);
   }
@@ -203,6 +190,7 @@ export class OpenOperations {
     if (sending === undefined) return;
     open.sending = undefined;
     this.#sendings.delete(sending.number);
+    if (sending.waiting !== undefined) sending.waiting.isQueued = false;
     if (sending.isLost) open.ofKey.lapsing -= 1;
     for (const wait of this.#waits) {
       if (!wait.left.delete(sending) || wait.left.size > 0) continue;
@@ -211,35 +199,44 @@ export class OpenOperations {
     }
   }
 
-  #routeOf(open: Open): Route | 'wait' | 'nowhere' {
+  /** `isBehind`: an earlier operation of its key is held. */
+  #stepOf(open: Open, isBehind: boolean): Step {
     const { self, peers, phases } = this.#dependencies;
-    const { operation, ofKey } = open;
-    const { passedOver, lost, wasOvertaken } = open.attempts;
-    if (ofKey.lapsing > 0) return 'wait';
-    if (open.origin === 'peer') {
-      return passedOver.length > 0 ? 'nowhere' : { node: self, stamp: undefined };
-    }
-    if ((ofKey.stamped ?? open) !== open || this.#isGreeting(operation.key)) return 'wait';
-    const node = applierOf(operation.key, passedOver, this.#dependencies);
-    if (node === undefined) return 'nowhere';
-    if (phases.of(node) === 'resuming' || peers.isOverdue(node)) return 'wait';
-    const knowsStamps = phases.isAnnouncedBy(node);
-    if (lost !== undefined) return knowsStamps ? { node, stamp: lost.stamp } : 'nowhere';
-    // The SETs of a busy key would overtake each other, and each would travel twice.
-    const isAlone = ofKey.count === 1 && wasOvertaken === undefined;
-    // A client that has stamped its SET repeats it itself.
-    const needsStamp = node !== self && operation.stamp === undefined && isPlainSet(operation);
-    const isStamped = needsStamp && knowsStamps && isAlone;
-    ofKey.stamped = isStamped ? open : undefined;
-    return { node, stamp: isStamped ? this.#nextStamp() : undefined };
+    const { operation, origin, attempts, ofKey } = open;
+    const isOwn = origin === 'client';
+    let others: Situation['others'] = ofKey.count === 1 ? 'none' : 'under way';
+    if (isBehind || (ofKey.stamped ?? open) !== open) others = 'blocking';
+    if (ofKey.lapsing > 0) others = 'lapsing';
+    const { key, stamp } = operation;
+    const node = isOwn ? applierOf(key, attempts.passedOver, this.#dependencies) : undefined;
+    const applier = node && {
+      node,
+      isAwaited: phases.of(node) === 'resuming' || peers.isOverdue(node),
+      knowsStamps: phases.isAnnouncedBy(node),
+    };
+    const isGreeting = isOwn && this.#isGreeting(key);
+    const takesStamp = isOwn && stamp === undefined && isPlainSet(operation);
+    return nextStep({ self, origin, attempts, isGreeting, takesStamp, others, applier });
   }
 
-  /** Whether an owner that all others use may look down to this node, which has just started. */
+  #routeOf(open: Open, { node, stamp }: Exclude<Step, string>): Route {
+    if (stamp === 'same') return { node, stamp: open.attempts.lost!.stamp };
+    if (open.origin === 'client') open.ofKey.stamped = stamp && open;
+    return { node, stamp: stamp && this.#nextStamp() };
+  }
+
   #isGreeting(key: Key): boolean {
     const { self, clock, peers, phases, ring } = this.#dependencies;
-    if (phases.of(self) === 'ready' || clock.monotonicMs() > this.#startedMs + GREETING_MS)
-      return false;
-    return ring.ownersOf(key).some((owner) => owner !== self && !peers.hasMet(owner));
+    const leftMs = phases.of(self) === 'ready' ? 0 : this.#greetingEndsMs - clock.monotonicMs();
+    const isUnmet = (owner: NodeId): boolean => owner !== self && !peers.hasMet(owner);
+    if (leftMs <= 0 || !ring.ownersOf(key).some(isUnmet)) return false;
+    if (this.#awaitsGreetingEnd) return true;
+    this.#awaitsGreetingEnd = true;
+    clock.setTimeout(() => {
+      this.#awaitsGreetingEnd = false;
+      this.review();
+    }, Math.ceil(leftMs));
+    return true;
   }
 
   #nextStamp(): Stamp {
@@ -249,39 +246,33 @@ export class OpenOperations {
     return (this.#lastStamp = { time, count, id: hexOf(random.bytes(8)) });
   }
 
-  #reviewOnce(when: 'soon' | 'later'): void {
-    if (this.#isReviewDue[when]) return;
+  /** Call whenever a held operation may be able to go on. */
+  readonly review = (): void => {
+    if (this.#isReviewDue || this.#held.size === 0) return;
     const { clock, nursery } = this.#dependencies;
-    this.#isReviewDue[when] = true;
-    const review = (): void => {
-      this.#isReviewDue[when] = false;
-      if (!nursery.isStopped) this.#review();
-    };
-    if (when === 'soon') clock.endOfTurn(review);
-    else clock.setTimeout(review, REVIEW_MS);
-  }
+    this.#isReviewDue = true;
+    clock.endOfTurn(() => {
+      this.#isReviewDue = false;
+      if (nursery.isStopped) return;
+      const waiting = new Set<OfKey>();
+      for (const open of [...this.#held].toSorted((a, b) => a.request - b.request)) {
+        const step = this.#stepOf(open, waiting.has(open.ofKey));
+        if (step === 'wait') waiting.add(open.ofKey);
+        else this.#release(open, step === 'refuse' ? undefined : this.#routeOf(open, step));
+      }
+    });
+  };
 
-  #review(): void {
-    const waiting = new Set<OfKey>();
-    for (const open of [...this.#held].toSorted((a, b) => a.request - b.request)) {
-      if (open.origin === 'client' && waiting.has(open.ofKey)) continue;
-      const route = this.#routeOf(open);
-      if (route === 'wait') waiting.add(open.ofKey);
-      else this.#release(open, route);
-    }
-    if (this.#held.size > 0) this.#reviewOnce('later');
-  }
-
-  #release(open: Open, route: Route | 'nowhere'): void {
+  #release(open: Open, route: Route | undefined): void {
     const { request, operation, attempts, ofKey } = open;
     this.#held.delete(open);
     ofKey.held -= 1;
     // Too few nodes may be left in reach by now.
     const refusal =
-      route === 'nowhere' ? attempts.refusal : writeRefusal(operation, this.#dependencies);
+      route === undefined ? attempts.refusal : writeRefusal(operation, this.#dependencies);
     this.#dependencies.nursery.deliver(
       request,
-      route === 'nowhere' || refusal !== undefined
+      route === undefined || refusal !== undefined
         ? { type: 'operation.refused', reply: refusal ?? NOBODY_LEFT }
         : { type: 'operation.routed', route },
     );

@@ -1,25 +1,16 @@
-/** The quorums of an operation, and the reasons to refuse it before it is queued. */
+/** The quorums of an operation, the node that applies it, and the reasons to refuse it (RULES T1). */
+import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
-import type { Config } from '../config/config.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
-import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import { quorumRefusal, reachRefusal } from '../coordinator/refusals.ts';
-import type { OtherSites } from '../coordinator/router.ts';
-import type { RingView } from '../ring/ring-view.ts';
-
-export type TermsDependencies = {
-  readonly config: Config;
-  readonly ring: RingView;
-  readonly sites: OtherSites;
-  readonly prefixDefaults: PrefixDefaults;
-};
+import type { Dependencies } from './dependencies.ts';
 
 export type Quorums = Readonly<Record<'r' | 'w' | 'dw' | 'n', number>>;
 
 export const quorumsOf = (
   { key, r, w, dw }: OperationCommand,
-  { config, ring, prefixDefaults }: TermsDependencies,
+  { config, ring, prefixDefaults }: Dependencies,
 ): Quorums => {
   const n = ring.ownersOf(key).length;
   const defaults = defaultsOf(prefixDefaults, key);
@@ -33,7 +24,7 @@ export const quorumsOf = (
 
 export const writeRefusal = (
   operation: OperationCommand,
-  dependencies: TermsDependencies,
+  dependencies: Dependencies,
 ): FailedReply | undefined => {
   const { ring, sites } = dependencies;
   const { partition } = ring.placeOf(operation.key);
@@ -43,5 +34,22 @@ export const writeRefusal = (
     quorumRefusal(quorums, quorums.n, false) ??
     reachRefusal(ring.ownersIn(partition), inReach, Math.max(quorums.w, quorums.dw)) ??
     sites.refusalOf(operation)
+  );
+};
+
+/** Owners go by rank, slow ones too, so that all nodes choose the same. Then come the fallbacks. */
+export const applierOf = (
+  key: Key,
+  passedOver: readonly NodeId[],
+  { ring, phases }: Dependencies,
+): NodeId | undefined => {
+  const { partition } = ring.placeOf(key);
+  const owners = ring.ownersIn(partition);
+  const isLeft = (node: NodeId): boolean =>
+    ring.healthOf(node) !== 'down' && phases.of(node) !== 'stopping' && !passedOver.includes(node);
+  return (
+    owners.find((node) => isLeft(node) && phases.of(node) !== 'returning') ??
+    owners.find(isLeft) ??
+    ring.readersIn(partition, 'anyone').find(isLeft)
   );
 };

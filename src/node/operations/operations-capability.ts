@@ -6,16 +6,13 @@ import { roleOn } from '../capability/client-requests.ts';
 import { failed } from '../coordinator/refusals.ts';
 import { one, total } from '../telemetry/metric-kinds.ts';
 import { operateStamped } from './client-stamps.ts';
-import type { ClientStampsDependencies } from './client-stamps.ts';
+import type { Dependencies } from './dependencies.ts';
 import { OpenOperations } from './open-operations.ts';
 import { Operations } from './operations.ts';
-import type { OperationsDependencies } from './operations.ts';
 
 const REPEATED = failed('RETRY_TOO_OLD', 'only a strong key recognises the repeat of an operation');
 
-export const operating = (
-  dependencies: OperationsDependencies & ClientStampsDependencies,
-): Capability => {
+export const operating = (dependencies: Dependencies): Capability => {
   const { ring, turns } = dependencies;
   const open = new OpenOperations(dependencies);
   const operations = new Operations(dependencies, open);
@@ -43,8 +40,14 @@ export const operating = (
     on: {
       peerLost: (peer) => open.giveUpOn((node) => node === peer),
       // A node that has just left the ring is not judged any more, but still answers.
-      healthChanged: () =>
-        open.giveUpOn((node) => ring.healthOf(node) === 'down' && ring.nodes().includes(node)),
+      healthChanged: () => {
+        open.giveUpOn((node) => ring.healthOf(node) === 'down' && ring.nodes().includes(node));
+        open.review();
+      },
+      ringChanged: open.review,
+      linksChanged: open.review,
+      phaseChanged: open.review,
+      peerHeard: open.review,
       handOverAsked: (peer, done) => open.afterHandOver(peer, done),
     },
     metrics: () => [
@@ -61,12 +64,12 @@ export const operating = (
       total(
         'coterie_operations_applied_total',
         'Operations on typed keys that this node has applied as their first owner in reach.',
-        operations.counts.operations,
+        operations.rounds.counts.operations,
       ),
       total(
         'coterie_operation_rounds_total',
         'Rounds in which operations on a typed key shared one read and at most one write.',
-        operations.counts.rounds,
+        operations.rounds.counts.rounds,
       ),
     ],
   };

@@ -7,20 +7,16 @@
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import type { Slices } from '../../core/base/slices.ts';
 import { isList } from '../../core/datatypes/listing.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
 import type {
   ForwardedOperation,
-  OperatedReply,
   OperationCommand,
   OperationMessage,
   OperationReply,
 } from '../../wire/operation-messages.ts';
 import type { Late, RequestId } from '../../wire/peer-messages.ts';
 import { encodedAhead } from '../../wire/result-forms.ts';
-import type { AdmissionDesk } from '../background/admission-desk.ts';
-import type { ForwardedRequests } from '../coordinator/forwarded-requests.ts';
 import {
   TOO_LATE,
   crashed,
@@ -30,26 +26,13 @@ import {
   stateRefusal,
 } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
-import type { NodeState } from '../telemetry/status.ts';
-import { applierOf } from './appliers.ts';
+import type { Dependencies } from './dependencies.ts';
 import { KeyRounds } from './key-rounds.ts';
-import type { KeyRoundsDependencies, RoundCounts } from './key-rounds.ts';
-import type { OpenOperations, OpenOperationsDependencies, Origin } from './open-operations.ts';
-import { quorumsOf, writeRefusal } from './operation-terms.ts';
+import type { Origin } from './next-step.ts';
+import type { OpenOperations } from './open-operations.ts';
+import { applierOf, quorumsOf, writeRefusal } from './operation-terms.ts';
 import { readOnly } from './read-only.ts';
-import type { ReadOnlyDependencies } from './read-only.ts';
 import { isQuorumWith, ownHeaderOf } from './sender-copy.ts';
-import type { SenderCopyDependencies } from './sender-copy.ts';
-
-export type OperationsDependencies = KeyRoundsDependencies &
-  ReadOnlyDependencies &
-  OpenOperationsDependencies &
-  SenderCopyDependencies & {
-    readonly admission: Pick<AdmissionDesk, 'timed'>;
-    readonly forwarded: ForwardedRequests;
-    readonly state: () => NodeState;
-    readonly send: (to: NodeId, message: OperationMessage) => void;
-  };
 
 type Hear = (reply: OperationReply) => void;
 
@@ -59,20 +42,16 @@ const FORWARDED_SHARE = 0.9;
 const RETURNING = failed('NOT_READY', 'this node is still catching up', { outcome: 'refused' });
 
 export class Operations {
-  readonly #dependencies: OperationsDependencies;
+  readonly rounds: KeyRounds;
+  readonly #dependencies: Dependencies;
   readonly #replies: Replies<OperationReply>;
-  readonly #rounds: KeyRounds;
   readonly #open: OpenOperations;
 
-  constructor(dependencies: OperationsDependencies, open: OpenOperations) {
+  constructor(dependencies: Dependencies, open: OpenOperations) {
     this.#dependencies = dependencies;
     this.#open = open;
     this.#replies = new Replies(dependencies.nursery, (request) => open.close(request));
-    this.#rounds = new KeyRounds(dependencies, (request) => this.#replies.isExpected(request));
-  }
-
-  get counts(): RoundCounts {
-    return this.#rounds.counts;
+    this.rounds = new KeyRounds(dependencies);
   }
 
   /** An operation of a client of this node. */
@@ -92,13 +71,16 @@ export class Operations {
     const { request, beginByMs } = operation;
     const { forwarded, turns } = this.#dependencies;
     const answer: Hear = (reply) => send({ type: 'operated', request, reply });
-    function* answerWith(reply: OperatedReply): Slices<void> {
-      answer({ ...reply, results: yield* encodedAhead(reply.results) });
-    }
+    const crash = (): void => answer(crashed('unknown'));
     const hear: Hear = (reply) => {
       if (reply === TOO_LATE && beginByMs !== undefined) send(forwarded.giveBack(from, operation));
       else if (reply.type === 'failed' || !reply.results.some(isList)) answer(reply);
-      else turns.run(answerWith(reply), () => answer(crashed('unknown')));
+      else
+        turns.run(
+          encodedAhead(reply.results),
+          crash,
+          (all) => all && answer({ ...reply, results: all }),
+        );
     };
     const { ring, state } = this.#dependencies;
     const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
@@ -149,7 +131,7 @@ export class Operations {
     });
   }
 
-  #applyHere(input: OperationInput, read: 'needed' | 'done'): void {
+  #applyHere(input: OperationInput, operation: OperationCommand, read: 'needed' | 'done'): void {
     const { self, nursery, state } = this.#dependencies;
     // The node may have begun to stop while the operation was held.
     const reply = stateRefusal(state());
@@ -157,9 +139,10 @@ export class Operations {
       const event = { type: 'operation.answered', node: self, reply } as const;
       return this.#open.afterRounds(input.key, () => nursery.deliver(input.request, event));
     }
-    this.#open.sending(input.request, self, 0);
-    if (read === 'done') this.#rounds.addWithoutRead(input);
-    else this.#rounds.add(input);
+    const { request, dueMs, beginByMs } = input;
+    const waiting = { request, operation, dueMs, beginByMs, isQueued: true };
+    this.#open.sending(request, self, 0, waiting);
+    this.rounds.add(waiting, read);
   }
 
   readonly #ports: OperationPorts = {
@@ -167,10 +150,8 @@ export class Operations {
     submit: (input, to, windowMs, stamp) => {
       const { self, deadlines, send } = this.#dependencies;
       const { operation } = input;
-      if (to === self) {
-        const stamped = stamp && { ...input, operation: { ...operation, stamp } };
-        return this.#applyHere(stamped ?? input, 'needed');
-      }
+      if (to === self)
+        return this.#applyHere(input, stamp ? { ...operation, stamp } : operation, 'needed');
       // Clocks differ, so the other node is told how much of the client's time it has.
       const timeoutMs = Math.ceil((input.beginByMs - deadlines.nowMs()) * FORWARDED_SHARE);
       if (timeoutMs <= 0) return;
@@ -196,13 +177,14 @@ export class Operations {
         stamp: stamp ?? operation.stamp,
       });
     },
-    isQueued: (input) => this.#rounds.isQueued(input),
+    isQueued: ({ request }) => this.#open.isQueued(request),
     reply: (request, reply) => this.#replies.answer(request, reply),
   };
 
   readonly #portsWithoutRead: OperationPorts = {
     ...this.#ports,
     // One that was held needs a read of its own.
-    submit: (input) => this.#applyHere(input, input.route === undefined ? 'needed' : 'done'),
+    submit: (input) =>
+      this.#applyHere(input, input.operation, input.route === undefined ? 'needed' : 'done'),
   };
 }

@@ -1,42 +1,23 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
-import type { GetReply } from '../../../actors/get.ts';
 import type { Slices } from '../../core/base/slices.ts';
-import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { applying } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
-import type { NodeBasics } from '../capability/capability.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import { crashed, stateRefusal } from '../coordinator/refusals.ts';
-import type { Router } from '../coordinator/router.ts';
-import type { ClusterFeatures } from '../membership/cluster-features.ts';
-import type { PeerClocks } from '../peers/peer-clocks.ts';
-import type { SegmentFetches } from '../segments/segment-fetches.ts';
-import type { RecordStore } from '../storage/record-store.ts';
 import { ColdSegment } from '../storage/segment-store.ts';
+import type { Dependencies } from './dependencies.ts';
+import type { Found } from './round.ts';
 
-export type ReadOnlyDependencies = Pick<
-  NodeBasics,
-  'self' | 'config' | 'clock' | 'random' | 'state' | 'trace' | 'turns'
-> & {
-  readonly clocks: Pick<PeerClocks, 'nowMs'>;
-  readonly features: Pick<ClusterFeatures, 'enabled'>;
-  readonly router: Pick<Router, 'get'>;
-  readonly scripts: ScriptEngine | undefined;
-  readonly store: RecordStore;
-  readonly segmentFetches: SegmentFetches;
-};
-
-type Found = Extract<GetReply, { readonly type: 'value' }>;
 type Hear = (reply: OperationReply) => void;
 
 /** So many segments are fetched one by one, before a second get fetches them all. */
 const SINGLE_FETCHES_MAX = 8;
 
 export const readOnly = (
-  dependencies: ReadOnlyDependencies,
+  dependencies: Dependencies,
   operation: OperationCommand,
   hear: Hear,
   isPartial = true,
@@ -64,45 +45,47 @@ export const readOnly = (
 };
 
 const compute = (
-  dependencies: ReadOnlyDependencies,
+  dependencies: Dependencies,
   operation: OperationCommand,
   found: Found,
   done: (reply: OperationReply | MissingSegment) => void,
   prefetched = new Set<SegmentId>(),
 ): void => {
-  const { self, clocks, config, features, random, scripts, store, trace, turns } = dependencies;
-  const { record, degraded } = found;
+  const { store, trace, turns } = dependencies;
   const { key } = operation;
-  const nowMs = clocks.nowMs();
-  const write = {
-    nowMs,
-    id: '',
-    writer: '',
-    mark: '',
-    limits: limitsWith(config, features.enabled),
-  };
-  let reply: OperationReply | MissingSegment | ColdSegment;
-  function* slices(): Slices<void> {
-    const state = store.segments.stateOf(key, record, nowMs);
-    const { results } = yield* applying(state, [operation], write, { key, scripts, random });
-    reply = { type: 'operated', results: results[0]!, node: self, degraded: degraded === true };
-  }
+  const { record } = found;
   const failed = (error: unknown): void => {
-    reply =
-      error instanceof MissingSegment || error instanceof ColdSegment ? error : crashed('refused');
-    if (reply !== error) trace.log('error', 'coordinator.crashed', { error: String(error) });
-  };
-  const reading = store.segments.inMemory({ record, prefetched }, slices());
-  turns.run(store.segments.pinning(key, record, reading), failed, () => {
-    if (!(reply instanceof ColdSegment)) return done(reply);
+    if (error instanceof MissingSegment) return done(error);
+    if (!(error instanceof ColdSegment)) {
+      trace.log('error', 'coordinator.crashed', { error: String(error) });
+      return done(crashed('refused'));
+    }
     // A write in the meantime must not take away what the read has found (L6).
     const release = store.segments.pin(key, record);
-    reply.prefetch(() => {
+    error.prefetch(() => {
       compute(dependencies, operation, found, done, prefetched);
       release();
     });
+  };
+  const slices = replyTo(dependencies, operation, found);
+  turns.run(store.segments.reading({ key, record, prefetched }, slices), failed, (reply) => {
+    if (reply !== undefined) done(reply);
   });
 };
+
+function* replyTo(
+  { self, clocks, config, features, random, scripts, store }: Dependencies,
+  operation: OperationCommand,
+  { record, degraded }: Found,
+): Slices<OperationReply> {
+  const { key } = operation;
+  const nowMs = clocks.nowMs();
+  const limits = limitsWith(config, features.enabled);
+  const write = { nowMs, id: '', writer: '', mark: '', limits };
+  const state = store.segments.stateOf(key, record, nowMs);
+  const { results } = yield* applying(state, [operation], write, { key, scripts, random });
+  return { type: 'operated', results: results[0]!, node: self, degraded: degraded === true };
+}
 
 type Reading = {
   readonly operation: OperationCommand;
@@ -113,7 +96,7 @@ type Reading = {
 
 /** Fetches each segment that the operation stops at. Half of the time is kept for the second get. */
 const fetchTouched = (
-  dependencies: ReadOnlyDependencies,
+  dependencies: Dependencies,
   { operation, found, dueMs, hear }: Reading,
   first: SegmentId,
 ): void => {

@@ -5,21 +5,15 @@
 import { sameBytes } from '../../core/base/bytes.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { ForwardedOperation } from '../../wire/operation-messages.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { Dependencies } from './dependencies.ts';
 import { quorumsOf } from './operation-terms.ts';
-import type { TermsDependencies } from './operation-terms.ts';
-
-export type SenderCopyDependencies = TermsDependencies & {
-  readonly self: NodeId;
-  readonly replica: Pick<Replica, 'answerOf'>;
-};
 
 const NO_RECORD = new Uint8Array(0);
 
 /** What this node would answer a read with. Undefined unless it is a complete owner (C7). */
 export const ownHeaderOf = (
   key: Key,
-  { self, ring, replica }: SenderCopyDependencies,
+  { self, ring, replica }: Dependencies,
 ): Uint8Array | undefined => {
   if (!ring.ownersOf(key).includes(self)) return undefined;
   const answer = replica.answerOf(key, 'header');
@@ -30,7 +24,7 @@ export const ownHeaderOf = (
 export const isQuorumWith = (
   sender: NodeId,
   operation: ForwardedOperation,
-  dependencies: SenderCopyDependencies,
+  dependencies: Dependencies,
 ): boolean => {
   const { key, header, scope } = operation;
   if (header === undefined || scope === 'all') return false;

@@ -23,6 +23,8 @@ export type PeersParts = {
   readonly featureRefusal: (hello: Hello) => string | undefined;
   /** Called for each new link, before its first words are made. */
   readonly met: (hello: Hello) => void;
+  /** A frame has come from `node`, which was overdue. */
+  readonly answeredLate: (node: NodeId) => void;
   /** The link to `node` is idle: what changes there is not heard until it opens again. */
   readonly idled: (node: NodeId) => void;
   /** The first messages on a new link, repeated with pings until they are known to have arrived. */

@@ -354,6 +354,7 @@ export class Peers {
           return;
         }
         const nowMs = clock.monotonicMs();
+        if (link !== undefined && this.isOverdue(link.node)) this.#parts.answeredLate(link.node);
         for (const message of messages) {
           if (link !== undefined) {
             if (!this.#mayHear(link)) return;

@@ -2,19 +2,18 @@
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { Hello } from '../../wire/peer-messages.ts';
 import type { Announced, Phase, ReadinessMessage } from '../../wire/readiness-messages.ts';
-import type { RingView } from './ring-view.ts';
 
 export class Phases {
   readonly #self: NodeId;
-  readonly #ring: Pick<RingView, 'replaceUnready'>;
+  readonly #unreadyChanged: (nodes: ReadonlySet<NodeId>) => void;
   /** Nodes of an older release are missing here. */
   readonly #announced = new Map<NodeId, Announced>();
   readonly #starts = new Map<NodeId, StartId>();
   #unready: ReadonlyMap<NodeId, Announced> = new Map();
 
-  constructor(self: NodeId, ring: Pick<RingView, 'replaceUnready'>, phase: Phase) {
+  constructor(self: NodeId, phase: Phase, unreadyChanged: (nodes: ReadonlySet<NodeId>) => void) {
     this.#self = self;
-    this.#ring = ring;
+    this.#unreadyChanged = unreadyChanged;
     this.heard(self, { phase, serial: 0 });
   }
 
@@ -53,6 +52,6 @@ export class Phases {
 
   #changed(): void {
     this.#unready = new Map([...this.#announced].filter(([, { phase }]) => phase !== 'ready'));
-    this.#ring.replaceUnready(new Set(this.#unready.keys()));
+    this.#unreadyChanged(new Set(this.#unready.keys()));
   }
 }

@@ -48,7 +48,11 @@ export class ColdSegment extends Error {
 }
 
 /** The computation whose slice is running, and the segments that were prefetched for it. */
-type Reader = { readonly record: RecordOfKey; readonly prefetched: Set<SegmentId> };
+type Reader = {
+  readonly key: Key;
+  readonly record: RecordOfKey;
+  readonly prefetched: Set<SegmentId>;
+};
 
 /** So many segments are prefetched one by one, and then all of the record. */
 const SINGLE_PREFETCHES_MAX = 4;
@@ -86,31 +90,28 @@ export class SegmentStore {
     return this.#cache.pin(key, record);
   }
 
-  /** Runs `slices`, which keep what this node has of the segments of `record`, whatever is written. */
-  *pinning<T>(key: Key, record: RecordOfKey, slices: Slices<T>): Slices<T> {
-    const release = record.siblings.some(hasSegments) ? this.#cache.pin(key, record) : undefined;
-    try {
-      return yield* slices;
-    } finally {
-      release?.();
-    }
+  /**
+   * The same slices, which keep what this node has of the reader's segments, whatever is written.
+   * While reads wait for the disk, they throw ColdSegment instead (RULES A22).
+   */
+  reading<T>(reader: Reader, slices: Slices<T>): Slices<T> {
+    return reader.record.siblings.some(hasSegments) ? this.#reading(reader, slices) : slices;
   }
 
-  /** Runs `slices`. While reads wait for the disk, they throw ColdSegment instead (RULES A22). */
-  *inMemory<T>(reader: Reader, slices: Slices<T>): Slices<T> {
-    const isCold =
-      reader.record.siblings.some(hasSegments) && this.#dependencies.storage.isCold?.();
-    if (isCold !== true) return yield* slices;
-    for (;;) {
-      let next: IteratorResult<number, T>;
-      this.#reader = reader;
-      try {
-        next = slices.next();
-      } finally {
+  *#reading<T>(reader: Reader, slices: Slices<T>): Slices<T> {
+    const release = this.#cache.pin(reader.key, reader.record);
+    const isCold = this.#dependencies.storage.isCold?.() === true;
+    try {
+      for (;;) {
+        this.#reader = isCold ? reader : undefined;
+        const next = slices.next();
+        if (next.done === true) return next.value;
         this.#reader = undefined;
+        yield next.value;
       }
-      if (next.done === true) return next.value;
-      yield next.value;
+    } finally {
+      this.#reader = undefined;
+      release();
     }
   }
 
@@ -257,8 +258,14 @@ export const hasItsSegments = (disk: Disk, recordName: Uint8Array, row: Row): bo
 export const segmentNamesOf = (digest: Digest, recordName: Uint8Array, row: Row): Uint8Array[] =>
   [...idsOf(row)].map((id) => bytesOfString(prefixOf(digest, recordName) + id));
 
-const idsOf = (held: Slot['held']): ReadonlySet<SegmentId> =>
-  typeof held !== 'string' && isSegmentedRow(held.bytes) ? segmentIdsIn(held.record) : NO_IDS;
+/** A write looks at the ids of its row and of the one before it several times. */
+const knownIds = new WeakMap<Row, ReadonlySet<SegmentId>>();
+
+const idsOf = (held: Slot['held']): ReadonlySet<SegmentId> => {
+  if (typeof held === 'string' || !isSegmentedRow(held.bytes)) return NO_IDS;
+  if (!knownIds.has(held)) knownIds.set(held, segmentIdsIn(held.record));
+  return knownIds.get(held)!;
+};
 
 const prefixOf = (digest: Digest, recordName: Uint8Array): string =>
   byteString(digest.md5(recordName));

@@ -14,10 +14,6 @@ const FREE_SHARE = 1 / 64;
 /** Work beyond so many turns may hold much memory, so only one such goes on at a time. */
 export const LONG_TURNS = 4;
 
-function* ending<T>(slices: Slices<T>, done: (result: T) => void): Slices<void> {
-  done(yield* slices);
-}
-
 export class Turns {
   /** All steps so far, the turns that had any, and how often work has had to wait. */
   readonly counts = { steps: 0, turns: 0, waits: 0 };
@@ -56,10 +52,11 @@ export class Turns {
 
   /** For one connection or computation: a function that spends steps, and says whether it may go on. */
   meter(): (steps: number) => boolean {
-    let [turn, own] = [-1, 0];
+    let turn = -1;
+    let own = 0;
     return (steps) => {
-      if (turn !== this.counts.turns) [turn, own] = [this.counts.turns, 0];
-      own += steps;
+      own = turn === this.counts.turns ? own + steps : steps;
+      turn = this.counts.turns;
       this.spend(steps);
       return (
         !this.isSpent || (steps !== AWAIT_BUDGET && own <= FREE_SHARE * this.#config.turnStepsMax)
@@ -74,14 +71,19 @@ export class Turns {
     this.#awaitEnd();
   }
 
-  /** Runs `slices`, at once as far as the budget allows. `ended` also follows `failed`; neither may throw. */
-  run(slices: Slices<void>, failed: (error: unknown) => void, ended?: () => void): void {
+  /**
+   * Runs `slices`, at once as far as the budget allows. `ended` also follows `failed`, without a
+   * result. Neither may throw.
+   */
+  run<T>(slices: Slices<T>, failed: (error: unknown) => void, ended?: (result?: T) => void): void {
     let steps = 0;
     let isLong = false;
     const meter = this.meter();
     const advance = (): void => {
+      let result: T | undefined;
       try {
-        for (let next = slices.next(); next.done !== true; next = slices.next()) {
+        let next = slices.next();
+        for (; next.done !== true; next = slices.next()) {
           const mayGoOn = meter(next.value);
           steps += next.value;
           if (!isLong && steps > LONG_TURNS * this.#config.turnStepsMax) {
@@ -90,18 +92,19 @@ export class Turns {
           }
           if (!mayGoOn) return this.later(advance);
         }
+        result = next.value;
       } catch (error) {
         failed(error);
       }
       if (isLong) this.#endLong();
-      ended?.();
+      ended?.(result);
     };
     advance();
   }
 
   /** Like `run`, for a caller that needs the result. */
   promised<T>(slices: Slices<T>): Promise<T> {
-    return new Promise((resolve, reject) => this.run(ending(slices, resolve), reject));
+    return new Promise((resolve, reject) => this.run(slices, reject, (result) => resolve(result!)));
   }
 
   /** What waits is never run. */

@@ -1,0 +1,207 @@
+/**
+ * Applies the operations of one round to what was read, and replicates the outcome (RULES T1). A long
+ * round is computed in slices, during which only the later operations of its key wait (L7).
+ */
+import type { GetReply } from '../../../actors/get.ts';
+import type { OperationInput } from '../../../actors/operation.ts';
+import type { Minted } from '../../../actors/put.ts';
+import { hexOf } from '../../core/base/ids.ts';
+import type { Key, PutId } from '../../core/base/ids.ts';
+import type { Slices } from '../../core/base/slices.ts';
+import { applying, isReadOnly } from '../../core/datatypes/operation.ts';
+import type { Outcome } from '../../core/datatypes/operation.ts';
+import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
+import { EMPTY_RECORD } from '../../core/record/record.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
+import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import { limitsWith } from '../config/datatype-limits.ts';
+import { defaultsOf } from '../coordinator/prefix-defaults.ts';
+import { TOO_LATE, failed, overloaded } from '../coordinator/refusals.ts';
+import type { OpenState } from '../replica/mints.ts';
+import { LONG_TURNS } from '../turns/turns.ts';
+import type { Dependencies } from './dependencies.ts';
+import { quorumsOf, writeRefusal } from './operation-terms.ts';
+
+export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'dueMs' | 'beginByMs'> & {
+  /** Until it is written or answered. One that its timeout has answered must not be applied later. */
+  isQueued: boolean;
+};
+
+export type Found = Extract<GetReply, { readonly type: 'value' }>;
+
+/** All with the same key and quorums. */
+type Round = readonly Waiting[];
+
+type Work = {
+  readonly round: Round;
+  readonly read: Found | undefined;
+  readonly prefetched: Set<SegmentId>;
+  readonly counts: { rounds: number; operations: number };
+};
+
+const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
+  outcome: 'refused',
+});
+
+/** The operations that it leaves queued get another round. */
+export function* applyRound(dependencies: Dependencies, work: Work): Slices<void> {
+  const { self, deadlines, nursery, random, replica, store } = dependencies;
+  const { read, prefetched, counts } = work;
+  const queued = work.round.filter(isQueued);
+  if (queued.length === 0) return;
+  const { operation } = queued[0]!;
+  const { key } = operation;
+  const degraded = read?.degraded === true;
+  // The owners that the read went without may also have left too few nodes for the write.
+  const tooFew = degraded ? writeRefusal(operation, dependencies) : undefined;
+  if (tooFew !== undefined) return failAll(dependencies, queued, tooFew);
+  if (nursery.isFull) return failAll(dependencies, queued, overloaded(nursery.alive));
+
+  const putId = hexOf(random.bytes(8)) as PutId;
+  const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
+  // Judged after the write has been dated, so that a freeze in between cannot date it later.
+  const beginMs = deadlines.nowMs();
+  const timely = queued.filter(({ beginByMs }) => beginByMs > beginMs);
+  const round: Waiting[] = [];
+  const computing = computed(dependencies, key, open, timely, round);
+  const outcome = yield* store.segments.reading(
+    { key, record: open.record, prefetched },
+    computing,
+  );
+  if (outcome === undefined) return;
+  const isSame = outcome.state === open.state;
+  const staysSame = isSame && !outcome.results.every(isOvertaken);
+  // A13: that there is nothing to delete must not be said without an owner.
+  const isUnfounded = staysSame && degraded && !isCompleteOwner(dependencies, key);
+  let minted = isSame ? undefined : open.mintNext(outcome.state);
+  if (staysSame && !isUnfounded && lacksDisks(dependencies, round, open)) minted = open.mintSame();
+  for (const waiting of round) waiting.isQueued = false;
+  counts.rounds += 1;
+  counts.operations += round.length;
+  const answerAll = (): void =>
+    round.forEach((waiting, at) => {
+      const results = outcome.results[at]!;
+      answer(dependencies, waiting, { type: 'operated', results, node: self, degraded });
+    });
+  if (minted?.type === 'refused') failAll(dependencies, round, failedReply(minted.error));
+  else if (minted !== undefined) replicate(dependencies, round, putId, minted, answerAll);
+  else if (isUnfounded) failAll(dependencies, round, NO_OWNER);
+  else answerAll();
+  if (timely.length === queued.length) return;
+  const late = queued.filter(({ beginByMs }) => beginByMs <= beginMs);
+  failAll(dependencies, late, TOO_LATE);
+}
+
+/**
+ * Computes the first of `timely`, and adds them to `round`. It changes nothing else. There is no
+ * outcome if it may not be written any more, because of what happened between its slices (L7).
+ */
+function* computed(
+  dependencies: Dependencies,
+  key: Key,
+  open: OpenState,
+  timely: Round,
+  round: Waiting[],
+): Slices<Outcome | undefined> {
+  const { config, deadlines, features, nursery, prefixDefaults, random } = dependencies;
+  const { ring, scripts, stalls, turns } = dependencies;
+  // Field by field: two spreads cost more than a SET itself.
+  const { nowMs, id, writer, mark } = open.write;
+  const limits = limitsWith(config, features.enabled);
+  const defaultTtlMs = defaultsOf(prefixDefaults, key).ttlMs;
+  const write = { nowMs, id, writer, mark, limits, defaultTtlMs };
+  const { partition } = ring.placeOf(key);
+  const version = ring.versionOf(partition);
+  const stallMark = stalls.mark();
+  const firstTurn = turns.counts.turns;
+  let steps = 0;
+  let turn = firstTurn;
+  const isOver = (it: Waiting): boolean => !it.isQueued || deadlines.hasPassed(it.beginByMs);
+  const endsBefore = (next: Waiting): boolean =>
+    steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
+  const operations = taken(timely, round, endsBefore);
+  const slices = applying(open.state, operations, write, { key, scripts, random });
+  let next = slices.next();
+  for (; next.done !== true; next = slices.next()) {
+    steps += next.value;
+    yield next.value;
+    if (turn === turns.counts.turns) continue;
+    turn = turns.counts.turns;
+    if (round.some(isOver)) return undefined;
+  }
+  if (turn === firstTurn) return next.value;
+  const refusal =
+    stalls.refusalSince(stallMark) ??
+    (nursery.isFull ? overloaded(nursery.alive) : writeRefusal(round[0]!.operation, dependencies));
+  if (refusal !== undefined) return void failAll(dependencies, round, refusal);
+  return version === ring.versionOf(partition) && open.reopen() ? next.value : undefined;
+}
+
+function* taken(
+  from: Round,
+  into: Waiting[],
+  endsBefore: (next: Waiting) => boolean,
+): Generator<OperationCommand> {
+  for (const waiting of from) {
+    if (endsBefore(waiting)) return;
+    into.push(waiting);
+    yield waiting.operation;
+  }
+}
+
+const replicate = (
+  dependencies: Dependencies,
+  round: Round,
+  putId: PutId,
+  minted: Minted,
+  applied: () => void,
+): void => {
+  const { clock, router, sites } = dependencies;
+  const { operation } = round[0]!;
+  const { w, dw } = quorumsOf(operation, dependencies);
+  const { key, scope } = operation;
+  const timeoutMs = leftMsOf(round, clock);
+  const write = { key, putId, minted, w, dw, strict: false, scope, timeoutMs };
+  // Other sites fill in quorums of their own.
+  const asked = scope === 'all' ? { ...write, w: operation.w, dw: operation.dw } : write;
+  const hear = sites.afterPut(asked, (reply) => {
+    if (reply.type === 'applied') return applied();
+    failAll(dependencies, round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
+  });
+  router.shared.replicate(write, membersOf(round), hear);
+};
+
+/** Whether writes that have changed nothing rely on a record that may not be as durable as they ask. */
+const lacksDisks = (dependencies: Dependencies, round: Round, open: OpenState): boolean => {
+  if (open.record.siblings.length === 0 || round.every((it) => isReadOnly(it.operation)))
+    return false;
+  const { operation } = round[0]!;
+  const { dw } = quorumsOf(operation, dependencies);
+  return dw > 1 || operation.scope === 'all' || (dw === 1 && !open.isOnDisk());
+};
+
+const isCompleteOwner = ({ ring, completeness }: Dependencies, key: Key): boolean => {
+  const { partition } = ring.placeOf(key);
+  return ring.isOwner(partition) && completeness.isComplete(partition);
+};
+
+/** Until the last deadline: each operation keeps its own. */
+export const leftMsOf = (round: Round, clock: Clock): number => {
+  const dueMs = round.reduce((latest, each) => Math.max(latest, each.dueMs), 0);
+  return Math.max(1, Math.floor(dueMs - clock.monotonicMs()));
+};
+
+export const isQueued = (waiting: Waiting): boolean => waiting.isQueued;
+
+export const membersOf = (round: Round): readonly RequestId[] => round.map((it) => it.request);
+
+export const failAll = (dependencies: Dependencies, round: Round, reply: FailedReply): void => {
+  for (const waiting of round) waiting.isQueued = false;
+  for (const waiting of round) answer(dependencies, waiting, reply);
+};
+
+const answer = ({ self, nursery }: Dependencies, to: Waiting, reply: OperationReply): void =>
+  nursery.deliver(to.request, { type: 'operation.answered', node: self, reply });
