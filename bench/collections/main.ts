@@ -1,4 +1,5 @@
 /** `npm run bench -- collections`: what one member costs in a small collection, and in a large one. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { Nodes } from '../cluster/nodes.ts';
