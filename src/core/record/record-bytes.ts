@@ -233,17 +233,17 @@ const skipVector = (reader: ByteReader): number => {
   const actors = reader.varint();
   for (let left = actors; left > 0; left--) {
     reader.skip(ACTOR_BYTES);
-    reader.varint();
-    reader.varint();
+    reader.skipVarint();
+    reader.skipVarint();
   }
   return actors;
 };
 
 /** Skips the head of a sibling after its actor and n; returns its encoded expiry. */
 const skipTail = (reader: ByteReader): number => {
-  reader.varint();
+  reader.skipVarint();
   reader.skip(PUT_ID_BYTES);
-  reader.varint();
+  reader.skipVarint();
   return reader.varint();
 };
 
