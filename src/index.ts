@@ -137,11 +137,12 @@ export const startNode = async (
       limits: config.links,
       tls,
       origins: options.origins,
+      pageOrigins: () => credentials.issuers().origins,
       crowded: (how) => incidents.add(how),
       refusedOrigin: (origin) => incidents.refusedOrigin(origin),
       ...hostsOf(host, options),
     });
-    const { renewTls } = links;
+    const { renewTls, checkOrigins } = links;
     const url = links.address();
     if (options.advertise === undefined && isWildcard(host)) {
       trace.log('warn', 'advertise.missing', {
@@ -190,6 +191,7 @@ export const startNode = async (
         security.tokensFile === undefined
           ? undefined
           : accessBy(() => credentials.tokens(), { clock: systemClock, digest: nodeDigest }),
+      signedTokens: credentials,
       prefixDefaults,
       founding: founders && { clusterName, n, partitions, founders, siteN: options.siteN, strong },
       isRestored: options.restored === true,
@@ -245,6 +247,7 @@ export const startNode = async (
           trace.log('error', 'security.unchanged', { why: (error as Error).message });
           throw error;
         }
+        checkOrigins();
         node.clientPort.checkTokens();
         redis?.reload(credentials.tls());
         trace.log('info', 'security.reloaded');

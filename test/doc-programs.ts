@@ -9,6 +9,8 @@
  * - A server listens on a port of 80xx or 84xx, answers `GET /` with 200, and ends on SIGTERM.
  * - If it reads `process.env.NAME`, it is started three times, as n1, n2 and n3.
  * - A comment at the end of a `console.log(…);` line is a line of its output.
+ *
+ * The examples of `client.md` are given `db`. They run as one program, whose output is just those lines.
  */
 import * as assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -44,9 +46,28 @@ const packagesOf = (code) =>
     .map(([, name]) => name)
     .filter((name) => name !== 'coterie' && !name.startsWith('node:'));
 
+const METHODS_PAGE = 'src/docs/client.md';
+/** browser/pages-guide.test.ts runs it, with the files and nodes that it needs. */
+const BROWSER_PAGE = 'src/docs/guides/pages.md';
+const IMPORT = /^import .*\n/gm;
+
+const joined = (examples) =>
+  [
+    "import { connect } from 'coterie/client';\n",
+    ...new Set(examples.join('').match(IMPORT)),
+    ...examples.map((code) => code.replaceAll(IMPORT, '')).map(withClient),
+  ].join('');
+
+const withClient = (code) =>
+  `{\nconst db = connect('ws://127.0.0.1:7400');\n${code}await db.close();\n}\n`;
+
 export const PROGRAMS = documents.flatMap((document) => {
   const text = readFileSync(join(ROOT, document), 'utf8');
-  const blocks = [...text.matchAll(BLOCK)];
+  const blocks = document === BROWSER_PAGE ? [] : [...text.matchAll(BLOCK)];
+  if (document === METHODS_PAGE) {
+    const code = joined(blocks.map(([, example]) => example));
+    return { document, line: 1, file: 'examples.mjs', code, packages: [] };
+  }
   return blocks.map(({ 1: code, index }) => {
     const line = text.slice(0, index).split('\n').length;
     const file = /^ *\/\/ ([\w-]+\.mjs)\b/.exec(code)?.[1] ?? `line-${line}.mjs`;
@@ -123,9 +144,10 @@ export const runProgram = async (program, project, cluster) => {
       const [exit, signal] = await run.closed;
       const endedWell = exit === 0 || (isServer && signal === 'SIGTERM');
       assert.ok(endedWell, `it ended with ${exit ?? signal}: ${run.stderr}`);
-      for (const [, promised] of code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)) {
-        assert.ok(run.stdout.split('\n').includes(promised), `no ${promised} in ${run.stdout}`);
-      }
+      const printed = run.stdout.trimEnd().split('\n');
+      const promised = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, it]) => it);
+      if (program.document === METHODS_PAGE) assert.deepEqual(printed, promised);
+      for (const line of promised) assert.ok(printed.includes(line), `no ${line} in ${run.stdout}`);
     }
   } finally {
     for (const { child } of runs) child.kill('SIGKILL');

@@ -5,6 +5,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { programFor } from '../src/cli/program.ts';
 import { Client } from '../src/client/api/client.ts';
+import { CounterHandle, Handle, MapHandle, SetHandle } from '../src/client/handles/handles.ts';
+import { ListHandle, SortedSetHandle } from '../src/client/handles/ordered-handles.ts';
 import { MONITORING_PAGE, currentMonitoringPage } from './metrics-table.ts';
 import { suite } from './suite.ts';
 
@@ -67,13 +69,36 @@ manual('a page that has moved leaves a pointer', () => {
     assert.ok(read(old).includes(`(../docs/${page})`), old);
 });
 
-manual('api.md names every method of the client and every option', () => {
-  const methods = Object.getOwnPropertyNames(Client.prototype).filter((n) => n !== 'constructor');
+const methodsOf = ({ prototype }) =>
+  Object.getOwnPropertyNames(prototype).filter((name) => name !== 'constructor');
+
+manual('client.md gives every method its signature, an example with a result, and errors', () => {
+  const sections = read('src/docs/client.md').split(/^### /m);
+  const protectedOnes = read('src/client/handles/handles.ts').match(/(?<=protected .*?)\w+(?=\()/g);
+  const handles = {
+    counterOf: [CounterHandle, Handle],
+    setOf: [SetHandle],
+    mapOf: [MapHandle],
+    sortedSetOf: [SortedSetHandle],
+    listOf: [ListHandle],
+  };
+  assert.ok(methodsOf(Client).length > 30);
+  for (const name of methodsOf(Client)) {
+    const section = sections.find((each) => each.startsWith(`${name}\n`)) ?? '';
+    const parts = /```text\n(.*?)```.*?```js\n(.*?\); \/\/ .*?)```.*\*\*Errors:/s.exec(section);
+    assert.ok(parts !== null, name);
+    const ofHandle = (handles[name] ?? []).flatMap(methodsOf);
+    for (const method of [name, ...ofHandle.filter((each) => !protectedOnes.includes(each))])
+      assert.ok(parts[1].includes(`${method}(`) && parts[2].includes(`.${method}(`), method);
+  }
+});
+
+manual('the pages of the API name every option', () => {
   const options = ['server/node-options.ts', 'client/calls/options.ts']
     .flatMap((file) => read(`src/${file}`).match(/^export type \w+Options = .*?^};/gms))
     .flatMap((type) => [...type.matchAll(/^ {2}readonly (\w+)/gm)].map(([, name]) => name));
-  assert.ok(methods.length > 15 && options.length > 50);
-  assert.deepEqual(missingIn('src/docs/api.md', [...methods, ...options]), []);
+  assert.ok(options.length > 50);
+  assert.deepEqual(missingIn('src/docs/client.md', missingIn('src/docs/api.md', options)), []);
 });
 
 manual('cli.md names every command', async () => {

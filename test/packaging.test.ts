@@ -200,8 +200,8 @@ const OFFERED: Readonly<Record<string, readonly string[]>> = {
   coterie: ['CoterieError', 'DataDirectoryError', 'startNode'],
   'coterie/client': [
     ...['CoterieError', 'addWinsMap', 'bytes', 'cbor', 'connect', 'counter', 'json'],
-    ...['lastWriteWins', 'maximum', 'minimum', 'observedRemoveSet', 'sortKey', 'sortKeyParts'],
-    ...['text', 'unionOfSets'],
+    ...['lastWriteWins', 'maximum', 'minimum', 'observedRemoveSet', 'signToken', 'sortKey'],
+    ...['sortKeyParts', 'text', 'unionOfSets'],
   ],
   'coterie/sim': ['checkMerger'],
 };

@@ -5,8 +5,11 @@
 import { X509Certificate } from 'node:crypto';
 import { doubtsOfTokens, parseTokens } from '../core/access/access.ts';
 import type { TokenEntry } from '../core/access/access.ts';
+import { parseIssuers } from '../core/access/issuers.ts';
+import type { Issuers } from '../core/access/issuers.ts';
 import { parseJson } from '../core/input/json.ts';
 import type { Credentials, SecurityFiles, TlsMaterial } from '../ports/credentials.ts';
+import { verifierOf } from './jwt.ts';
 import { textOfFile } from './text-file.ts';
 import { checkTls, whyNotCovered } from './tls.ts';
 
@@ -29,6 +32,8 @@ export const openCredentials = (files: SecurityFiles): Credentials => {
     },
     secrets: () => read.secrets,
     tokens: () => read.tokens,
+    issuers: () => read.issuers,
+    verify: (token) => read.verify(token),
     doubts: () => read.doubts,
     reload: () => {
       read = readAll(files);
@@ -39,10 +44,16 @@ export const openCredentials = (files: SecurityFiles): Credentials => {
 const readAll = (files: SecurityFiles) => {
   const tls = tlsOf(files);
   const secrets = files.secretFile === undefined ? [] : secretsOf(files.secretFile);
-  const { tokens, doubts } =
-    files.tokensFile === undefined ? { tokens: [], doubts: [] } : tokensOf(files.tokensFile);
+  const file =
+    files.tokensFile === undefined ? readTokens({ tokens: [] }) : tokensOf(files.tokensFile);
   const certificate = tls && new X509Certificate(tls.cert);
-  return { tls, certificate, secrets, tokens, doubts: [...doubtsOfSecrets(secrets), ...doubts] };
+  return {
+    ...file,
+    tls,
+    certificate,
+    secrets,
+    doubts: [...doubtsOfSecrets(secrets), ...file.doubts],
+  };
 };
 
 /** An odd line stays the secret that it is: other nodes may prove themselves by it. */
@@ -98,13 +109,23 @@ const secretsOf = (path: string): readonly Uint8Array[] => {
   return secrets.map((secret) => new Uint8Array(Buffer.from(secret)));
 };
 
-const tokensOf = (
-  path: string,
-): { readonly tokens: readonly TokenEntry[]; readonly doubts: readonly string[] } => {
+type TokensFile = Pick<Credentials, 'verify'> & {
+  readonly tokens: readonly TokenEntry[];
+  readonly issuers: Issuers;
+  readonly doubts: readonly string[];
+};
+
+/** `content` is the parsed JSON of a tokens file. Throws RangeError. */
+export const readTokens = (content: unknown): TokensFile => {
+  const tokens = parseTokens(content);
+  const issuers = parseIssuers(content);
+  return { tokens, issuers, verify: verifierOf(issuers.list), doubts: doubtsOfTokens(content) };
+};
+
+const tokensOf = (path: string): TokensFile => {
   const text = textOf('tokensFile', path);
   try {
-    const content = parseJson(text);
-    return { tokens: parseTokens(content), doubts: doubtsOfTokens(content) };
+    return readTokens(parseJson(text));
   } catch (error) {
     throw new RangeError(`tokensFile ${path}: ${(error as Error).message}`);
   }

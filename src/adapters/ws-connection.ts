@@ -65,7 +65,8 @@ export class WsConnection implements Connection {
       if (this.#outlet === undefined) this.#tlsRefusal = tlsRefusalOf(error);
     });
     ws.on('pong', (data) => {
-      this.#heardFrame();
+      // Pongs that nobody asked for cost as much as pings.
+      this.#pinged();
       this.#arrived = Number(String(data)) || 0;
     });
     ws.on('ping', () => this.#pinged());

@@ -42,6 +42,8 @@ export type WsLinksOptions = {
   readonly port: number;
   /** Browser origins that may connect; a connection without an Origin always may. */
   readonly origins?: readonly string[] | undefined;
+  /** More origins, which may change, and may only connect as clients. */
+  readonly pageOrigins?: () => readonly string[];
   /**
    * Names this node answers to, besides loopback names and `host`. On a wildcard address without
    * this list every name is accepted, and only the list of origins keeps web pages out.
@@ -62,6 +64,8 @@ export type WsLinks = Links & {
   address(): string;
   /** Changes the certificate for new connections; ignored if there was none. */
   renewTls(tls: TlsMaterial): void;
+  /** Closes the connections whose origin is no longer allowed. */
+  checkOrigins(): void;
 };
 
 /** The most bytes accepted before the greeting, which is short: unfinished frames take memory. */
@@ -71,6 +75,7 @@ const LEAVE_TIMEOUT_MS = 500;
 /** The program around the node may use up the descriptors, and then no connection arrives to tell. */
 const DESCRIPTOR_CHECK_MS = 1000;
 const TRY_AGAIN_LATER = 1013;
+const UNAUTHORIZED = 4401;
 const SECRET_PARAMETERS = ['token', 'access_token', 'auth', 'secret'];
 
 /** Rejects with the system's error if it cannot listen there. */
@@ -83,6 +88,7 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
   const open = new Set<WsConnection>();
   /** All accepted sockets, also those in a TLS handshake, which the HTTP server does not know. */
   const sockets = new Set<Socket>();
+  const originOf = new WeakMap<WsConnection, string | undefined>();
   let accept: Parameters<Links['listen']>[0] | undefined;
   let whenGone: (() => void) | undefined;
 
@@ -117,6 +123,7 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
       const connection = keep(
         new WsConnection(ws, `${remoteAddress}:${remotePort}`, pingsPerSecondMax),
       );
+      originOf.set(connection, request.headers.origin);
       const pace = verdict === 'client' ? 'by-turn' : 'at-once';
       connection.writeTo({ socket, end: 'accepted', pace });
       connection.limitStranger(socket, STRANGER_BYTES_MAX);
@@ -139,6 +146,12 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
       if (tls === undefined) return;
       renewServer(http, renewed);
       tls = renewed;
+    },
+    checkOrigins: () => {
+      for (const connection of open) {
+        if (isAllowed(originOf.get(connection), 'client', options)) continue;
+        connection.close(UNAUTHORIZED, "the page's origin is no longer allowed");
+      }
     },
     dial: (address, purpose, events) => {
       const ws = dialled(address, purpose, limits, tls);
@@ -255,8 +268,9 @@ const plainServer = (limits: WsLimits, tls: TlsMaterial | undefined): Server => 
 /** The purpose of a handshake, or the status and reason of its refusal. */
 const judge = (
   request: IncomingMessage,
-  { origins = [], hosts, host, refusedOrigin }: WsLinksOptions,
+  options: WsLinksOptions,
 ): LinkPurpose | readonly [number, string] => {
+  const { hosts, host, refusedOrigin } = options;
   const purpose = purposeOf(request);
   if (purpose === undefined) return [404, 'not found'];
   if (request.headers.upgrade?.toLowerCase() !== 'websocket') {
@@ -269,9 +283,7 @@ const judge = (
   const strange = strangeName(request, { host, hosts });
   if (strange !== undefined) return [421, strange];
   const { origin } = request.headers;
-  // Browsers send it in lower case and without a path, unlike what people copy from an address bar.
-  const ours = origins.map((each) => each.toLowerCase().replace(/\/$/, ''));
-  if (origin !== undefined && !ours.includes(origin)) {
+  if (origin !== undefined && !isAllowed(origin, purpose, options)) {
     refusedOrigin?.(origin);
     return [403, `the origin ${JSON.stringify(origin)} is not allowed`];
   }
@@ -281,6 +293,16 @@ const judge = (
   }
   return purpose;
 };
+
+const isAllowed = (
+  origin: string | undefined,
+  purpose: LinkPurpose,
+  { origins = [], pageOrigins }: WsLinksOptions,
+): boolean =>
+  origin === undefined ||
+  // Browsers send it in lower case and without a path, unlike what people copy from an address bar.
+  origins.some((each) => each.toLowerCase().replace(/\/$/, '') === origin) ||
+  (purpose === 'client' && pageOrigins?.().includes(origin) === true);
 
 const purposeOf = (request: IncomingMessage): LinkPurpose | undefined => {
   const path = (request.url ?? '').split('?')[0];

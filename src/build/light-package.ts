@@ -48,6 +48,7 @@ const manifest = (): object => {
       './keyv': exportOf('keyv'),
       './express-session': exportOf('express-session'),
       './browser': { types: typesOf('browser'), node: './index.js', default: './browser.js' },
+      './browser-bundle': './browser.js',
       './package.json': './package.json',
     },
     dependencies: { ws: full.dependencies.ws },

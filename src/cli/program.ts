@@ -42,6 +42,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
       names: ['token', 'secret'],
       load: async () => (await import('./admin/token.ts')).addTokenCommand,
     },
+    { names: ['issuer'], load: async () => (await import('./admin/issuer.ts')).addIssuerCommand },
     {
       names: ['plan', 'node', 'site'],
       load: async () => (await import('./admin/membership.ts')).addMembershipCommands,

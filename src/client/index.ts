@@ -7,6 +7,8 @@ import type { ConnectOptions } from './calls/options.ts';
 import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './transport/node-socket.ts';
 
 export * from './exports.ts';
+export { signToken } from './sign-token.ts';
+export type { SignOptions } from './sign-token.ts';
 
 // What they hold is private: a full cart would be logged as empty.
 for (const { prototype } of [MapFace, SetFace, CounterFace]) {

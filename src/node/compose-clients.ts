@@ -1,5 +1,6 @@
 /** Wires what clients talk to: the handler of their requests, metering around it, and the port. */
 import { KEY_BYTES_MAX } from '../core/base/ids.ts';
+import type { Key } from '../core/base/ids.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { causeOf } from '../ports/watch.ts';
 import { MANY_MAX } from '../wire/client-messages.ts';
@@ -9,6 +10,7 @@ import type { ServedRequest } from './capability/client-requests.ts';
 import { anyRequest } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
+import { SignedClients } from './client-api/signed-clients.ts';
 import type { Components } from './components.ts';
 import { siteRefusal, stateRefusal } from './coordinator/refusals.ts';
 import type { NodeParts } from './node-parts.ts';
@@ -29,7 +31,8 @@ export const composeClients = (
   capabilities: CapabilitySet,
 ): Clients => {
   const { self, config, clock, digest, trace, admit, watch, logKeys = 'escaped' } = parts;
-  const { nursery, meters, strongKeys, stalls, turns, budget } = components;
+  const { nursery, meters, strongKeys, stalls, turns, budget, clocks, prefixDefaults } = components;
+  const isStrong = (key: Key): boolean => strongKeys.shardOf(key) !== undefined;
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
   const inner = { welcome: () => welcomeOf(parts, components), handle };
   const handler: ClientHandler = {
@@ -43,16 +46,27 @@ export const composeClients = (
         return causeOf(self, answering);
       },
     }),
-    isStrong: (key) => strongKeys.shardOf(key) !== undefined,
+    isStrong,
     stalls,
   };
   const turnedAway = meters.turnedAway.bind(meters);
+  const signed = new SignedClients({
+    clock,
+    clocks,
+    digest,
+    trace,
+    config,
+    prefixDefaults,
+    isStrong,
+    tokens: parts.signedTokens,
+  });
   const clientPort = new ClientPort({
     clock,
     config,
     handler,
     trace,
     admit,
+    signed,
     needs,
     turnedAway,
     turns,

@@ -3,6 +3,7 @@ import type { ScriptEngine } from '../core/datatypes/commands/scripts.ts';
 import type { FeatureSupport } from '../core/ring/features.ts';
 import type { NodeId } from '../core/base/ids.ts';
 import type { Clock } from '../ports/clock.ts';
+import type { SignedTokens } from '../ports/credentials.ts';
 import type { Digest } from '../ports/digest.ts';
 import type { Links } from '../ports/links.ts';
 import type { Random } from '../ports/random.ts';
@@ -65,6 +66,8 @@ export type NodeParts = {
   readonly logKeys?: KeyDisplay | undefined;
   /** Which clients may do what; by default all may do everything. */
   readonly admit?: Admit | undefined;
+  /** Whose signed tokens the client port takes as well. */
+  readonly signedTokens?: SignedTokens | undefined;
   /** How other nodes prove that they belong to the cluster; by default they need not. */
   readonly peerTrust?: PeerTrust | undefined;
   /** Why others would refuse this node's certificate now, if so. */

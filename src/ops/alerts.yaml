@@ -212,6 +212,14 @@ groups:
         annotations:
           summary: '{{ $labels.node }} uses over 90 % of its memory'
           description: 'coterie status shows what uses it. Raise memory, or lower the caches that are set explicitly.'
+      - alert: CoterieIssuerAtLimit
+        expr: rate(coterie_signed_refusals_total{reason="issuer"}[5m]) > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} refuses web pages, since their issuer is at a total limit'
+          description: 'The log names the limit in security.signed-refused. Raise it in the tokens file, or add nodes.'
       - alert: CoterieDeadKeysGrow
         # A node counts its dead keys only while reaping is blocked, and with much data once an hour.
         expr: deriv(coterie_dead_keys[2h]) * 3600 > 1000 and coterie_dead_keys

@@ -1,5 +1,7 @@
 /** What secures a node: the paths of its files, and what was read from them. */
 import type { TokenEntry } from '../core/access/access.ts';
+import type { SignedToken } from '../core/access/claims.ts';
+import type { Issuers } from '../core/access/issuers.ts';
 
 /** Paths. A certificate without a key is refused, and a CA without a certificate. */
 export type SecurityFiles = {
@@ -25,7 +27,13 @@ export type TlsMaterial = {
   readonly ca?: string;
 };
 
-export type Credentials = {
+export type SignedTokens = {
+  issuers(): Issuers;
+  /** Checks the signature, but does not judge the claims. Text says why the token is refused. */
+  verify(token: string): SignedToken | string;
+};
+
+export type Credentials = SignedTokens & {
   /** What in the files is obeyed as it is written, but was probably meant otherwise. */
   doubts(): readonly string[];
   tls(): TlsMaterial | undefined;

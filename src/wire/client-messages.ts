@@ -25,6 +25,8 @@ export const REQUEST_ID_MAX = 2 ** 32 - 1;
 /** The id of messages that answer no request. */
 export const PUSH_ID = 0;
 export const TIMEOUT_MS_MAX = 600_000;
+/** The longest timeout that every node allows with a signed token. */
+export const SIGNED_TIMEOUT_MS_MAX = 30_000;
 /** The most gets or puts in one message. */
 export const MANY_MAX = 128;
 /** The largest message of a node. A client may drop the connection at a larger one. */
@@ -59,6 +61,7 @@ export const OPS = {
   repair: 12,
   admin: 13,
   range: 14,
+  token: 15,
   welcome: 16,
   value: 17,
   applied: 18,
@@ -83,6 +86,7 @@ export const OPS = {
   subscribe: 37,
   changes: 48,
   operated: 49,
+  'token-expiring': 50,
 } as const;
 
 /** The first message on a connection; the range of versions is inclusive. */
@@ -214,6 +218,8 @@ export type HandledRequest =
 export type ClientRequest =
   | HelloRequest
   | HandledRequest
+  /** Replaces the signed token of the connection. */
+  | { readonly type: 'token'; readonly token: string }
   | { readonly type: 'ping' }
   | { readonly type: 'cancel' }
   | { readonly type: 'more' };
@@ -365,6 +371,7 @@ export type FinalReply =
 export type HandledReply = FinalReply | PartReply;
 export type Push =
   | { readonly type: 'going-away' }
+  | { readonly type: 'token-expiring' }
   | ({ readonly type: 'ring-changed' } & Pick<WelcomeReply, 'ringVersion' | 'addresses' | 'strong'>)
   /** A message of so many bytes follows. A page does not see it until the last of them is there. */
   | { readonly type: 'coming'; readonly bytes: number };

@@ -199,6 +199,7 @@ const fieldsOf = (
       return [OPS.coming, id, reply.bytes, {}];
     case 'pong':
     case 'going-away':
+    case 'token-expiring':
       return [OPS[reply.type], id, {}];
     default:
       return unreachable(reply);
@@ -403,6 +404,8 @@ const replyOf = (fields: Fields): ServerReply | undefined => {
       return { type: 'going-away' };
     case OPS['ring-changed']:
       return { type: 'ring-changed', ...whereaboutsAt(fields, 2) };
+    case OPS['token-expiring']:
+      return { type: 'token-expiring' };
     case OPS.coming:
       return { type: 'coming', bytes: uintAt(fields, 2, 'the size') };
     default:

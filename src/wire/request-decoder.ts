@@ -169,6 +169,8 @@ const requestOf = (fields: Fields, limits: RequestLimits): ClientRequest => {
         args: mapAt(fields, 3, 'the arguments'),
         timeoutMs: timeoutOf(optionsAt(fields, 4), limits),
       };
+    case OPS.token:
+      return { type: 'token', token: textAt(fields, 2, 'the token') };
     case OPS.ping:
       return { type: 'ping' };
     case OPS.cancel:

@@ -105,6 +105,8 @@ export const encodeClientRequest = (id: number, request: ClientRequest): Uint8Ar
     case 'repair':
       setOptions(options, request);
       return encodeCbor([OPS.repair, id, itemOfKey(request.key), options]);
+    case 'token':
+      return encodeCbor([OPS.token, id, request.token, options]);
     case 'ring':
     case 'status':
     case 'ping':

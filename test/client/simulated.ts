@@ -6,8 +6,15 @@ import { HASTY_LOG } from '../../src/sim/world/world.ts';
 import type { ClientHandler, PutRequest } from '../../src/wire/client-messages.ts';
 import { clusterOf as worldOf } from '../sim/cluster.ts';
 
-const clusterOf = (nodes: number, prefixDefaults, strong) => {
-  const { world } = worldOf({ seed: 1, nodes, writeLog: HASTY_LOG, prefixDefaults, strong });
+const clusterOf = (nodes: number, prefixDefaults, strong, more) => {
+  const { world } = worldOf({
+    seed: 1,
+    nodes,
+    writeLog: HASTY_LOG,
+    prefixDefaults,
+    strong,
+    ...more,
+  });
   let clients = 0;
   /** A client of the node `at` whose clock is `skewMs` ahead, and the puts that it sends. */
   const connect = (at: number, skewMs = 0, options = {}) => {
@@ -51,8 +58,9 @@ export const simulated = async (
   nodes = 3,
   prefixDefaults = [],
   strong = [],
+  more = {},
 ): Promise<void> => {
-  const made = clusterOf(nodes, prefixDefaults, strong);
+  const made = clusterOf(nodes, prefixDefaults, strong, more);
   const state = { isOver: false };
   const told = story(made).finally(() => (state.isOver = true));
   told.catch(() => undefined);

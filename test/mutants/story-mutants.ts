@@ -260,4 +260,22 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/strong/sweep-times', 'if (this.#times.delete(shard))', 'if (false)']],
     story: ['test/sim/cold-stories', 'only those shards'],
   },
+  // The seeds' clients have no tokens.
+  {
+    name: "a holder's context with only the seal of the nodes (A3, A23)",
+    changes: [['src/core/record/context', '^= mask[at]', '^= 0']],
+    story: ['test/sim/signed-requests', 'forged with the seal'],
+  },
+  {
+    name: 'an option of a holder that is not on the list (A23)',
+    changes: [['src/node/client-api/signed-requests', 'allowed.has(field) ||', 'true ||']],
+    story: ['test/sim/signed-requests', 'other quorums'],
+  },
+  {
+    name: 'a watch that outlives the grant of a renewed token (A23)',
+    changes: [
+      ['src/node/client-api/signed-connection', 'this.#take(token); this.#askLater();', ''],
+    ],
+    story: ['test/sim/signed-stories', 'what the new token does not grant'],
+  },
 ];

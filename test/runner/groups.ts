@@ -30,6 +30,7 @@ const LONG: readonly string[] = [
   'live/rolling',
   'live/security',
   'live/shell',
+  'live/signed-tokens',
   'live/site-counter',
   'live/slow-wire',
   'live/space',

@@ -135,6 +135,7 @@ const REQUESTS: readonly (readonly [string, number, ClientRequest])[] = [
       degraded: false,
     },
   ],
+  ['TOKEN', 8, { type: 'token', token: 'a.b.c' }],
   ['WATCH', 14, { type: 'watch', key, ...WATCH_TERMS }],
   [
     'WATCH_GROUP',
@@ -294,6 +295,7 @@ const REPLIES: readonly (readonly [string, number, ServerReply])[] = [
   ['GOING_AWAY', 0, { type: 'going-away' }],
   ['RING_CHANGED', 0, { type: 'ring-changed', ringVersion: 8, addresses: ['ws://10.0.0.1:7400'] }],
   ['COMING', 0, { type: 'coming', bytes: 1024 * 1024 }],
+  ['TOKEN_EXPIRING', 0, { type: 'token-expiring' }],
 ];
 
 const CDDL = readFileSync('src/wire/protocol.cddl', 'utf8');

@@ -1,20 +1,18 @@
 /** `coterie token` and `coterie secret`: tokens for clients, and secrets for clusters. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { doubtsOfTokens, parseTokens } from '../../core/access/access.ts';
-import { parseJson } from '../../core/input/json.ts';
 import { tokenHash } from '../../node/client-api/client-access.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
-import { replaceFile } from '../../adapters/replace-file.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
+import { signToken } from '../../client/sign-token.ts';
 import { print } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
+import { durationIn } from '../shared/flag-values.ts';
 import { expiryOf } from './expiry.ts';
 import { rolesOf } from './role.ts';
-import { asUsage } from '../shared/settings.ts';
 import { tableText } from '../shared/table.ts';
-import { note } from '../shared/terminal.ts';
+import { flagValue, readFile, readOrBegin, repeated, saveFile, withFile } from './tokens-file.ts';
+import type { WrittenToken } from './tokens-file.ts';
 
 type Flags = {
   readonly file: string;
@@ -25,13 +23,12 @@ type Flags = {
   readonly json?: boolean;
 };
 
-/** An entry of the tokens file. */
-type Entry = {
-  readonly name: string;
-  readonly hash: string;
-  readonly roles: readonly string[];
-  readonly requestsPerSecondMax?: number | undefined;
-  readonly expires?: string | undefined;
+type SignFlags = Pick<Flags, 'role' | 'json'> & {
+  readonly privateKey: string;
+  readonly issuer: string;
+  readonly subject: string;
+  readonly lifetime?: number;
+  readonly audience?: string;
 };
 
 export const addTokenCommand = (program: Command): void => {
@@ -44,7 +41,7 @@ export const addTokenCommand = (program: Command): void => {
     .requiredOption(
       '--role <grant>',
       'read, write, admin, or read:prefix, write:prefix; may be repeated',
-      (value: string, earlier: readonly string[]) => [...earlier, value],
+      repeated,
       [],
     )
     .option('--rate <count>', 'most requests a second', integer)
@@ -63,23 +60,26 @@ export const addTokenCommand = (program: Command): void => {
     .description('remove tokens from the file')
     .addHelpText('after', '\nExample:\n  coterie token remove shop --file t.json\n')
     .action(remove);
+  token
+    .command('sign')
+    .description('sign a short-lived token for one user, as the server of an issuer does')
+    .requiredOption('--private-key <file>', 'the key that coterie issuer add wrote')
+    .requiredOption('--issuer <name>', "the issuer's name in the tokens file")
+    .requiredOption('--subject <user>', 'who it is for')
+    .requiredOption('--role <grant>', 'read:prefix: or write:prefix:; may be repeated', repeated)
+    .option('--lifetime <duration>', 'how long it is valid (default: 5m)', durationIn('seconds'))
+    .option('--audience <text>', "the issuer's audience (default: coterie)")
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nExample:\n  coterie token sign --private-key shop.key --issuer shop --subject 42 --role write:user:42:\n',
+    )
+    .action(sign);
   program
     .command('secret')
     .description('print a new cluster secret to save in the --secret-file')
     .addHelpText('after', '\nExample:\n  (umask 077; coterie secret > secret)\n')
     .action(() => void process.stdout.write(`${randomBytes(32).toString('hex')}\n`));
-};
-
-const withFile = (command: Command): Command =>
-  command.requiredOption('--file <file>', 'the tokens file').option('--json', 'print JSON');
-
-/** Runs `read`; its RangeError becomes a usage failure that begins with `flag`. */
-const flagValue = <T>(flag: string, read: () => T): T => {
-  try {
-    return read();
-  } catch (error) {
-    throw error instanceof RangeError ? usage(`${flag}: ${error.message}`) : error;
-  }
 };
 
 const add = ({ file, name, role, rate, expires: typed, json }: Flags): void => {
@@ -91,14 +91,15 @@ const add = ({ file, name, role, rate, expires: typed, json }: Flags): void => {
   if (roles.length === 0) throw usage('--role is needed: read, write, write:prefix or admin');
   const token = randomBytes(32).toString('base64url');
   const hash = tokenHash(nodeDigest, token);
-  const entry: Entry = { name, hash, roles, requestsPerSecondMax: rate, expires };
-  save(file, [...(existsSync(file) ? entriesOf(file) : []), entry]);
+  const entry: WrittenToken = { name, hash, roles, requestsPerSecondMax: rate, expires };
+  const content = readOrBegin(file);
+  saveFile(file, { ...content, tokens: [...content.tokens, entry] });
   if (json === true) print({ ...entry, token });
   else process.stdout.write(`${token}\n`);
 };
 
 const list = ({ file, json }: Flags): void => {
-  const entries = entriesOf(file);
+  const entries = readFile(file).tokens;
   if (json === true) return print(entries);
   const rows = entries.map(({ name, hash, roles, requestsPerSecondMax, expires }) => [
     name,
@@ -111,41 +112,28 @@ const list = ({ file, json }: Flags): void => {
 };
 
 const remove = (which: string, { file, json }: Flags): void => {
-  const entries = entriesOf(file);
+  const content = readFile(file);
+  const entries = content.tokens;
   // The list shows neither the spaces around a name nor how its accents are encoded.
   const isExact = entries.some(({ name }) => name === which);
-  const fits = ({ name, hash }: Entry) =>
+  const fits = ({ name, hash }: WrittenToken) =>
     (isExact ? name === which : name.trim().normalize() === which.normalize()) ||
     (which.length >= 6 && hash.startsWith(which));
   const gone = entries.filter(fits);
   if (gone.length === 0) throw new CommandFailure(`no token ${which} in ${file}`, EXIT.notFound);
-  save(
-    file,
-    entries.filter((entry) => !fits(entry)),
-  );
+  saveFile(file, { ...content, tokens: entries.filter((entry) => !fits(entry)) });
   if (json === true) print(gone);
   else process.stdout.write(`${gone.length} removed; nodes reload the file on SIGHUP\n`);
 };
 
-const entriesOf = (file: string): readonly Entry[] => {
-  try {
-    const content = parseJson(textOfFile(file)) as { readonly tokens: readonly Entry[] };
-    parseTokens(content);
-    for (const doubt of doubtsOfTokens(content)) note(doubt);
-    return content.tokens;
-  } catch (error) {
-    throw usage(`${file}: ${(error as Error).message}`);
-  }
-};
-
-/** Replaces the file atomically: a node may read it meanwhile. */
-const save = (file: string, tokens: readonly Entry[]): void => {
-  asUsage(() => parseTokens({ tokens }));
-  const draft = `${file}.${process.pid}`;
-  try {
-    writeFileSync(draft, `${JSON.stringify({ tokens }, null, 2)}\n`, { mode: 0o600 });
-    replaceFile(draft, file);
-  } finally {
-    rmSync(draft, { force: true });
-  }
+const sign = ({ privateKey, role, lifetime, json, ...claims }: SignFlags): void => {
+  const pem = flagValue('--private-key', () => textOfFile(privateKey));
+  const token = signToken({
+    ...claims,
+    privateKey: pem,
+    roles: role,
+    ttlMs: lifetime && lifetime * 1000,
+  });
+  if (json === true) print({ token });
+  else process.stdout.write(`${token}\n`);
 };

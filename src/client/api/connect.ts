@@ -9,6 +9,7 @@ import { Events } from '../transport/events.ts';
 import type { Sockets } from '../transport/node-connection.ts';
 import { RingTransport } from '../transport/ring-transport.ts';
 import { SocketTransport } from '../transport/socket-transport.ts';
+import { Tokens } from '../transport/tokens.ts';
 import { Client } from './client.ts';
 import type { ClientParts } from './client.ts';
 
@@ -29,7 +30,7 @@ export const connectOn = (
   checkConnectOptions(given);
   const {
     name,
-    token,
+    token: source,
     queueMax,
     coordination,
     addresses: known,
@@ -46,6 +47,7 @@ export const connectOn = (
   const typed = parseList([seeds].flat().map(String))!;
   const addresses = typed.map((each) => parseNodeAddress(each) ?? each);
   const parts = { clock, random, heed, events: new Events() };
+  const token = typeof source === 'function' ? new Tokens(source, clock) : source;
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
   const common = { sockets, ...parts, ...asked };
   const transport =

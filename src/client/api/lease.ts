@@ -13,7 +13,7 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { byteString, bytesOfString, hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
-import { TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
+import { SIGNED_TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import { checkLeaseOptions } from '../calls/option-checks.ts';
 import type { LeaseOptions, OperationOptions } from '../calls/options.ts';
 import { jitteredMs } from '../transport/operation.ts';
@@ -206,7 +206,7 @@ const hold = ({ executor }: Internals, write: Write, first: Written, ttlMs: numb
   };
   const renew = async (): Promise<void> => {
     // With this deadline a silent node is passed over while there is still time.
-    const timeoutMs = Math.min(Math.ceil(ttlMs / 2), TIMEOUT_MS_MAX);
+    const timeoutMs = Math.min(Math.ceil(ttlMs / 2), SIGNED_TIMEOUT_MS_MAX);
     await trust(first);
     while (!signal.aborted) {
       try {

@@ -48,7 +48,10 @@ const SCOPE = oneOf('site', 'all');
 
 const OF_CONNECT: Readonly<Record<keyof ConnectOptions, Expected>> = {
   name: TEXT,
-  token: TEXT,
+  token: [
+    'text, or a function that fetches it',
+    (value) => /^(string|function)$/.test(typeof value),
+  ],
   queueMax: number(1),
   coordination: oneOf('server', 'owner', 'client'),
   addresses: oneOf('learnt', 'given'),
@@ -162,6 +165,14 @@ export const checkLeaseOptions = checkBy({
   ttlMs: number(100, 86_400_000),
   timeoutMs: number(0),
   signal: SIGNAL,
+});
+export const checkSignOptions = checkBy({
+  privateKey: TEXT_OR_BYTES,
+  issuer: TEXT,
+  subject: TEXT,
+  roles: ['a list of roles', Array.isArray],
+  ttlMs: number(1000, DELAY_MS_MAX),
+  audience: TEXT,
 });
 export const checkHandleOptions = checkBy({
   ...OF_TYPED_KEYS,

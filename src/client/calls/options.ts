@@ -1,4 +1,5 @@
 /** The options of operations, and the result of a write. */
+import type { FetchToken } from '../transport/tokens.ts';
 import type { ContextInput, KeyPart, ValueInput } from './inputs.ts';
 
 export type OperationOptions = {
@@ -179,8 +180,11 @@ export type ClientOptions = {
 export type ConnectOptions = ClientOptions & {
   /** This program's name in the nodes' logs. */
   readonly name?: string | undefined;
-  /** A token made by `coterie token add`, if the nodes require one. */
-  readonly token?: string | undefined;
+  /**
+   * A token, if the nodes require one; or a function that fetches a signed token, and is called again
+   * before that expires. If it throws, it is called again. If it gives none, requests are refused.
+   */
+  readonly token?: string | FetchToken | undefined;
   /** How many requests may wait for a node, or for room on the connection. */
   readonly queueMax?: number | undefined;
   /**

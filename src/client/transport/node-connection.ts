@@ -25,6 +25,7 @@ import { encodeClientRequest } from '../../wire/request-encoder.ts';
 import type { Events } from './events.ts';
 import type { KnownCluster, Mismatch } from './known-cluster.ts';
 import { RemoteWatch } from './remote-watch.ts';
+import { Tokens } from './tokens.ts';
 
 /** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */
 export type Socket = Pick<Connection, 'send' | 'close'>;
@@ -39,7 +40,7 @@ export type ConnectionOptions = {
   readonly clock: Clock;
   /** The program's name, for the node's logs. */
   readonly name?: string | undefined;
-  readonly token?: string | undefined;
+  readonly token?: string | Tokens | undefined;
   /** 0: each refusal is final, and the sooner it is heard the better. */
   readonly retriesMax?: number | undefined;
   /** Receives what the node pushes. */
@@ -61,8 +62,8 @@ export type ConnectionParts = ConnectionOptions & {
   readonly moved?: (addresses: readonly string[], strong: WelcomeReply['strong']) => void;
   /** The node may still answer what it has, but takes no more. */
   readonly leaving: () => void;
-  /** Called once, last but for the `lost` answers; `code` is the socket's, if it closed. */
-  readonly closed: (reason: string, code?: number) => void;
+  /** Called once, last but for the `lost` answers. `isRefused`: for a token, and no better one can be had. */
+  readonly closed: (reason: string, isRefused: boolean) => void;
 };
 
 /** A node that accepts the connection but stays silent must not use up the whole deadline. */
@@ -74,6 +75,8 @@ const SILENT_BEATS_MAX = 10;
 const IN_FLIGHT_MAX = 128;
 const HELLO_ID = 1;
 const NORMAL_CLOSE = 1000;
+/** Close code of a node that refuses our token, or wants one. */
+const UNAUTHORIZED = 4401;
 
 export type Answer =
   | { readonly type: 'replied'; readonly reply: FinalReply }
@@ -101,6 +104,10 @@ export class NodeConnection {
   #frameBytesMax = Infinity;
   #node: NodeId | undefined;
   #mismatch: Mismatch | undefined;
+  /** The token that it sent last, whether that was fetched for its HELLO, and the id of its last TOKEN. */
+  #token: string | undefined;
+  #isTokenNew = false;
+  #tokenId: number | undefined;
   /** Whether the node named no cluster in its WELCOME. */
   #isJoining = false;
   /** Heartbeats since the node was last heard. */
@@ -117,7 +124,7 @@ export class NodeConnection {
     const { sockets, clock, address } = parts;
     try {
       this.#socket = sockets.dial(address, {
-        opened: () => this.#hello(),
+        opened: () => this.#opened(),
         received: (frame) => this.#received(frame),
         closed: (code, reason) => this.#end(reason === '' ? `closed with ${code}` : reason, code),
       });
@@ -144,6 +151,10 @@ export class NodeConnection {
   /** Set if the connection was closed because the wrong node answered. */
   get mismatch(): Mismatch | undefined {
     return this.#mismatch;
+  }
+
+  get hasToken(): boolean {
+    return Boolean(this.#token);
   }
 
   /** Whether no answer is awaited. */
@@ -199,9 +210,34 @@ export class NodeConnection {
     this.#abandon('closed by the client');
   }
 
-  #hello(): void {
+  #opened(): void {
+    const { token } = this.#parts;
+    if (!(token instanceof Tokens)) return this.#hello(token);
+    this.#isTokenNew = token.current === undefined;
+    token.get().then(
+      (fetched) => this.#hello(fetched),
+      (error: unknown) => this.#abandon(`the token could not be fetched: ${String(error)}`),
+    );
+  }
+
+  /** If no new token comes, the node asks again. */
+  #renewToken(): void {
+    const { token: tokens } = this.#parts;
+    if (!(tokens instanceof Tokens)) return;
+    tokens.forget(this.#token);
+    const send = (token: string | undefined): void => {
+      if (token === undefined) return this.leave();
+      if (token === this.#token) return;
+      [this.#token, this.#tokenId] = [token, this.#freeId()];
+      this.#socket?.send(encodeClientRequest(this.#tokenId, { type: 'token', token }));
+    };
+    tokens.get().then(send, () => undefined);
+  }
+
+  #hello(token: string | undefined): void {
     if (this.#state !== 'opening') return;
-    const { clock, name = 'coterie.js', token } = this.#parts;
+    const { clock, name = 'coterie.js' } = this.#parts;
+    this.#token = token;
     this.#timer = clock.setTimeout(() => this.#abandon('no WELCOME in time'), WELCOME_TIMEOUT_MS);
     const versions = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
     const hello = { type: 'hello', ...versions, client: name, token } as const;
@@ -230,6 +266,8 @@ export class NodeConnection {
         this.#parts.moved?.(addresses, reply.strong);
         return this.#parts.events?.emit({ type, ringVersion });
       }
+      case 'token-expiring':
+        return this.#renewToken();
       case 'pong':
         this.#onTheWay -= this.#pinged ?? 0;
         this.#pinged = undefined;
@@ -245,7 +283,8 @@ export class NodeConnection {
         if (this.#state === 'opening' || id === PUSH_ID) {
           return this.#abandon(`${reply.code}: ${reply.message}`);
         }
-        return this.#answered(id, reply);
+        // The next connection presents that token, and learns whether it is valid.
+        return id === this.#tokenId ? this.leave() : this.#answered(id, reply);
       default:
         return this.#answered(id, reply);
     }
@@ -356,7 +395,10 @@ export class NodeConnection {
     this.#endTimer();
     const left = [...this.#waiting.values()];
     this.#waiting.clear();
-    this.#parts.closed(reason, code);
+    const { token, closed } = this.#parts;
+    const mayBeOld = token instanceof Tokens && (this.wasReady || !this.#isTokenNew);
+    if (code === UNAUTHORIZED && token instanceof Tokens) token.forget(this.#token);
+    closed(reason, code === UNAUTHORIZED && !mayBeOld);
     for (const answered of left) answered({ type: 'lost', reason });
     const lost = { type: 'failed', code: 'CONNECTION_LOST', message: reason, details: {} } as const;
     for (const id of this.#watches.keys()) this.#watched(id, lost);

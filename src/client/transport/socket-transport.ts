@@ -46,8 +46,6 @@ const BESIDE_MS = 500;
 const DEGRADED_MOVE_EVERY_MS = 2000;
 /** After so many failed or unanswered dials, the client looks at other sites too. */
 const SEARCH_AFTER_DIALS = 3;
-/** Close code of a node that refuses our token, or wants one. */
-const UNAUTHORIZED = 4401;
 /** An empty token counts as none, since it comes from a variable or a file that was not filled. */
 const NO_TOKEN =
   'the nodes require a token, and none was given: connect takes it as the option token, ' +
@@ -336,7 +334,7 @@ export class SocketTransport implements Transport {
         this.#problem = `${address}: the node is shutting down`;
         this.#redialSoon();
       },
-      closed: (reason, code) => {
+      closed: (reason, isRefused) => {
         this.#connections.delete(connection);
         this.#options.events?.emit({ type: 'disconnected', address, reason });
         const isNew = !connection.wasReady;
@@ -352,9 +350,10 @@ export class SocketTransport implements Transport {
         if (isNew) this.#breakers.failed(address, address);
         this.#current = undefined;
         this.#problem = `${address}: ${reason}`;
-        if (code === UNAUTHORIZED && this.#tried.add(address).size >= this.#addresses.length) {
+        if (isRefused && this.#tried.add(address).size >= this.#addresses.length) {
           // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
-          this.#giveUp('FORBIDDEN', this.#options.token ? WRONG_TOKEN : NO_TOKEN);
+          const why = reason === 'unauthorized' ? WRONG_TOKEN : reason;
+          this.#giveUp('FORBIDDEN', connection.hasToken ? why : NO_TOKEN);
         }
         const found = connection.mismatch?.found;
         // A node without a cluster may yet join ours; any other keeps the right one from its address.

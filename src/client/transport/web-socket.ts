@@ -10,12 +10,15 @@ import type { Sockets } from './node-connection.ts';
  */
 const HANDSHAKE_TIMEOUT_MS = 7000;
 const ABNORMAL = 1006;
+const NOT_OPENED =
+  "the browser does not say why: the node may be down, or refuse this page's origin";
 
 export const webSockets: Sockets = {
   dial: (address, events) => {
     const socket = new WebSocket(`${address}/v1`, SUBPROTOCOL);
     socket.binaryType = 'arraybuffer';
     let state: 'open' | 'ended' = 'open';
+    let hasOpened = false;
     const end = (code: number, reason: string): void => {
       if (state === 'ended') return;
       state = 'ended';
@@ -28,13 +31,14 @@ export const webSockets: Sockets = {
     }, HANDSHAKE_TIMEOUT_MS);
     socket.onopen = () => {
       clearTimeout(silence);
+      hasOpened = true;
       if (state === 'open') events.opened();
     };
     socket.onmessage = ({ data }: { readonly data: unknown }) => {
       if (state === 'open' && data instanceof ArrayBuffer) events.received(new Uint8Array(data));
     };
     // A page is not told why a connection failed. One that its content policy forbids never closes.
-    socket.onerror = () => end(ABNORMAL, '');
+    socket.onerror = () => end(ABNORMAL, hasOpened ? '' : NOT_OPENED);
     socket.onclose = ({ code, reason }) => end(code, reason);
     return {
       send: (frame) => {

@@ -70,6 +70,19 @@ export const openContext = (bytes: Uint8Array, seal: ContextSeal): OpenedContext
   return isNodeId(fastest) ? { type: 'context', context, fastest } : { type: 'context', context };
 };
 
+/**
+ * `bytes` with a second digest mixed into its seal. Doing so again takes it out, and whoever cannot
+ * compute that digest cannot forge the result.
+ */
+export const resealed = (bytes: Uint8Array, sign: ContextSeal['sign']): Uint8Array => {
+  const sealedAt = bytes.length - SEAL_BYTES;
+  if (sealedAt < 0) return bytes;
+  const mask = sign(bytes, sealedAt);
+  const result = new Uint8Array(bytes);
+  for (let at = 0; at < SEAL_BYTES; at++) result[sealedAt + at]! ^= mask[at]!;
+  return result;
+};
+
 /** What a context says, without checking its seal; undefined if it does not decode. */
 export const peekContext = (bytes: Uint8Array): CausalContext | undefined =>
   bytes.length < SEAL_BYTES ? undefined : readBody(bytes, bytes.length - SEAL_BYTES)?.context;

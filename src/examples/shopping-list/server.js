@@ -30,8 +30,8 @@ const start = (id, seeds) =>
 const home = await start('home', []);
 const shop = await start('shop', [home.url]);
 
-const file = (name, base = import.meta.url) => readFileSync(new URL(name, base));
-const client = file('dist/client/coterie.js', import.meta.resolve('coterie/package.json'));
+const file = (name) => readFileSync(new URL(name, import.meta.url));
+const client = file(import.meta.resolve('coterie/browser-bundle'));
 const nodes = [home, shop].map(({ id, url, inspectorUrl }) => ({ id, url, inspectorUrl }));
 const routes = new Map([
   ['/', ['text/html', file('public/index.html')]],

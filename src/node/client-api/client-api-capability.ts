@@ -65,6 +65,7 @@ export const clientApi = (dependencies: Dependencies): Capability => {
     status: () => ({ clients: clientPort.sessions, valueBytesMax: config.valueBytesMax }),
     metrics: () => [
       one('coterie_client_connections', 'Open client connections.', clientPort.sessions),
+      ...clientPort.metrics(),
       histogram(
         'coterie_request_duration_seconds',
         'Time from a request to its answer at this node, by operation and outcome (ok or an error code).',

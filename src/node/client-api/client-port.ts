@@ -1,5 +1,6 @@
 /** Keeps a session for each client connection, and tells them all of changes. */
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
+import type { Metric } from '../../ports/metric.ts';
 import type { Push } from '../../wire/client-messages.ts';
 import { ClientSession } from './client-session.ts';
 import type { ClientPortParts } from './client-session.ts';
@@ -49,6 +50,11 @@ export class ClientPort {
   /** Closes connections whose token has expired. Unlike `checkTokens`, it looks at no watch. */
   closeExpired(): void {
     for (const session of this.#sessions) session.checkToken();
+    this.#parts.signed?.forgetIdle();
+  }
+
+  metrics(): readonly Metric[] {
+    return this.#parts.signed?.metrics() ?? [];
   }
 
   /**

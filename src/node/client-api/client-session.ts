@@ -33,10 +33,10 @@ import type {
   ServerReply,
 } from '../../wire/client-messages.ts';
 import type { OperatedReply } from '../../wire/operation-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import { encodeResults, isLongList } from '../../wire/result-bytes.ts';
-import type { ServedRequest } from '../capability/client-requests.ts';
 import type { Config } from '../config/config.ts';
 import { ALWAYS_ANSWERED, crashed, TOO_LATE } from '../coordinator/refusals.ts';
 import { REQUEST_COPIES } from '../memory/memory-budget.ts';
@@ -44,14 +44,16 @@ import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
 import { TurnQueue } from '../turns/turn-queue.ts';
 import type { Turns } from '../turns/turns.ts';
 import { tooFast } from './client-access.ts';
-import type { Admit, ClientAccess } from './client-access.ts';
 import { afterWait } from './client-handler.ts';
+import { ConnectionToken } from './connection-token.ts';
+import type { TokenParts } from './connection-token.ts';
 import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
 import { FrameQueue, REQUEST_STEPS } from './frame-queue.ts';
 import type { Wait } from './frame-queue.ts';
 import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
+import { SIGNED_IN_FLIGHT_MAX } from './signed-connection.ts';
 
-export type ClientPortParts = {
+export type ClientPortParts = TokenParts & {
   readonly clock: Clock;
   readonly config: RequestLimits &
     Pick<
@@ -61,9 +63,6 @@ export type ClientPortParts = {
   readonly handler: ClientHandler;
   readonly turns: Turns;
   readonly budget: MemoryBudget;
-  /** What the bearer of a token may do; if absent, all clients may do everything. */
-  readonly admit?: Admit | undefined;
-  readonly needs: ServedRequest['needs'];
   readonly trace?: Trace;
   /** Told of each request that is refused before the handler sees it. */
   readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
@@ -78,6 +77,8 @@ const CLIENT_CLOSE = {
   foreign: 4403,
   /** No HELLO in time. */
   silent: 4408,
+  /** The subject or the issuer of a signed token is at a limit. */
+  limited: 4429,
 } as const;
 
 /** A client with fewer unread answers than this part of `clientBufferBytesMax` is not behind. */
@@ -121,7 +122,7 @@ export class ClientSession implements ConnectionEvents, Reader {
   readonly #rate: Rate;
   /** Before HELLO. */
   #refusals = 0;
-  #access: ClientAccess | undefined;
+  readonly #token: ConnectionToken;
   /**
    * What the clock that WELCOME told showed when our monotonic one was at 0. If it told none, the
    * client's own clock, by its first put.
@@ -133,12 +134,14 @@ export class ClientSession implements ConnectionEvents, Reader {
     this.#parts = parts;
     this.#port = port;
     this.#gone = gone;
+    this.#token = new ConnectionToken(parts);
     const { clock, config } = parts;
     this.#rate = new Rate(config.requestsPerSecondMax, clock.monotonicMs());
     this.#watches = new ConnectionWatches({
       clock,
       isBehind: () => this.#isBehind,
       denialOf: (request) => this.#denialOf(request),
+      counted: (request, change) => this.#token.signed?.countWatch(request, change),
       send: (id, reply) => this.#send(id, reply),
     });
     this.#frames = new FrameQueue({
@@ -159,6 +162,8 @@ export class ClientSession implements ConnectionEvents, Reader {
 
   received(frame: Uint8Array): void {
     if (this.#state === 'closing') return;
+    const flood = this.#token.signed?.received(frame.length);
+    if (flood !== undefined) return this.#close(CLIENT_CLOSE.limited, flood);
     // The reader may have caught up, and a frame that is whole is no part any more.
     if (this.#heldBytes > 0) this.review();
     // HELLO never waits, since a stranger may send only a few bytes.
@@ -180,7 +185,8 @@ export class ClientSession implements ConnectionEvents, Reader {
     const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
     this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
     this.#hold(connection.bufferedBytes() - this.#sharedBytes + this.#longBytes + inputBytes);
-    const shouldRead = this.#frames.bytes === 0 && budget.mayRead(this, partBytes);
+    const isDue = this.#frames.bytes === 0 && this.#token.signed?.isPaused !== true;
+    const shouldRead = isDue && budget.mayRead(this, partBytes);
     if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
     budget.enforce();
   }
@@ -211,6 +217,7 @@ export class ClientSession implements ConnectionEvents, Reader {
     this.#parts.clock.clearTimeout(this.#silence);
     this.#inFlight.clear();
     this.#watches.close();
+    this.#token.signed?.close();
     this.#frames.clear();
     this.#hold(0);
     this.#gone();
@@ -221,7 +228,9 @@ export class ClientSession implements ConnectionEvents, Reader {
   }
 
   checkToken(): void {
-    if (this.#access?.isValid() === false) this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    const fault = this.#token.fault();
+    if (fault !== undefined) this.#close(CLIENT_CLOSE.unauthorized, fault);
+    else if (this.#token.signed?.isTimeToAsk()) this.push({ type: 'token-expiring' });
   }
 
   checkAccess(): void {
@@ -252,10 +261,18 @@ export class ClientSession implements ConnectionEvents, Reader {
     if (request.type === 'hello') {
       return this.#refuse(id, new CoterieError('BAD_ARGUMENT', 'HELLO may be sent only once'));
     }
-    const denial = this.#access?.refusalOf(this.#parts.needs(request));
-    if (denial === 'unauthorized') this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
-    else if (denial !== undefined) this.#turnAway(id, request, denial);
-    else this.#begin(id, request, bytes, wait);
+    if (request.type === 'token') return this.#renew(id, request.token);
+    const admitted = this.#token.admit(request, bytes);
+    if (typeof admitted === 'string') this.#close(CLIENT_CLOSE.unauthorized, admitted);
+    else if (admitted instanceof CoterieError) this.#turnAway(id, request, admitted);
+    else this.#begin(id, admitted, bytes, wait);
+  }
+
+  #renew(id: number, token: string): void {
+    const refusal = this.#token.renew(token);
+    if (refusal !== undefined) return this.#refuse(id, refusal);
+    this.#watches.checkGrants();
+    this.#send(id, { type: 'done' });
   }
 
   /** A request that has waited for its turn begins only with the time that is left (RULES A17). */
@@ -275,18 +292,18 @@ export class ClientSession implements ConnectionEvents, Reader {
   }
 
   #greet(id: number, { versionMin, versionMax, token }: HelloRequest): void {
-    const { clock, handler, admit } = this.#parts;
+    const { clock, handler } = this.#parts;
     if (versionMin > PROTOCOL_VERSION || versionMax < PROTOCOL_VERSION) {
       const wanted = `found ${versionMin} to ${versionMax}`;
       const message = `this node speaks version ${PROTOCOL_VERSION}, ${wanted}`;
       const spoken = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
       return this.#refuse(id, new CoterieError('UNSUPPORTED_VERSION', message, spoken));
     }
-    const access = admit?.(token);
-    if (access === 'unauthorized') {
-      return this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    const refused = this.#token.present(token, () => this.review());
+    if (refused !== undefined) {
+      const { unauthorized, limited } = CLIENT_CLOSE;
+      return this.#close(refused.reason === 'token' ? unauthorized : limited, refused.why);
     }
-    this.#access = access;
     this.#connection.greeted();
     clock.clearTimeout(this.#silence);
     this.#state = 'serving';
@@ -299,14 +316,17 @@ export class ClientSession implements ConnectionEvents, Reader {
   /** Why this connection may start no request now, if so. */
   #refusalOf(id: number, type: ClientRequest['type'], bytes: number): CoterieError | undefined {
     const { budget, config } = this.#parts;
-    const { inFlightMax } = config;
+    const inFlightMax = Math.min(
+      config.inFlightMax,
+      this.#token.signed ? SIGNED_IN_FLIGHT_MAX : Infinity,
+    );
     const tooMany = this.#rateRefusal();
     if (tooMany !== undefined) return tooMany;
     if (this.#isInUse(id)) {
       return new CoterieError('DUPLICATE_REQUEST', `the id ${id} is in flight already`);
     }
     // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
-    if (type === 'ping') return undefined;
+    if (type === 'ping' || type === 'token') return undefined;
     if (this.#isOwedMuch) {
       return overloaded(READ_FIRST.message);
     }
@@ -388,16 +408,20 @@ export class ClientSession implements ConnectionEvents, Reader {
   #keep(id: number, request: HandledRequest, watch: OpenWatch, first: ChangesReply): void {
     const { perConnectionMax } = this.#parts.config.watches;
     const isFull = this.#watches.size >= perConnectionMax;
-    if (!isFull && !this.#isOwedMuch) return this.#watches.add(id, request, watch, first);
+    const tooMany = isFull
+      ? tooManyWatches(perConnectionMax)
+      : this.#token.signed?.watchRefusal(request);
+    const refusal = tooMany === undefined ? this.#readRefusal() : failedReply(tooMany);
+    if (refusal === undefined) return this.#watches.add(id, request, watch, first);
     watch.cancel();
-    this.#send(id, isFull ? failedReply(tooManyWatches(perConnectionMax)) : READ_FIRST);
+    this.#send(id, refusal);
   }
 
   /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
   #denialOf(request: HandledRequest): CoterieError | undefined {
-    const denial = this.#access?.denialOfNeeds(this.#parts.needs(request));
-    if (denial !== 'unauthorized') return denial;
-    this.#close(CLIENT_CLOSE.unauthorized, 'unauthorized');
+    const denial = this.#token.denialOf(request);
+    if (typeof denial !== 'string') return denial;
+    this.#close(CLIENT_CLOSE.unauthorized, denial);
     return new CoterieError('FORBIDDEN', 'the token is no longer valid');
   }
 
@@ -410,13 +434,19 @@ export class ClientSession implements ConnectionEvents, Reader {
    * again, rather than cut off for answers that it had no time to read.
    */
   #paced(request: HandledRequest, reply: ServerReply): ServerReply {
-    if (!this.#isOwedMuch) return reply;
     const { type } = reply.type === 'part' ? reply.answer : reply;
     const isRead =
       type === 'operated'
         ? request.type === 'operate' && isReadOnly(request)
         : type === 'value' || type === 'replica-is' || type === 'rows';
-    return isRead ? inPlaceOf(reply, READ_FIRST) : reply;
+    const refusal = isRead ? this.#readRefusal() : undefined;
+    return refusal === undefined ? reply : inPlaceOf(reply, refusal);
+  }
+
+  #readRefusal(): FailedReply | undefined {
+    if (this.#isOwedMuch) return READ_FIRST;
+    const refusal = this.#token.signed?.replyRefusal();
+    return refusal && failedReply(refusal);
   }
 
   /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
@@ -427,6 +457,7 @@ export class ClientSession implements ConnectionEvents, Reader {
   }
 
   get #isBehind(): boolean {
+    if (this.#token.signed?.isBehind) return true;
     return this.#connection.bufferedBytes() > this.#parts.config.clientBufferBytesMax / BEHIND_FROM;
   }
 
@@ -444,8 +475,9 @@ export class ClientSession implements ConnectionEvents, Reader {
     else this.#send(this.#isInUse(id) ? PUSH_ID : id, failedReply(error));
   }
 
-  #send(id: number, reply: ServerReply): void {
+  #send(id: number, given: ServerReply): void {
     if (this.#state === 'closing') return;
+    const reply = this.#token.signed?.shown(given) ?? given;
     const isShared = reply.type === 'changes' && reply.whenUncounted !== undefined;
     const parts = isShared ? partsOfChanges(id, reply) : [encodeServerReply(id, reply)];
     let [length, sharedBytes] = [0, 0];
@@ -461,6 +493,7 @@ export class ClientSession implements ConnectionEvents, Reader {
       if (error !== undefined) return this.#send(id, inPlaceOf(reply, failedReply(error)));
       this.push({ type: 'coming', bytes: length });
     }
+    this.#token.signed?.sent(length);
     if (isShared && sharedBytes > 0 && this.#connection.sendShared?.(parts) === true) {
       this.#sharedBytes += sharedBytes;
       reply.whenUncounted(() => {

@@ -13,6 +13,8 @@ export type ConnectionWatchesDependencies = {
   readonly isBehind: () => boolean;
   /** Why the connection's token does not allow `request` any more, if so. */
   readonly denialOf: (request: HandledRequest) => CoterieError | undefined;
+  /** Told of each watch that is added or dropped. */
+  readonly counted: (request: HandledRequest, change: 1 | -1) => void;
   readonly send: (id: number, reply: ChangesReply | FailedReply) => void;
 };
 
@@ -44,6 +46,7 @@ export class ConnectionWatches {
   add(id: number, request: HandledRequest, watch: OpenWatch, first: ChangesReply): void {
     const open = { request, watch, isAsked: false };
     this.#open.set(id, open);
+    this.#dependencies.counted(request, 1);
     this.#pass(id, open, first);
   }
 
@@ -87,8 +90,12 @@ export class ConnectionWatches {
 
   #drop(id: number): boolean {
     this.#held.delete(id);
-    this.#open.get(id)?.watch.cancel();
-    return this.#open.delete(id);
+    const open = this.#open.get(id);
+    if (open === undefined) return false;
+    this.#open.delete(id);
+    this.#dependencies.counted(open.request, -1);
+    open.watch.cancel();
+    return true;
   }
 
   #holdBack(id: number, resume: () => void): boolean {

@@ -113,9 +113,11 @@ export const OPTIONS = {
   secretFile: path(
     'File with the cluster secret, at least 32 characters. To rotate it, use two lines: the node uses the first and accepts both.',
   ),
-  tokensFile: path('File of client tokens and their roles, written by `coterie token add`.'),
+  tokensFile: path(
+    'File of client tokens and their roles, written by `coterie token add` and `coterie issuer add`.',
+  ),
   origins: list(
-    'Browser origins that may connect. Connections without an Origin header are always allowed.',
+    'Browser origins that may connect, besides those in the tokens file. Connections without an Origin header are always allowed.',
   ),
   hosts: list(
     'Host names that this node accepts, besides loopback names and its listen and advertise addresses.',

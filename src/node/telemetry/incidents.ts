@@ -15,7 +15,7 @@ export type Incident = keyof IncidentCounts;
 
 const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
 const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
-const MORE_ORIGINS = 'if the page is yours, restart the nodes with its origin in --origins';
+const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
 
 /** A stranger chooses the origin, so no more of it is shown. */
 const ORIGIN_BYTES_MAX = 200;
@@ -129,7 +129,7 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
   ),
   total(
     'coterie_origins_refused_total',
-    'Connections of web pages refused because their origin is not in the setting origins.',
+    'Connections of web pages refused because their origin is not allowed.',
     counts.refusedOrigins ?? 0,
   ),
   total(

@@ -65,6 +65,8 @@ export type WorldOptions = {
   readonly watch?: WatchOf | undefined;
   /** What coordinators run in; every host must give the same transcript. */
   readonly actorHost?: ActorHost | undefined;
+  /** Without it, the nodes serve all clients. */
+  readonly access?: Pick<NodeParts, 'admit' | 'signedTokens'>;
   /** Default: HASTY_LOG. */
   readonly writeLog?: WriteLogLimits;
 };
@@ -252,6 +254,7 @@ export class World {
       advertise: host.address,
       featureSupport: host.featureSupport,
       scripts: this.#options.scripts,
+      ...this.#options.access,
       isRestored: host.isRestored,
       place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
       seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),

@@ -1,0 +1,133 @@
+/** `coterie issuer`: the applications that may sign tokens for their users. */
+import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import type { Command } from 'commander';
+import { publicKeyOf } from '../../adapters/jwt.ts';
+import { textOfFile } from '../../adapters/text-file.ts';
+import { DEFAULT_AUDIENCE } from '../../core/access/issuers.ts';
+import { print } from '../data/data.ts';
+import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
+import { tableText } from '../shared/table.ts';
+import { printable } from '../shared/terminal.ts';
+import { rolesOf } from './role.ts';
+import { flagValue, readFile, readOrBegin, repeated, saveFile, withFile } from './tokens-file.ts';
+import type { WrittenIssuer } from './tokens-file.ts';
+
+type Flags = {
+  readonly file: string;
+  readonly name: string;
+  readonly role: readonly string[];
+  readonly lifetime: string;
+  readonly audience?: string;
+  readonly origin?: readonly string[];
+  readonly newKey?: string;
+  readonly publicKey?: string;
+  readonly json?: boolean;
+};
+
+const KEY_ID_DIGITS = 12;
+
+export const addIssuerCommand = (program: Command): void => {
+  const issuer = program
+    .command('issuer')
+    .description('let an application sign tokens for its users; nodes reload issuers on SIGHUP');
+  withFile(issuer.command('add'))
+    .description('add an issuer, or another key of one; the file stores only the public key')
+    .requiredOption('--name <name>', 'the iss of its tokens')
+    .requiredOption(
+      '--role <grant>',
+      'the most that it may grant: read:prefix or write:prefix; may be repeated',
+      repeated,
+    )
+    .option('--new-key <file>', 'make a key pair, and write its private key here')
+    .option('--public-key <file>', 'take this public key instead: Ed25519 or P-256, as PEM')
+    .option('--lifetime <duration>', 'the longest lifetime of its tokens', '15m')
+    .option('--audience <text>', `the aud of its tokens (default: ${DEFAULT_AUDIENCE})`)
+    .option('--origin <origin>', 'let pages of this origin connect; may be repeated', repeated)
+    .addHelpText(
+      'after',
+      '\nExample:\n  coterie issuer add --file t.json --name shop --role write:user: --new-key shop.key\n',
+    )
+    .action(add);
+  withFile(issuer.command('list'))
+    .description('list the issuers in the file')
+    .addHelpText('after', '\nExample:\n  coterie issuer list --file t.json\n')
+    .action(list);
+  withFile(issuer.command('remove'))
+    .argument('<name>', 'a name, or one of its keys as issuer list shows it')
+    .description('remove an issuer or one of its keys, which ends the tokens that it has signed')
+    .addHelpText('after', '\nExample:\n  coterie issuer remove shop --file t.json\n')
+    .action(remove);
+};
+
+const derOf = (key: string): Buffer => publicKeyOf(key).export({ format: 'der', type: 'spki' });
+
+const keyIdOf = ({ key }: WrittenIssuer): string =>
+  createHash('sha256').update(derOf(key)).digest('hex').slice(0, KEY_ID_DIGITS);
+
+const shown = (entry: WrittenIssuer): object => ({ ...entry, keyId: keyIdOf(entry) });
+
+/** Writes a new private key to `path`, and returns its public key. */
+const newKeyIn = (path: string): string => {
+  if (existsSync(path)) throw usage(`--new-key: ${path} exists already`);
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  writeFileSync(path, privateKey.export({ format: 'pem', type: 'pkcs8' }), {
+    mode: 0o600,
+    flag: 'wx',
+  });
+  return publicKey.export({ format: 'der', type: 'spki' }).toString('base64');
+};
+
+const add = (flags: Flags): void => {
+  const { file, name, role, lifetime, audience, origin = [], newKey, publicKey, json } = flags;
+  if ((newKey === undefined) === (publicKey === undefined)) {
+    throw usage('give either --new-key, to make a key pair, or --public-key');
+  }
+  const content = readOrBegin(file);
+  const { issuers = [], origins = [], contextSecret = randomBytes(32).toString('hex') } = content;
+  const roles = flagValue('--role', () => role.flatMap(rolesOf));
+  const key =
+    publicKey === undefined
+      ? newKeyIn(newKey!)
+      : flagValue(`--public-key ${publicKey}`, () => derOf(textOfFile(publicKey))).toString(
+          'base64',
+        );
+  // Another key of an issuer keeps the audience and the limits that were written for it.
+  const last = issuers.findLast((each) => each.name === name);
+  const entry = { ...last, name, key, audience: audience ?? last?.audience, lifetime, roles };
+  const others = issuers.filter((each) => each.name !== name || keyIdOf(each) !== keyIdOf(entry));
+  try {
+    const all = { issuers: [...others, entry], origins: [...new Set([...origins, ...origin])] };
+    saveFile(file, { ...content, ...all, contextSecret });
+  } catch (error) {
+    if (newKey !== undefined) rmSync(newKey);
+    throw error;
+  }
+  if (json === true) return print(shown(entry));
+  process.stdout.write(
+    printable(`${name} may sign with the key ${keyIdOf(entry)}; nodes reload the file on SIGHUP\n`),
+  );
+};
+
+const list = ({ file, json }: Flags): void => {
+  const { issuers = [] } = readFile(file);
+  if (json === true) return print(issuers.map(shown));
+  const rows = issuers.map((entry) => [
+    entry.name,
+    keyIdOf(entry),
+    entry.roles.join(' '),
+    entry.lifetime,
+    entry.audience ?? DEFAULT_AUDIENCE,
+  ]);
+  process.stdout.write(tableText(['NAME', 'KEY', 'ROLES', 'LIFETIME', 'AUDIENCE'], rows));
+};
+
+const remove = (which: string, { file, json }: Flags): void => {
+  const content = readFile(file);
+  const { issuers = [] } = content;
+  const gone = issuers.filter((entry) => entry.name === which || keyIdOf(entry) === which);
+  if (gone.length === 0) throw new CommandFailure(`no issuer ${which} in ${file}`, EXIT.notFound);
+  saveFile(file, { ...content, issuers: issuers.filter((entry) => !gone.includes(entry)) });
+  if (json === true) print(gone.map(shown));
+  else process.stdout.write(`${gone.length} removed; nodes reload the file on SIGHUP\n`);
+};

@@ -1,0 +1,67 @@
+/** Signs the token with which a web page connects as its user. It runs on the application's server. */
+import { createPrivateKey, sign } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
+import { TOKEN_CHARACTERS_MAX, claimsOf } from '../core/access/claims.ts';
+import { DEFAULT_AUDIENCE } from '../core/access/issuers.ts';
+import { CoterieError } from '../core/base/errors.ts';
+import { checkSignOptions } from './calls/option-checks.ts';
+import { nodeClock } from './transport/node-socket.ts';
+
+export type SignOptions = {
+  /** The PEM text of a private key of Ed25519 or P-256. */
+  readonly privateKey: string | Uint8Array;
+  /** The issuer's name in the nodes' tokens file. */
+  readonly issuer: string;
+  /** The user. All tokens of a subject share its limits. */
+  readonly subject: string;
+  /** Such as `write:user:42:` and `read:room:7:`. Each prefix ends with `:` or `/`. */
+  readonly roles: readonly string[];
+  /** The token's lifetime, from 1,000 ms. Default: five minutes. */
+  readonly ttlMs?: number | undefined;
+  /** Default: `coterie`. */
+  readonly audience?: string | undefined;
+};
+
+const TTL_MS = 5 * 60_000;
+const CLOSED_ROLE = /^(read|write):.*[:/]$/s;
+
+const refusal = (message: string): CoterieError => new CoterieError('BAD_ARGUMENT', message);
+
+const keyOf = (pem: SignOptions['privateKey']): KeyObject => {
+  try {
+    const key = createPrivateKey(Buffer.from(pem));
+    const isP256 = key.asymmetricKeyDetails?.namedCurve === 'prime256v1';
+    if (isP256 || key.asymmetricKeyType === 'ed25519') return key;
+  } catch {
+    // Its message is about ASN.1.
+  }
+  throw refusal('privateKey must be the PEM text of a private key of Ed25519 or P-256');
+};
+
+const encoded = (part: object): string => Buffer.from(JSON.stringify(part)).toString('base64url');
+
+/** Returns a JWT. Throws CoterieError BAD_ARGUMENT. */
+export const signToken = (options: SignOptions): string => {
+  const { privateKey = null, issuer = null, subject = null, roles = null } = options ?? {};
+  // Null, since the check passes over an option that is undefined.
+  checkSignOptions({ ...options, privateKey, issuer, subject, roles });
+  const open = options.roles.find((role) => !CLOSED_ROLE.test(role));
+  if (open !== undefined) {
+    throw refusal(
+      `a role is read: or write: and a prefix that ends with : or /, since user:4 would cover user:42; found ${JSON.stringify(open)}`,
+    );
+  }
+  const { ttlMs = TTL_MS, audience = DEFAULT_AUDIENCE } = options;
+  const nowMs = nodeClock.wallMs();
+  const [iat, exp] = [Math.floor(nowMs / 1000), Math.ceil((nowMs + ttlMs) / 1000)];
+  const payload = { iss: issuer, sub: subject, aud: audience, iat, exp, roles };
+  const claims = claimsOf(payload);
+  if (typeof claims === 'string') throw refusal(claims);
+  const key = keyOf(options.privateKey);
+  const [alg, digest] = key.asymmetricKeyType === 'ec' ? ['ES256', 'sha256'] : ['EdDSA', null];
+  const signed = `${encoded({ alg, typ: 'JWT' })}.${encoded(payload)}`;
+  const signature = sign(digest, Buffer.from(signed), { key, dsaEncoding: 'ieee-p1363' });
+  const token = `${signed}.${signature.toString('base64url')}`;
+  if (token.length <= TOKEN_CHARACTERS_MAX) return token;
+  throw refusal(`a token has at most ${TOKEN_CHARACTERS_MAX} characters: give it fewer roles`);
+};

@@ -1,0 +1,145 @@
+/** Admits the holders of signed tokens, and keeps what their subjects and issuers use (RULES A23). */
+import { faultOf } from '../../core/access/claims.ts';
+import type { SignedToken } from '../../core/access/claims.ts';
+import { showBytes } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { SignedTokens } from '../../ports/credentials.ts';
+import type { Digest } from '../../ports/digest.ts';
+import type { Metric } from '../../ports/metric.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type { Config } from '../config/config.ts';
+import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
+import type { PeerClocks } from '../peers/peer-clocks.ts';
+import { counter, gauge } from '../telemetry/metric-kinds.ts';
+import { Usage } from './usage.ts';
+
+export type SignedClientsDependencies = {
+  readonly clock: Clock;
+  readonly clocks: Pick<PeerClocks, 'nowMs'>;
+  readonly digest: Digest;
+  readonly trace: Trace;
+  readonly config: Pick<Config, 'requestTimeoutMs' | 'links'>;
+  readonly prefixDefaults: PrefixDefaults;
+  readonly isStrong: (key: Key) => boolean;
+  /** Absent if the node has no tokens file. */
+  readonly tokens: SignedTokens | undefined;
+};
+
+/** The token is not valid, or its subject or its issuer is at a limit. */
+export type RefusalReason = 'token' | 'subject' | 'issuer';
+export type Usages = Readonly<Record<'subject' | 'issuer', Usage>>;
+export type Admitted = { readonly token: SignedToken; readonly usages: Usages };
+export type Refused = { readonly reason: RefusalReason; readonly why: string };
+
+/** All issuers together leave the rest of `links.connectionsMax` to peers and other clients. */
+const CONNECTIONS_SHARE = 3 / 4;
+/** From this debt on a subject's requests are refused, and its new connections too. */
+export const DEBT_MS_MAX = 500;
+/** Each reason is logged at most this often. */
+const LOG_AGAIN_MS = 10_000;
+/** A subject with this debt has saved up all that it can, so nothing about it needs to be kept. */
+const UNUSED_MS = -1000;
+
+export class SignedClients {
+  readonly dependencies: SignedClientsDependencies;
+  readonly #issuers = new Map<string, Usage>();
+  readonly #subjects = new Map<string, Usage>();
+  readonly #refusals = { token: 0, subject: 0, issuer: 0 };
+  readonly #loggedAtMs = { token: -Infinity, subject: -Infinity, issuer: -Infinity };
+
+  constructor(dependencies: SignedClientsDependencies) {
+    this.dependencies = dependencies;
+  }
+
+  /** The token if it is valid now; else text that says why not. */
+  verified(text: string): SignedToken | string {
+    const { tokens, clock } = this.dependencies;
+    const token = tokens?.verify(text) ?? 'this node has no tokens file';
+    if (typeof token === 'string') return this.count('token', token);
+    const fault = faultOf(token, clock.wallMs());
+    return fault === undefined ? token : this.count('token', fault, token);
+  }
+
+  /** Whoever is admitted counts as a connection of both usages, and has to take that back. */
+  admit(text: string): Admitted | Refused {
+    const token = this.verified(text);
+    if (typeof token === 'string') return { reason: 'token', why: token };
+    const { clock, config } = this.dependencies;
+    const usages = this.usagesOf(token);
+    const refused = (reason: RefusalReason, why: string): Refused => ({
+      reason,
+      why: this.count(reason, why, token),
+    });
+    for (const whose of ['subject', 'issuer'] as const) {
+      const { connections, limits } = usages[whose];
+      if (connections < limits.connections) continue;
+      return refused(whose, `the token's ${whose} may have ${limits.connections} connections`);
+    }
+    const all = [...this.#issuers.values()].reduce((sum, each) => sum + each.connections, 0);
+    if (all >= CONNECTIONS_SHARE * config.links.connectionsMax) {
+      return refused('issuer', 'this node has no room for more connections with signed tokens');
+    }
+    if (usages.subject.spend('frames', 0, clock.monotonicMs()) > DEBT_MS_MAX) {
+      return refused('subject', "the token's subject has sent too many frames");
+    }
+    usages.subject.spend('frames', 1, clock.monotonicMs());
+    usages.subject.connections += 1;
+    usages.issuer.connections += 1;
+    return { token, usages };
+  }
+
+  /** They take the limits of the token's issuer. */
+  usagesOf({ issuer, claims }: SignedToken): Usages {
+    const usageIn = (all: Map<string, Usage>, name: string, limits: Usage['limits']): Usage => {
+      const usage = all.get(name) ?? new Usage(limits, this.dependencies.clock.monotonicMs());
+      all.set(name, usage);
+      usage.limits = limits;
+      return usage;
+    };
+    const subject = JSON.stringify([issuer.name, claims.subject]);
+    return {
+      subject: usageIn(this.#subjects, subject, issuer.perSubject),
+      issuer: usageIn(this.#issuers, issuer.name, issuer.total),
+    };
+  }
+
+  /** Counts a refusal, and returns `why`. */
+  count(reason: RefusalReason, why: string, token?: SignedToken): string {
+    const { clock, trace } = this.dependencies;
+    const count = (this.#refusals[reason] += 1);
+    if (clock.monotonicMs() - this.#loggedAtMs[reason] < LOG_AGAIN_MS) return why;
+    this.#loggedAtMs[reason] = clock.monotonicMs();
+    const whose = token && {
+      issuer: token.issuer.name,
+      subject: showBytes(new TextEncoder().encode(token.claims.subject)),
+    };
+    trace.log('warn', 'security.signed-refused', { why, ...whose, count });
+    return why;
+  }
+
+  forgetIdle(): void {
+    const nowMs = this.dependencies.clock.monotonicMs();
+    for (const [name, usage] of this.#subjects) {
+      if (usage.connections === 0 && usage.debtMs(nowMs) <= UNUSED_MS) this.#subjects.delete(name);
+    }
+  }
+
+  metrics(): readonly Metric[] {
+    return [
+      gauge(
+        'coterie_signed_connections',
+        'Open connections with a signed token, by its issuer.',
+        [...this.#issuers].map(([issuer, { connections }]) => ({
+          labels: { issuer },
+          value: connections,
+        })),
+      ),
+      counter(
+        'coterie_signed_refusals_total',
+        'Signed tokens that were not valid, and connections or requests refused at a limit of their subject or issuer.',
+        Object.entries(this.#refusals).map(([reason, value]) => ({ labels: { reason }, value })),
+      ),
+    ];
+  }
+}

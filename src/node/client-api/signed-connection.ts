@@ -1,0 +1,228 @@
+/**
+ * What one connection with a signed token may do (RULES A23). The further its subject is beyond a
+ * limit of traffic, the more is done about it:
+ *
+ *   any debt      the connection is not read, or its watches wait, until the debt is paid
+ *   over 0.5 s    requests are refused
+ *   over 10 s     of frames: the connection is closed
+ */
+import { allows } from '../../core/access/access.ts';
+import type { Need } from '../../core/access/access.ts';
+import { EXPIRED, faultOf } from '../../core/access/claims.ts';
+import type { SignedToken } from '../../core/access/claims.ts';
+import { CoterieError } from '../../core/base/errors.ts';
+import { resealed } from '../../core/record/context.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { HandledRequest, ServerReply } from '../../wire/client-messages.ts';
+import { DEBT_MS_MAX } from './signed-clients.ts';
+import type { Admitted, SignedClients, Usages } from './signed-clients.ts';
+import { shownReply, signedRefusal, unsealed } from './signed-requests.ts';
+import type { Reseal } from './signed-requests.ts';
+
+const FLOOD_MS = 10_000;
+/** So few that a client which keeps to them is slowed down, and not refused. */
+export const SIGNED_IN_FLIGHT_MAX = 32;
+const BOTH = ['subject', 'issuer'] as const;
+
+/** The keys, commands or channels of a request. Each counts as a frame. */
+const partsIn = (request: HandledRequest): number => {
+  if ('requests' in request) return request.requests.length;
+  return request.type === 'operate' ? request.commands.length : watchesIn(request);
+};
+
+const watchesIn = (request: HandledRequest): number =>
+  request.type === 'subscribe' ? request.names.length : 1;
+
+export class SignedConnection {
+  readonly #clients: SignedClients;
+  readonly #usages: Usages;
+  readonly #resume: () => void;
+  #token: SignedToken;
+  /** When to ask the client for a new token, ms since 1970. */
+  #askAtMs = 0;
+  #pause: Timer | undefined;
+
+  /** `resume` is called when the connection may be read again. */
+  constructor(clients: SignedClients, { token, usages }: Admitted, resume: () => void) {
+    this.#clients = clients;
+    this.#token = token;
+    this.#usages = usages;
+    this.#resume = resume;
+    this.#askLater();
+  }
+
+  /** Why the token is not valid any more, if so. */
+  fault(): string | undefined {
+    const { tokens, clock } = this.#clients.dependencies;
+    const { issuer, claims } = this.#token;
+    if (claims.expiresAtMs <= clock.wallMs()) return EXPIRED;
+    const { list } = tokens!.issuers();
+    if (list.includes(issuer)) return undefined;
+    const reloaded = list.find(({ name, key }) => name === issuer.name && key === issuer.key);
+    if (reloaded === undefined) return "the token's issuer or its key was removed";
+    const token = { issuer: reloaded, claims };
+    const fault = faultOf(token, clock.wallMs());
+    if (fault === undefined) this.#take(token);
+    return fault;
+  }
+
+  /** True when half of the token's time has passed, and again after each half of the rest. */
+  isTimeToAsk(): boolean {
+    if (this.#clients.dependencies.clock.wallMs() < this.#askAtMs) return false;
+    this.#askLater();
+    return true;
+  }
+
+  /** Takes a new token of the same subject, or returns why not. */
+  renew(text: string): CoterieError | undefined {
+    const token = this.#clients.verified(text);
+    if (typeof token === 'string') return new CoterieError('FORBIDDEN', token);
+    const { issuer, claims } = this.#token;
+    if (token.issuer.name !== issuer.name || token.claims.subject !== claims.subject) {
+      return new CoterieError('FORBIDDEN', 'the token has another issuer or subject: connect anew');
+    }
+    this.#take(token);
+    this.#askLater();
+    return undefined;
+  }
+
+  denialOf(needs: readonly Need[]): CoterieError | undefined {
+    const need = needs.find((each) => !allows(this.#token.claims.grants, each));
+    if (need === undefined) return undefined;
+    const wanted = need.type === 'anyone' ? 'access' : need.role;
+    return new CoterieError('FORBIDDEN', `the token does not grant ${wanted} here`);
+  }
+
+  /** Counts a frame. Returns why the connection has to be closed, if so. */
+  received(bytes: number): string | undefined {
+    const { clock } = this.#clients.dependencies;
+    const [{ subject }, nowMs] = [this.#usages, clock.monotonicMs()];
+    const framesMs = subject.spend('frames', 1, nowMs);
+    if (framesMs > FLOOD_MS) return this.#clients.count('subject', 'too many frames', this.#token);
+    const debtMs = Math.max(framesMs, subject.spend('bytesIn', bytes, nowMs));
+    if (debtMs <= 0) return undefined;
+    if (this.#pause !== undefined) clock.clearTimeout(this.#pause);
+    this.#pause = clock.setTimeout(() => {
+      this.#pause = undefined;
+      this.#resume();
+    }, debtMs);
+    return undefined;
+  }
+
+  get isPaused(): boolean {
+    return this.#pause !== undefined;
+  }
+
+  /** `request` as the node takes it, or why it is refused. It had a frame of `bytes`. */
+  admit(
+    request: HandledRequest,
+    needs: readonly Need[],
+    bytes: number,
+  ): HandledRequest | CoterieError {
+    const { clock, clocks, config, prefixDefaults, isStrong } = this.#clients.dependencies;
+    const terms = {
+      valueBytesMax: this.#token.issuer.perSubject.valueBytes,
+      usualTimeoutMs: config.requestTimeoutMs,
+      nowMs: clocks.nowMs(),
+      prefixDefaults,
+      isStrong,
+    };
+    const refusal = signedRefusal(request, terms) ?? this.denialOf(needs) ?? this.#overload(bytes);
+    if (refusal !== undefined) return refusal;
+    const [{ subject, issuer }, nowMs] = [this.#usages, clock.monotonicMs()];
+    // The issuer pays only for what is served, or one subject's flood would lock out the others.
+    subject.spend('frames', partsIn(request) - 1, nowMs);
+    issuer.spend('frames', partsIn(request), nowMs);
+    issuer.spend('bytesIn', bytes, nowMs);
+    return unsealed(request, this.#reseal);
+  }
+
+  /** Why the answer to a read is not sent, if so. */
+  replyRefusal(): CoterieError | undefined {
+    return this.#refusalBy((whose) => this.#sentDebtMs(whose));
+  }
+
+  /** Whether its watches have to wait. */
+  get isBehind(): boolean {
+    return BOTH.some((whose) => this.#sentDebtMs(whose) > 0);
+  }
+
+  sent(bytes: number): void {
+    const nowMs = this.#clients.dependencies.clock.monotonicMs();
+    for (const whose of BOTH) this.#usages[whose].spend('bytesOut', bytes, nowMs);
+  }
+
+  shown(reply: ServerReply): ServerReply {
+    if (reply.type !== 'welcome') return shownReply(reply, this.#reseal);
+    const { valueBytes, watches } = this.#token.issuer.perSubject;
+    const own = {
+      valueBytesMax: valueBytes,
+      watchesMax: watches,
+      inFlightMax: SIGNED_IN_FLIGHT_MAX,
+    };
+    const limits = { ...reply.limits };
+    for (const [name, most] of Object.entries(own)) limits[name] = Math.min(limits[name]!, most);
+    return shownReply({ ...reply, limits }, this.#reseal);
+  }
+
+  /** Why it may not keep the watch or the subscription that `request` has opened, if so. */
+  watchRefusal(request: HandledRequest): CoterieError | undefined {
+    for (const whose of BOTH) {
+      const { watches, limits } = this.#usages[whose];
+      if (watches + watchesIn(request) <= limits.watches) continue;
+      const why = `the token's ${whose} may have ${limits.watches} watches and channels at a node`;
+      return new CoterieError('TOO_MANY_WATCHES', this.#clients.count(whose, why, this.#token));
+    }
+    return undefined;
+  }
+
+  countWatch(request: HandledRequest, change: 1 | -1): void {
+    for (const whose of BOTH) this.#usages[whose].watches += change * watchesIn(request);
+  }
+
+  /** Call once. */
+  close(): void {
+    if (this.#pause !== undefined) this.#clients.dependencies.clock.clearTimeout(this.#pause);
+    for (const whose of BOTH) this.#usages[whose].connections -= 1;
+  }
+
+  #take(token: SignedToken): void {
+    this.#token = token;
+    this.#clients.usagesOf(token);
+  }
+
+  #askLater(): void {
+    const nowMs = this.#clients.dependencies.clock.wallMs();
+    this.#askAtMs = (nowMs + this.#token.claims.expiresAtMs) / 2;
+  }
+
+  #sentDebtMs(whose: keyof Usages): number {
+    return this.#usages[whose].spend('bytesOut', 0, this.#clients.dependencies.clock.monotonicMs());
+  }
+
+  /** A frame is not refused for its own bytes, or a large one could never be served. */
+  #overload(bytes: number): CoterieError | undefined {
+    const nowMs = this.#clients.dependencies.clock.monotonicMs();
+    return this.#refusalBy((whose) =>
+      this.#usages[whose].debtMs(nowMs, whose === 'subject' ? bytes : 0),
+    );
+  }
+
+  #refusalBy(debtMsOf: (whose: keyof Usages) => number): CoterieError | undefined {
+    for (const whose of BOTH) {
+      const debtMs = debtMsOf(whose);
+      if (debtMs <= DEBT_MS_MAX) continue;
+      const { framesPerSecond, bytesPerSecond } = this.#usages[whose].limits;
+      const why = `the token's ${whose} may use ${framesPerSecond} frames and ${bytesPerSecond} bytes a second`;
+      this.#clients.count(whose, why, this.#token);
+      return new CoterieError('OVERLOADED', why, { retryAfterMs: Math.ceil(debtMs) });
+    }
+    return undefined;
+  }
+
+  readonly #reseal: Reseal = (context) => {
+    const { digest, tokens } = this.#clients.dependencies;
+    const { contextSecret } = tokens!.issuers();
+    return resealed(context, (bytes, end) => digest.keyed(contextSecret, bytes, end));
+  };
+}
