@@ -210,6 +210,15 @@ clock('a paused process runs its timers late, all at once, in their order', () =
   ]);
 });
 
+clock('a second pause does not wake a process whose timers wait for the first', () => {
+  const world = new WorldClock();
+  const life = new LifeClock(world);
+  life.pause(100);
+  world.advance(10);
+  life.pause(5);
+  assert.equal(life.pausedForMs, 90);
+});
+
 clock('a delay that is no number is refused, a negative one is none', () => {
   const world = new WorldClock();
   const life = new LifeClock(world);

@@ -524,7 +524,7 @@ const REFUSALS: readonly (readonly [string, unknown, number, ErrorCode, RegExp])
   ['a negative id', [2, -1, bytes('k')], 0, 'BAD_REQUEST_ID', /found -1/],
   ['an id that is text', [2, '1', bytes('k')], 0, 'BAD_REQUEST_ID', /found text/],
   ['a missing id [bad input 9c]', [2, null], 0, 'BAD_REQUEST_ID', /found null/],
-  ['an unknown op [bad input 9a]', [15, 8], 8, 'UNKNOWN_OP', /op 15/],
+  ['an unknown op [bad input 9a]', [47, 8], 8, 'UNKNOWN_OP', /op 47/],
   ['the op of an answer', [16, 8], 8, 'UNKNOWN_OP', /op 16/],
   ['an op that is text', ['get', 8], 8, 'UNKNOWN_OP', /op text/],
   ['a missing key', [2, 8], 8, 'BAD_ARGUMENT', /the key: .* found nothing/],

@@ -139,9 +139,12 @@ export class LifeClock implements Clock {
     this.#pending = 0;
   }
 
-  /** Stops the process for `ms`, as SIGSTOP does: its late timers then run all at once. */
+  /**
+   * Stops the process for `ms`, as SIGSTOP does: its late timers then run all at once. It cannot cut
+   * an earlier pause short, since the timers that met that one wait for its end.
+   */
   pause(ms: number): void {
-    this.#pausedUntil = this.#world.nowMs + ms;
+    this.#pausedUntil = Math.max(this.#pausedUntil, this.#world.nowMs + ms);
     this.#disturbUntil(this.#pausedUntil);
   }
 
@@ -150,8 +153,6 @@ export class LifeClock implements Clock {
    */
   sleep(ms: number): void {
     if (this.pausedForMs > 0) return;
-    // A shorter pause may have cut an earlier sleep short, but timers are late by both.
-    this.#disturbedUntilMs += ms;
     this.pause(ms);
     this.#sleptMs += ms;
   }
