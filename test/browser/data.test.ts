@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { launchChromium } from '../../bench/support/chromium.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { sortKey } from '../../src/client/index.ts';
+import { cbor } from '../../src/client/datatypes/codecs.ts';
 import { startNode } from '../../src/index.ts';
 import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { eventually } from '../eventually.ts';
@@ -107,6 +108,49 @@ data('keys and groups are found and opened by keyboard, and stay text', async ()
   await page.keyboard.press('2');
   await says('requests', 'shop:rows');
   assert.ok((await panel('requests').locator('tr', { hasText: 'scan' }).count()) < 16);
+});
+
+data('a star finds keys by any part of their names, and CBOR is decoded', async () => {
+  await db.as(cbor()).set('user:ada:x', { tags: new Set(['a']), at: new Date(0), big: 2n ** 60n });
+  for (const key of ['ada?', 'a*da', 'user:adb']) await db.put(key, 'x');
+  const searches = { '*ada*': ['ada?', 'user:ada:x'], '*a?': ['ada?'], 'a\\x2a': ['a*da'] };
+  for (const [find, names] of Object.entries(searches)) {
+    await visit('open', { find, key: 'user:ada:x' });
+    const isFound = async () => String(await firstCells('search')) === String(names);
+    await eventually(`${find} finds ${names}`, isFound);
+  }
+  await sibling('Decoded from CBOR').waitFor();
+  const text = '{"tags":Set["a"],"at":Date("1970-01-01T00:00:00.000Z"),"big":1152921504606846976}';
+  assert.equal((await shownValues())[0].replaceAll(/\s/g, ''), text);
+});
+
+data('a refused write is listed as failed, and the labels of its chart can be read', async () => {
+  await page.goto(`${nodes.open.inspectorUrl}#requests`);
+  // The list stands still under the pointer.
+  await page.mouse.move(0, 0);
+  const writer = nodes.open.client();
+  await writer.setOf('refused:typed').add('a');
+  for (const key of ['refused:plain', 'strong:refused']) await writer.put(key, 'first');
+  const writes = [
+    ['put refused:plain', () => writer.put('refused:plain', 'x', { ifAbsent: true })],
+    ['incrby refused:typed', () => writer.increment('refused:typed')],
+    ['strong put strong:refused', () => writer.put('strong:refused', 'x', { ifAbsent: true })],
+  ];
+  const rowOf = (text) =>
+    panel('requests').locator('tr:has(.tag.failed)', {
+      hasText: new RegExp(text.replaceAll(' ', '\\s*')),
+    });
+  for (const [text, write] of writes) {
+    // Until the page's wish has reached all nodes, a request may not be recorded.
+    const isListed = async () => {
+      await assert.rejects(write());
+      return (await rowOf(text).count()) > 0;
+    };
+    await eventually(`${text} is listed`, isListed, { everyMs: 300 });
+  }
+  await rowOf(writes[2][0]).first().click();
+  const scale = await page.locator('.chart svg').evaluate((svg) => svg.getScreenCTM().a);
+  assert.ok(scale > 0.84, `drawn at ${scale}`);
 });
 
 data('siblings appear live as text, JSON and hex, and one can be kept', async () => {

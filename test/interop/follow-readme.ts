@@ -56,8 +56,7 @@ const DESCRIBED = {
   'applied, and on which nodes': /^applied: on n\d, n\d(, n\d)?; on disk n\d/,
   'overwrites nothing': /^applied/,
   'milk and eggs: two siblings': /^(milk\neggs|eggs\nmilk)$/,
-  'nodes, health, partitions, hints':
-    /^NODE .*HEALTH .*PARTITIONS .*HINTS.*(\nn\d.* healthy .*){3}/m,
+  'the nodes and their health': /^NODE .*HEALTH .*PARTITIONS .*HINTS.*(\nn\d.* healthy .*){3}/m,
   'one value again': /^milk, eggs$/,
 };
 
@@ -129,6 +128,8 @@ const CODE = /^```(\w*)\n(.*?)^```|`((?:coterie|npm|node|kill|redis-cli) [^`]+)`
 const unused = new Set(Object.keys(STEPS));
 const text = readFileSync(join(clone, 'README.md'), 'utf8');
 for (const [, language, block, inline] of text.matchAll(CODE)) {
+  // It is an excerpt of the guide that browser/pages-guide.test.ts runs.
+  if (language === 'html') continue;
   if (language === 'js') {
     await runProgram(block);
     continue;

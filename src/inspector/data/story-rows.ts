@@ -46,6 +46,8 @@ export const takeStory = (rows: Map<string, StoryRow>, summary: StorySummary): v
   for (const batch of summary.batches ?? []) row.batches.add(batch);
   if (row.records.some((each) => each.node === summary.node && isSiteQuestion(each))) return;
   const { machine: name, cause } = summary;
+  // The read ahead of a put may end after it.
+  if (name === 'get' && row.parts.own?.machine === 'put') return;
   // An operation that is passed on has one machine at the client's node, and one where it is applied.
   const isEntry =
     name === 'forward' ||

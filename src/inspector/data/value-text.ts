@@ -1,17 +1,44 @@
-/** The bytes of a value as text, JSON and hex, and back. */
+/** The bytes of a value as text, JSON, CBOR and hex, and back. */
+import { decodeCbor } from '../../client/small-cbor.ts';
 import { bytesOfString, hexOf, showBytes } from '../../core/base/ids.ts';
 
 export const FORMATS = ['text', 'JSON', 'hex'] as const;
 export type Format = (typeof FORMATS)[number];
 
 const HEX_LINE_BYTES = 8;
+const CBOR_BYTES_MAX = 32 * 1024;
 /** Deeper levels are indented no further, so that the text grows only linearly. */
 const INDENT_LEVELS_MAX = 12;
 
 /** At most `bytesMax` of a value, escaped as keys are. Quotes stay, since JSON is full of them. */
-export const previewOf = (value: Uint8Array, bytesMax: number): string =>
-  showBytes(value.subarray(0, bytesMax)).replaceAll('\\"', '"') +
-  (value.length > bytesMax ? '…' : '');
+export const previewOf = (value: Uint8Array, bytesMax: number): string => {
+  const cbor = cborTextOf(value);
+  const shown = cbor === undefined ? value : new TextEncoder().encode(`CBOR ${cbor}`);
+  const text = showBytes(shown.subarray(0, bytesMax)).replaceAll('\\"', '"');
+  return shown.length > bytesMax ? `${text}…` : text;
+};
+
+/** An object or a list of the codec `cbor`, written much as JSON. Undefined for any other bytes. */
+export const cborTextOf = (bytes: Uint8Array): string | undefined => {
+  // Those begin with a byte that no UTF-8 text begins with, or with a tag.
+  if (bytes.length > CBOR_BYTES_MAX || !(bytes[0]! >= 0x80 && bytes[0]! < 0xe0)) return undefined;
+  try {
+    return itemText(decodeCbor(bytes));
+  } catch {
+    return undefined;
+  }
+};
+
+const itemText = (item: unknown): string => {
+  if (typeof item === 'string') return JSON.stringify(item);
+  if (typeof item !== 'object' || item === null) return String(item);
+  if (item instanceof Uint8Array) return `h'${hexOf(item)}'`;
+  if (item instanceof Date) return `Date("${item.toISOString()}")`;
+  if (Array.isArray(item)) return `[${item.map(itemText).join(',')}]`;
+  if (item instanceof Set) return `Set${itemText([...item])}`;
+  const entries = item instanceof Map ? [...item] : Object.entries(item);
+  return `{${entries.map((entry) => entry.map(itemText).join(':')).join(',')}}`;
+};
 
 export const base64Of = (bytes: Uint8Array): string =>
   btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));

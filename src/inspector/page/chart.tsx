@@ -7,6 +7,8 @@ import { inPlainWords } from '../data/words.ts';
 import { Segments } from './bits.tsx';
 
 const LINE_PX = 14;
+/** Even to fit, a chart is drawn no smaller than this, at which its labels can be read. */
+const SCALE_MIN = 0.85;
 const ZOOMS = ['fit', '75%', '100%', '150%'];
 
 const charts = unpackCharts(packed);
@@ -24,7 +26,7 @@ export const MachineChart = ({
 }) => {
   const figure = useRef<HTMLElement>(null);
   const [zoom, setZoom] = useState('fit');
-  // A zoomed chart scrolls to the present state.
+  // A chart that is larger than its frame scrolls to the present state.
   useEffect(() => {
     const [frame, box] = [figure.current, figure.current?.querySelector('.lit')].map((each) =>
       each?.getBoundingClientRect(),
@@ -58,7 +60,11 @@ export const MachineChart = ({
           viewBox={`-4 -4 ${width + 8} ${chart.height + 8}`}
           style={
             zoom === 'fit'
-              ? { maxWidth: `${width * 1.15}px` }
+              ? {
+                  minWidth: `${(width + 8) * SCALE_MIN}px`,
+                  minHeight: `${(chart.height + 8) * SCALE_MIN}px`,
+                  maxWidth: `${width * 1.15}px`,
+                }
               : { width: `${(width * parseInt(zoom)) / 100}px` }
           }
           role="img"

@@ -6,6 +6,7 @@ import type { DataWrite, KeyName, KeyResult } from '../data/data-messages.ts';
 import {
   FORMATS,
   bytesOfBase64,
+  cborTextOf,
   hexDump,
   indentedJson,
   isJson,
@@ -254,6 +255,8 @@ const shownAs = (
   isWhole: boolean,
 ): { readonly text: string; readonly note?: string } => {
   if (wanted === 'hex') return { text: hexDump(bytes) };
+  const cbor = isWhole ? cborTextOf(bytes) : undefined;
+  if (cbor !== undefined) return { text: indentedJson(cbor), note: 'Decoded from CBOR.' };
   const text = textOf(bytes, isWhole ? 'whole' : 'beginning');
   if (text === undefined) return { text: hexDump(bytes), note: 'Not UTF-8, so shown as hex.' };
   if (wanted === 'text') return { text };

@@ -92,7 +92,9 @@ export const Tree = () => {
       <Trouble text={trouble ?? result?.failure} />
       {dropped > 0 && <p class="note">The first {dropped} names are no longer listed.</p>}
       {progress === 1 && found === 0 ? (
-        <Empty title={find === '' ? 'This database is empty' : 'Nothing begins with that'} />
+        <Empty title={find === '' ? 'This database is empty' : 'Nothing matches that'}>
+          {find.includes('*') || find === '' ? null : `To look inside names, find *${find}*`}
+        </Empty>
       ) : (
         <div class="scroll tall" key={page}>
           <table class="rows" aria-label="keys and groups">

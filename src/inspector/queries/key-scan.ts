@@ -1,6 +1,7 @@
 /** A scan of keys and groups that goes on in batches, for as long as the page asks for more. */
 import type { Client } from '../../client/api/client.ts';
-import { showBytes } from '../../core/base/ids.ts';
+import { byteString, showBytes } from '../../core/base/ids.ts';
+import type { Glob } from '../../core/datatypes/commands/glob.ts';
 import { byOrder, foundOf } from '../data/key-tree.ts';
 import type { Found } from '../data/key-tree.ts';
 
@@ -8,6 +9,12 @@ import type { Found } from '../data/key-tree.ts';
 const BATCH_NAMES = 5000;
 const BATCH_CHARACTERS = 500_000;
 const BATCHES_KEPT = 10;
+
+type Sought = {
+  readonly prefix: Uint8Array;
+  readonly pattern: Glob | undefined;
+  readonly database: number;
+};
 
 export class KeyScan {
   /** The batches that are full. */
@@ -21,8 +28,8 @@ export class KeyScan {
   readonly #steps: AsyncGenerator<void>;
   #characters = 0;
 
-  constructor(client: Client, prefix: Uint8Array, database: number) {
-    this.#steps = this.#scan(client, prefix, database);
+  constructor(client: Client, sought: Sought) {
+    this.#steps = this.#scan(client, sought);
   }
 
   get found(): readonly Found[] {
@@ -34,13 +41,14 @@ export class KeyScan {
     await this.#steps.next();
   }
 
-  async *#scan(client: Client, prefix: Uint8Array, database: number): AsyncGenerator<void> {
+  async *#scan(client: Client, { prefix, pattern, database }: Sought): AsyncGenerator<void> {
     try {
       const { partitions } = await client.ring();
       for (let partition = 0; partition < partitions; partition++) {
         // Only database 0 has groups.
         for (const groups of database === 0 ? [true, false] : [false]) {
           for await (const name of client.scan({ partition, prefix, groups, database })) {
+            if (pattern?.matches(byteString(name)) === false) continue;
             if (this.#add(foundOf(showBytes(name), groups ? 'group' : 'key'))) yield;
           }
         }

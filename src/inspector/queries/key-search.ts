@@ -1,6 +1,7 @@
 /** One page of the tree of names. The scan is kept while folders are opened and pages are turned. */
-import { showBytes } from '../../core/base/ids.ts';
+import { byteString, showBytes } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
+import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { badArgument } from '../../wire/fields.ts';
 import { PAGE_ROWS } from '../data/data-messages.ts';
 import type { SearchResult, TreeRow } from '../data/data-messages.ts';
@@ -16,11 +17,12 @@ export class KeySearch {
   async follow(query: Query<'search'>, run: QueryRun<SearchResult>): Promise<void> {
     const { client, turns, signal, changed, untilWrite } = run;
     const { database = 0, turn, batches = 1, open = [], page = 0 } = query;
-    const prefix = bytesNamed(query.prefix, 'the prefix');
+    const [prefix, pattern] = soughtBy(query.prefix);
     if (!Array.isArray(open)) throw badArgument('the open folders', 'a list', open);
     if (!Number.isInteger(page) || page < 0) throw badArgument('the page', 'a count', page);
     const id = JSON.stringify([query.prefix, database, turn]);
-    if (this.#last?.id !== id) this.#last = { id, scan: new KeyScan(client, prefix, database) };
+    if (this.#last?.id !== id)
+      this.#last = { id, scan: new KeyScan(client, { prefix, pattern, database }) };
     const { scan } = this.#last;
     const names = (): Promise<SearchResult> =>
       turns.promised(pageOf(scan, showBytes(prefix), new Set(open), page));
@@ -42,6 +44,14 @@ export class KeySearch {
     }
   }
 }
+
+/** What names must begin with, and the pattern that they must match if `typed` has a `*`. */
+const soughtBy = (typed: string): readonly [prefix: Uint8Array, pattern: Glob | undefined] => {
+  if (typeof typed !== 'string') throw badArgument('the prefix', 'text', typed);
+  const parts = typed.split('*').map((part) => bytesNamed(part, 'the prefix'));
+  const literals = parts.map((part) => byteString(part).replace(/[*?[\\]/g, '\\$&'));
+  return [parts[0]!, parts.length === 1 ? undefined : new Glob(literals.join('*'))];
+};
 
 function* pageOf(
   scan: KeyScan,

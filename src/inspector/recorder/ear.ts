@@ -7,7 +7,7 @@ import type { Recorder } from './recorder.ts';
 import type { StorySummary } from '../data/records.ts';
 import { withoutValues } from '../data/story.ts';
 import type { KeptEvent, Story } from '../data/story.ts';
-import { inputFacts, listenedPorts, replyFacts, translator } from './translate.ts';
+import { inputFacts, listenedPorts, refusalIn, replyFacts, translator } from './translate.ts';
 import type { Happening } from './translate.ts';
 import type { CoordinatorWatch } from '../../ports/watch.ts';
 import type { RowPage } from '../../core/quorum/row-page.ts';
@@ -104,6 +104,7 @@ export class Ear implements CoordinatorWatch {
   #why(): StorySummary['why'] | undefined {
     const { type, record } = (this.#reply ?? {}) as { type?: string; record?: RecordOfKey };
     if (type === undefined || type === 'failed' || type === 'no majority') return 'failed';
+    if (refusalIn(this.#reply) !== undefined) return 'failed';
     // Mostly there is one sibling, and no need to see whether it is live.
     if (type === 'value' && record !== undefined && record.siblings.length > 1) {
       if (liveSiblings(record).length > 1) return 'siblings';

@@ -1,5 +1,7 @@
 /** Turns XState's inspection events and the port calls of coordinators into inspection records. */
 import type { InspectionEvent } from 'xstate';
+import { isError } from '../../core/datatypes/results.ts';
+import type { Result } from '../../core/datatypes/results.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Stamp } from '../../core/strong/ballots.ts';
@@ -96,11 +98,20 @@ const quorumFacts = (quorum: unknown): Facts => {
 };
 
 /** The answer to a request, in few words. */
+/** Why a request changed nothing although it was answered: a strong put's refusal, or a command's error. */
+export const refusalIn = (reply: unknown): string | undefined => {
+  type Answer = { readonly type?: string; readonly results?: readonly Result[] };
+  const { outcome = reply as Answer } = reply as { readonly outcome?: Answer };
+  if (outcome.type === 'condition not met' || outcome.type === 'wrong type') return outcome.type;
+  const first = outcome.results?.[0];
+  return first !== undefined && isError(first) ? 'command error' : undefined;
+};
+
 export const replyFacts = (reply: unknown): Facts => {
   const { type, code, message, acks, durable, record, degraded } = reply as Record<string, unknown>;
   const decided = (reply as { readonly outcome?: { readonly type?: string } }).outcome?.type;
   return {
-    outcome: String(code ?? (decided === 'state' ? 'value' : decided) ?? type),
+    outcome: String(code ?? refusalIn(reply) ?? (decided === 'state' ? 'value' : decided) ?? type),
     ...(message === undefined ? {} : { message: String(message) }),
     ...(Array.isArray(acks) ? { acks: acks as string[] } : {}),
     ...(Array.isArray(durable) ? { durable: durable as string[] } : {}),

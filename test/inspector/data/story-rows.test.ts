@@ -93,6 +93,15 @@ rows('a forwarded put stands where it was done, and took as long as its client w
   }
 });
 
+rows('a refused put is not replaced by the read ahead of it, which ends later', () => {
+  const known = new Map();
+  const common = { cause: 'n1.1', node: 'n1', key: 'k' };
+  takeStory(known, { ...common, machine: 'put', bornAtMs: 5, outcome: 'refused', why: 'failed' });
+  takeStory(known, { ...common, machine: 'get', bornAtMs: 1, outcome: 'value', why: 'sampled' });
+  const { machine, why } = known.get('n1.1').summary;
+  assert.deepEqual([machine, why], ['put', 'failed']);
+});
+
 rows('a read or write is listed below each request that it was made for, sampled or not', () => {
   const all = new Map();
   const story = (cause, more = {}) => takeStory(all, { cause, node: 'n1', bornAtMs: 0, ...more });
