@@ -1,7 +1,7 @@
 /** Which signed tokens a node takes, whoever has made them. */
 import * as assert from 'node:assert/strict';
 import { createHmac, generateKeyPairSync, subtle } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readTokens } from '../../src/adapters/credentials.ts';
 import { signToken } from '../../src/client/index.ts';
 import { faultOf } from '../../src/core/access/claims.ts';

@@ -168,7 +168,10 @@ stories('a flood harms only its subject', () =>
 stories("an issuer's total holds back its pages, and no other client", () =>
   signedCluster(
     async ({ world, raw, tokenOf, connect }) => {
-      const many = { type: 'get-many', requests: Array(40).fill({ ...GET, key: 'room:7:a' }) };
+      const many = {
+        type: 'get-many',
+        requests: Array.from({ length: 40 }, () => ({ ...GET, key: 'room:7:a' })),
+      };
       assert.equal((await (await raw(tokenOf('1'))).ask(many)).type, 'done');
       const refused = await (await raw(tokenOf('2'))).ask(many);
       assert.match(refused.message, /issuer may use 20 frames/);
