@@ -3,7 +3,7 @@
  * at start, and again on SIGHUP; if one is invalid then, nothing changes.
  */
 import { X509Certificate } from 'node:crypto';
-import { doubtsOfTokens, parseTokens } from '../core/access/access.ts';
+import { doubtsOfFields, doubtsOfTokens, parseTokens } from '../core/access/access.ts';
 import type { TokenEntry } from '../core/access/access.ts';
 import { parseIssuers } from '../core/access/issuers.ts';
 import type { Issuers } from '../core/access/issuers.ts';
@@ -119,7 +119,8 @@ type TokensFile = Pick<Credentials, 'verify'> & {
 export const readTokens = (content: unknown): TokensFile => {
   const tokens = parseTokens(content);
   const issuers = parseIssuers(content);
-  return { tokens, issuers, verify: verifierOf(issuers.list), doubts: doubtsOfTokens(content) };
+  const doubts = [...doubtsOfFields(content), ...doubtsOfTokens(content)];
+  return { tokens, issuers, verify: verifierOf(issuers.list), doubts };
 };
 
 const tokensOf = (path: string): TokensFile => {

@@ -55,7 +55,8 @@ export const verifierOf = (issuers: readonly Issuer[]): SignedTokens['verify'] =
     if (header === undefined || payload === undefined) return 'the token is not a JWT';
     if (header['crit'] !== undefined) return "the token's header must not have crit";
     const named = keyed.filter(({ issuer }) => issuer.name === payload['iss']);
-    if (named.length === 0) return "the token's iss is no issuer in this node's tokens file";
+    if (named.length === 0)
+      return "the token's iss is no issuer in the tokens file, as this node last read it on SIGHUP or at its start";
     const [signed, bytes] = [Buffer.from(`${head}.${body}`), Buffer.from(signature, 'base64url')];
     const signer = named.find(({ key }) => {
       const digest = key.asymmetricKeyType === 'ec' ? 'sha256' : null;

@@ -52,10 +52,10 @@ jwt('claims are taken only within what the issuer may grant', () => {
     [{ roles: 'write:user:42:' }, /roles must be a list/],
     [{ roles: [['read:room:']] }, /roles must be a list/],
     [{ roles: ['owner'] }, /roles must be a list/],
-    [{ roles: ['read:room:7:', 'admin'] }, /role 2 /],
-    [{ roles: ['write:room:7:'] }, /role 1 /],
-    [{ roles: ['read:use'] }, /role 1 /],
-    [{ roles: ['read'] }, /role 1 /],
+    [{ roles: ['read:room:7:', 'admin'] }, /may not grant admin/],
+    [{ roles: ['write:room:7:'] }, /may not grant write:room:7:$/],
+    [{ roles: ['read:use'] }, /may not grant read:/],
+    [{ roles: ['read'] }, /may not grant read:/],
     [{ roles: Array(500).fill('read:room:7:') }, /over 8192/],
   ];
   for (const [claims, why] of refused)
@@ -153,6 +153,7 @@ jwt('a tokens file with a wrong issuer is refused by entry and field', () => {
     assert.throws(() => readTokens(fileWith({ ...shop.entry, ...entry })), why);
   }
   assert.throws(() => readTokens({ ...fileWith(shop.entry), contextSecret: 'x' }), /contextSecret/);
+  assert.match(readTokens({ tokens: [], issuer: [] }).doubts.join(), /"issuer" .* is ignored/);
   assert.throws(() => readTokens({ tokens: [], origins: ['*'] }), /origin/);
   const { list } = readTokens(
     fileWith({ ...shop.entry, perSubject: { valueBytes: '1KiB' } }),

@@ -151,6 +151,18 @@ guide('the page goes on when its node is killed', async () => {
   for (const { tab } of [ada, other]) assert.equal(await tab.getByRole('alert').textContent(), '');
 });
 
+guide('the page says that it is offline while it gets no token, and then catches up', async () => {
+  const notice = other.tab.getByText('Offline');
+  await notice.waitFor({ state: 'hidden' });
+  await other.tab.route('**/token', (route) => route.fulfill({ status: 503 }));
+  await notice.waitFor();
+  await enter(ada, 'Say', 'missed');
+  await shows(ada, 'ada: missed');
+  await other.tab.unrouteAll();
+  await shows(other, 'ada: missed');
+  assert.ok(await notice.isHidden());
+});
+
 guide('a page of another origin is told what may be wrong', async () => {
   const tab = await browser.newPage();
   await tab.goto(home.replace('127.0.0.1', 'localhost'));

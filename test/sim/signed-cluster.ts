@@ -45,7 +45,7 @@ export const signedCluster = (story, entry = {}) => {
     /** A connection to the first node that sends whatever it is given. */
     const raw = async (token) => {
       const state = { replies: new Map(), end: undefined, lastId: 0 };
-      const send = (request) => socket.send(encodeClientRequest(++state.lastId, request));
+      const send = (request, id = ++state.lastId) => socket.send(encodeClientRequest(id, request));
       const socket = dial(world.hosts[0].address, {
         opened: () => send({ type: 'hello', versionMin: 1, versionMax: 1, client: 'raw', token }),
         received: (frame) => {

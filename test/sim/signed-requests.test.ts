@@ -115,7 +115,9 @@ requests(
         [{ key: rowKey('user:', '4:a') }, ofKeys],
         [{ kind: 'pattern' }, ['subscribe']],
         [{ names: ['user:4:a', 'user:5:a'] }, ['subscribe']],
-        [{ commands: commandsOf(...Array(129).fill('get')) }, ['operate']],
+        [{ commands: commandsOf(...Array(129).fill('del')) }, ['operate']],
+        [{ commands: commandsOf('srem a', 'smembers') }, ['operate']],
+        [{ commands: commandsOf('lpop 1000') }, ['operate']],
         [{ value: large }, allPuts, 'VALUE_TOO_LARGE'],
         [{ payload: large }, ['publish'], 'VALUE_TOO_LARGE'],
         [{ commands: [{ name: 'rpush', args: [large] }] }, ['operate'], 'VALUE_TOO_LARGE'],
@@ -141,7 +143,7 @@ requests('of all commands only the listed ones run, and no script', () =>
     const { ask } = await raw(tokenOf('4'));
     const run = [];
     for (const name of [...COMMANDS.keys(), 'later', 'constructor']) {
-      const commands = commandsOf('get', `${name} 1`);
+      const commands = commandsOf(name.endsWith('pop') ? name : `${name} 1`);
       const reply = await ask({ type: 'operate', key: 'user:4:a', commands, timeoutMs: 1000 });
       if (reply.code !== 'FORBIDDEN') run.push(name);
     }

@@ -120,7 +120,7 @@ stories('a reload adds, narrows and removes an issuer', () =>
     reload({ ...next.entry, roles: ['read:user:'] });
     await after(50);
     assert.match(old.state.end, /^4401 .*removed/);
-    assert.match(plain.state.end, /^4401 role 1 /);
+    assert.match(plain.state.end, /^4401 .*may not grant write:user:42:/);
     assert.equal((await renewed.ask(GET)).type, 'value');
   }),
 );
@@ -180,6 +180,31 @@ stories("an issuer's total holds back its pages, and no other client", () =>
       assert.ok(world.transcript.some((line) => /signed-refused.*"subject":"2"/.test(line)));
     },
     { total: { framesPerSecond: 20 } },
+  ),
+);
+
+stories('large reads count against their subject even if cancelled, and spare its issuer', () =>
+  signedCluster(
+    async ({ raw, tokenOf, server, after }) => {
+      await server
+        .setOf('user:42:a')
+        .add(...Array.from({ length: 100 }, (_, at) => at + 'x'.repeat(1000)));
+      const [heavy, other] = [await raw(tokenOf('42')), await raw(tokenOf('4'))];
+      const commands = [{ name: 'smembers', args: [] }];
+      for (let count = 0; count < 40; count++) {
+        heavy.send({ type: 'operate', key: 'user:42:a', commands, timeoutMs: 5000 });
+        heavy.send({ type: 'cancel' }, heavy.state.lastId);
+      }
+      await after(3000);
+      assert.match((await heavy.ask(GET)).message, /subject may use .* 100000 bytes/);
+      assert.ok(
+        [...heavy.state.replies.values()].some(({ message }) =>
+          /32 requests in flight/.test(message),
+        ),
+      );
+      assert.equal((await other.ask({ ...GET, key: 'user:4:a' })).type, 'value');
+    },
+    { perSubject: { bytesPerSecond: 100_000 }, total: { bytesPerSecond: 200_000 } },
   ),
 );
 

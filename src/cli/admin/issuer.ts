@@ -17,7 +17,7 @@ type Flags = {
   readonly file: string;
   readonly name: string;
   readonly role: readonly string[];
-  readonly lifetime: string;
+  readonly lifetime?: string;
   readonly audience?: string;
   readonly origin?: readonly string[];
   readonly newKey?: string;
@@ -25,6 +25,7 @@ type Flags = {
   readonly json?: boolean;
 };
 
+const LIFETIME = '15m';
 const KEY_ID_DIGITS = 12;
 
 export const addIssuerCommand = (program: Command): void => {
@@ -41,7 +42,7 @@ export const addIssuerCommand = (program: Command): void => {
     )
     .option('--new-key <file>', 'make a key pair, and write its private key here')
     .option('--public-key <file>', 'take this public key instead: Ed25519 or P-256, as PEM')
-    .option('--lifetime <duration>', 'the longest lifetime of its tokens', '15m')
+    .option('--lifetime <duration>', `the longest lifetime of its tokens (default: ${LIFETIME})`)
     .option('--audience <text>', `the aud of its tokens (default: ${DEFAULT_AUDIENCE})`)
     .option('--origin <origin>', 'let pages of this origin connect; may be repeated', repeated)
     .addHelpText(
@@ -92,9 +93,16 @@ const add = (flags: Flags): void => {
       : flagValue(`--public-key ${publicKey}`, () => derOf(textOfFile(publicKey))).toString(
           'base64',
         );
-  // Another key of an issuer keeps the audience and the limits that were written for it.
+  // Another key of an issuer keeps what was written for it, unless a flag says otherwise.
   const last = issuers.findLast((each) => each.name === name);
-  const entry = { ...last, name, key, audience: audience ?? last?.audience, lifetime, roles };
+  const entry = {
+    ...last,
+    name,
+    key,
+    audience: audience ?? last?.audience,
+    lifetime: lifetime ?? last?.lifetime ?? LIFETIME,
+    roles,
+  };
   const others = issuers.filter((each) => each.name !== name || keyIdOf(each) !== keyIdOf(entry));
   try {
     const all = { issuers: [...others, entry], origins: [...new Set([...origins, ...origin])] };

@@ -51,7 +51,9 @@ const NO_TOKEN =
   'the nodes require a token, and none was given: connect takes it as the option token, ' +
   'and the command from --token-file or COTERIE_TOKEN';
 const WRONG_TOKEN =
-  'no node accepts this token: check that it is complete, and that coterie token list shows it unexpired';
+  'no node accepts this token: check that it is complete, and that coterie token list shows it unexpired; ' +
+  'a new one counts once the nodes have had SIGHUP';
+const NOT_SIGNED = 'the token function must give the text of a signed token, and gave other text';
 
 type Waiting = {
   readonly build: () => HandledRequest;
@@ -352,7 +354,8 @@ export class SocketTransport implements Transport {
         this.#problem = `${address}: ${reason}`;
         if (isRefused && this.#tried.add(address).size >= this.#addresses.length) {
           // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
-          const why = reason === 'unauthorized' ? WRONG_TOKEN : reason;
+          const unknown = typeof this.#options.token === 'string' ? WRONG_TOKEN : NOT_SIGNED;
+          const why = reason === 'unauthorized' ? unknown : reason;
           this.#giveUp('FORBIDDEN', connection.hasToken ? why : NO_TOKEN);
         }
         const found = connection.mismatch?.found;

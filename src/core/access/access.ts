@@ -130,6 +130,16 @@ export const doubtsOfTokens = (content: unknown): readonly string[] =>
     },
   );
 
+/** Releases have ignored other fields of the file itself, so those are no error. */
+export const doubtsOfFields = (content: unknown): readonly string[] =>
+  Object.keys(content as object)
+    .filter((field) => !FILE_FIELDS.includes(field))
+    .map(
+      (field) =>
+        `the field ${JSON.stringify(field)} of the tokens file is ignored: expected ${FILE_FIELDS.join(', ')}`,
+    );
+
+const FILE_FIELDS = ['tokens', 'issuers', 'origins', 'contextSecret'];
 const FIELDS = ['name', 'hash', 'roles', 'requestsPerSecondMax', 'expires'];
 
 const isRate = (value: unknown): value is number =>

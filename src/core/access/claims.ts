@@ -1,6 +1,7 @@
 /** The claims of a signed token, a JWT, and whether its issuer may make them. */
 import { allows, parseGrant } from './access.ts';
 import type { Grant } from './access.ts';
+import { showKey } from '../base/ids.ts';
 import type { Key } from '../base/ids.ts';
 import type { Issuer } from './issuers.ts';
 
@@ -65,10 +66,10 @@ export const faultOf = ({ issuer, claims }: SignedToken, nowMs: number): string 
   if (expiresAtMs - Math.min(issuedAtMs + 1000, nowMs + LEEWAY_MS) > issuer.lifetimeMs) {
     return `the token lasts longer than its issuer may grant, ${issuer.lifetimeMs / 1000} s`;
   }
-  const beyond = grants.findIndex(
+  const beyond = grants.find(
     ({ role, prefix }) => !allows(issuer.grants, { type: 'role', role, key: prefix as Key }),
   );
-  return beyond === -1
-    ? undefined
-    : `role ${beyond + 1} of the token is more than its issuer may grant`;
+  return (
+    beyond && `the token's issuer may not grant ${beyond.role}:${showKey(beyond.prefix as Key)}`
+  );
 };

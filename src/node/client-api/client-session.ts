@@ -33,7 +33,6 @@ import type {
   ServerReply,
 } from '../../wire/client-messages.ts';
 import type { OperatedReply } from '../../wire/operation-messages.ts';
-import type { FailedReply } from '../../wire/peer-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import { encodeResults, isLongList } from '../../wire/result-bytes.ts';
@@ -51,7 +50,6 @@ import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
 import { FrameQueue, REQUEST_STEPS } from './frame-queue.ts';
 import type { Wait } from './frame-queue.ts';
 import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
-import { SIGNED_IN_FLIGHT_MAX } from './signed-connection.ts';
 
 export type ClientPortParts = TokenParts & {
   readonly clock: Clock;
@@ -142,7 +140,11 @@ export class ClientSession implements ConnectionEvents, Reader {
       isBehind: () => this.#isBehind,
       denialOf: (request) => this.#denialOf(request),
       counted: (request, change) => this.#token.signed?.countWatch(request, change),
-      send: (id, reply) => this.#send(id, reply),
+      send: (id, reply) => {
+        // The first batch was counted as an answer.
+        if (reply.type === 'changes' && reply.watch === undefined) this.#token.signed?.count(reply);
+        this.#send(id, reply);
+      },
     });
     this.#frames = new FrameQueue({
       clock,
@@ -316,10 +318,7 @@ export class ClientSession implements ConnectionEvents, Reader {
   /** Why this connection may start no request now, if so. */
   #refusalOf(id: number, type: ClientRequest['type'], bytes: number): CoterieError | undefined {
     const { budget, config } = this.#parts;
-    const inFlightMax = Math.min(
-      config.inFlightMax,
-      this.#token.signed ? SIGNED_IN_FLIGHT_MAX : Infinity,
-    );
+    const { inFlightMax } = config;
     const tooMany = this.#rateRefusal();
     if (tooMany !== undefined) return tooMany;
     if (this.#isInUse(id)) {
@@ -360,8 +359,12 @@ export class ClientSession implements ConnectionEvents, Reader {
       this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();
     }
     this.#inFlight.set(id, request);
+    const { signed } = this.#token;
+    signed?.countRequest(1);
     const answer = (reply: ServerReply): void => {
-      if (reply.type !== 'part') {
+      signed?.count(reply);
+      if (reply.type !== 'part' && bytes > 0) {
+        signed?.countRequest(-1);
         this.#requestBytes -= bytes;
         bytes = 0;
       }
@@ -411,10 +414,11 @@ export class ClientSession implements ConnectionEvents, Reader {
     const tooMany = isFull
       ? tooManyWatches(perConnectionMax)
       : this.#token.signed?.watchRefusal(request);
-    const refusal = tooMany === undefined ? this.#readRefusal() : failedReply(tooMany);
-    if (refusal === undefined) return this.#watches.add(id, request, watch, first);
+    if (tooMany === undefined && !this.#isOwedMuch) {
+      return this.#watches.add(id, request, watch, first);
+    }
     watch.cancel();
-    this.#send(id, refusal);
+    this.#send(id, tooMany === undefined ? READ_FIRST : failedReply(tooMany));
   }
 
   /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
@@ -434,19 +438,13 @@ export class ClientSession implements ConnectionEvents, Reader {
    * again, rather than cut off for answers that it had no time to read.
    */
   #paced(request: HandledRequest, reply: ServerReply): ServerReply {
+    if (!this.#isOwedMuch) return reply;
     const { type } = reply.type === 'part' ? reply.answer : reply;
     const isRead =
       type === 'operated'
         ? request.type === 'operate' && isReadOnly(request)
         : type === 'value' || type === 'replica-is' || type === 'rows';
-    const refusal = isRead ? this.#readRefusal() : undefined;
-    return refusal === undefined ? reply : inPlaceOf(reply, refusal);
-  }
-
-  #readRefusal(): FailedReply | undefined {
-    if (this.#isOwedMuch) return READ_FIRST;
-    const refusal = this.#token.signed?.replyRefusal();
-    return refusal && failedReply(refusal);
+    return isRead ? inPlaceOf(reply, READ_FIRST) : reply;
   }
 
   /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
@@ -493,7 +491,6 @@ export class ClientSession implements ConnectionEvents, Reader {
       if (error !== undefined) return this.#send(id, inPlaceOf(reply, failedReply(error)));
       this.push({ type: 'coming', bytes: length });
     }
-    this.#token.signed?.sent(length);
     if (isShared && sharedBytes > 0 && this.#connection.sendShared?.(parts) === true) {
       this.#sharedBytes += sharedBytes;
       reply.whenUncounted(() => {

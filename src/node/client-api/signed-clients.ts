@@ -121,7 +121,8 @@ export class SignedClients {
   forgetIdle(): void {
     const nowMs = this.dependencies.clock.monotonicMs();
     for (const [name, usage] of this.#subjects) {
-      if (usage.connections === 0 && usage.debtMs(nowMs) <= UNUSED_MS) this.#subjects.delete(name);
+      const isIdle = usage.connections === 0 && usage.requests === 0;
+      if (isIdle && usage.debtMs(nowMs) <= UNUSED_MS) this.#subjects.delete(name);
     }
   }
 

@@ -14,14 +14,16 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { resealed } from '../../core/record/context.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { HandledRequest, ServerReply } from '../../wire/client-messages.ts';
+import { bytesOfReply } from './reply-bytes.ts';
+import { overloaded } from './reply-refusals.ts';
 import { DEBT_MS_MAX } from './signed-clients.ts';
 import type { Admitted, SignedClients, Usages } from './signed-clients.ts';
 import { shownReply, signedRefusal, unsealed } from './signed-requests.ts';
 import type { Reseal } from './signed-requests.ts';
 
 const FLOOD_MS = 10_000;
-/** So few that a client which keeps to them is slowed down, and not refused. */
-export const SIGNED_IN_FLIGHT_MAX = 32;
+/** Of a subject. So few that a client which keeps to them is slowed down, and not refused. */
+const IN_FLIGHT_MAX = 32;
 const BOTH = ['subject', 'issuer'] as const;
 
 /** The keys, commands or channels of a request. Each counts as a frame. */
@@ -137,19 +139,21 @@ export class SignedConnection {
     return unsealed(request, this.#reseal);
   }
 
-  /** Why the answer to a read is not sent, if so. */
-  replyRefusal(): CoterieError | undefined {
-    return this.#refusalBy((whose) => this.#sentDebtMs(whose));
-  }
-
   /** Whether its watches have to wait. */
   get isBehind(): boolean {
     return BOTH.some((whose) => this.#sentDebtMs(whose) > 0);
   }
 
-  sent(bytes: number): void {
+  countRequest(change: 1 | -1): void {
+    this.#usages.subject.requests += change;
+  }
+
+  /** Counts an answer or a batch, sent or not. The issuer does not pay for a subject in debt. */
+  count(reply: ServerReply): void {
+    const [{ subject, issuer }, bytes] = [this.#usages, bytesOfReply(reply)];
     const nowMs = this.#clients.dependencies.clock.monotonicMs();
-    for (const whose of BOTH) this.#usages[whose].spend('bytesOut', bytes, nowMs);
+    if (this.#sentDebtMs('subject') <= DEBT_MS_MAX) issuer.spend('bytesOut', bytes, nowMs);
+    subject.spend('bytesOut', bytes, nowMs);
   }
 
   shown(reply: ServerReply): ServerReply {
@@ -158,7 +162,7 @@ export class SignedConnection {
     const own = {
       valueBytesMax: valueBytes,
       watchesMax: watches,
-      inFlightMax: SIGNED_IN_FLIGHT_MAX,
+      inFlightMax: IN_FLIGHT_MAX,
     };
     const limits = { ...reply.limits };
     for (const [name, most] of Object.entries(own)) limits[name] = Math.min(limits[name]!, most);
@@ -202,15 +206,13 @@ export class SignedConnection {
 
   /** A frame is not refused for its own bytes, or a large one could never be served. */
   #overload(bytes: number): CoterieError | undefined {
+    if (this.#usages.subject.requests >= IN_FLIGHT_MAX) {
+      const why = `the token's subject may have ${IN_FLIGHT_MAX} requests in flight at a node`;
+      return overloaded(this.#clients.count('subject', why, this.#token));
+    }
     const nowMs = this.#clients.dependencies.clock.monotonicMs();
-    return this.#refusalBy((whose) =>
-      this.#usages[whose].debtMs(nowMs, whose === 'subject' ? bytes : 0),
-    );
-  }
-
-  #refusalBy(debtMsOf: (whose: keyof Usages) => number): CoterieError | undefined {
     for (const whose of BOTH) {
-      const debtMs = debtMsOf(whose);
+      const debtMs = this.#usages[whose].debtMs(nowMs, whose === 'subject' ? bytes : 0);
       if (debtMs <= DEBT_MS_MAX) continue;
       const { framesPerSecond, bytesPerSecond } = this.#usages[whose].limits;
       const why = `the token's ${whose} may use ${framesPerSecond} frames and ${bytesPerSecond} bytes a second`;

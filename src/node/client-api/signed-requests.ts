@@ -6,6 +6,7 @@ import { databaseOf } from '../../core/base/databases.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { byteString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { MANY_MAX, SIGNED_TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import type {
@@ -53,10 +54,12 @@ export const SIGNED_COMMANDS: ReadonlySet<string> = setOf(`get set del incrby pt
   zrange zrevrangebyscore zcard zscore zrevrank zadd zincrby zrem zremrangebyscore
   lrange llen rpush ltrim rpop lpop`);
 
-/** The options of the commands that set an expiry, by where they begin. A number is a lifetime. */
-const EXPIRING: Readonly<Record<string, readonly [from: number, options: RegExp]>> = {
+/** The options of commands that could otherwise do more, by where they begin. A number is a lifetime. */
+const OPTIONS: Readonly<Record<string, readonly [from: number, options: RegExp]>> = {
   set: [1, /^(?:|keepttl|px (\d+))$/i],
   pexpire: [0, /^(\d+)(?: nx)?$/i],
+  lpop: [0, /^$/],
+  rpop: [0, /^$/],
 };
 const OPTION_BYTES_MAX = 32;
 
@@ -110,6 +113,10 @@ const operationRefusal = (
   terms: RequestTerms,
 ): CoterieError | undefined => {
   if (commands.length > MANY_MAX) return forbidden(`over ${MANY_MAX} commands at once`);
+  // Among others, a read of a large collection would hold up its key's writes.
+  const isRead = (command: Command): boolean =>
+    isReadOnly({ commands: [command], stopsAtError: false });
+  if (commands.length > 1 && commands.some(isRead)) return forbidden('a read among other commands');
   // Any client's stamp is refused beyond the same limit, in a way that lets the SET go on (T7).
   const isStamp = stamped === true && !terms.isStrong(key);
   return (
@@ -127,8 +134,8 @@ const commandRefusal = (
   const tooLarge = firstOf(args, (arg) => sizeRefusal(arg, terms));
   if (tooLarge !== undefined) return tooLarge;
   if (name === 'persist') return lifetimeRefusal(key, Infinity, terms);
-  if (EXPIRING[name] === undefined) return undefined;
-  const [from, form] = EXPIRING[name];
+  if (OPTIONS[name] === undefined) return undefined;
+  const [from, form] = OPTIONS[name];
   const words = args.slice(from);
   const isShort = words.length <= 2 && words.every(({ length }) => length <= OPTION_BYTES_MAX);
   const options = isShort ? form.exec(words.map((word) => byteString(word)).join(' ')) : null;

@@ -15,6 +15,8 @@ export class Usage {
   limits: Limits;
   connections = 0;
   watches = 0;
+  /** Those that the node works on, even if they were cancelled or their connection has closed. */
+  requests = 0;
   readonly #rates: Readonly<Record<Traffic, Rate>>;
 
   /** `nowMs` is monotonic, here and below. */

@@ -65,7 +65,7 @@ export const OPTIONS = {
     'ws:// or wss:// address at which other nodes and clients reach this node. Default: the listen address.',
   ),
   bootstrap: text(
-    'The nodes that found a new cluster, such as `a,b,c`; an entry is [site/]id[@zone][*weight]. Give each of them the same list. Ignored after the first start.',
+    'The nodes that found a new cluster, such as `a,b,c`; an entry is [site/]id[@zone][*weight]. Give each of them the same list. Later starts take the same list or none.',
   ),
   seed: list(
     'Addresses of other nodes, through which this one finds its cluster. Seeds alone never create a cluster.',
