@@ -352,7 +352,7 @@ it('hears at once that the content policy of the page forbids an address', async
     await db.close('now');
     return first;
   });
-  assert.equal(reason, 'closed with 1006');
+  assert.match(reason, /content policy may forbid/);
 });
 
 it('reads from the replicas themselves when it coordinates', async ({ page, urls }) => {

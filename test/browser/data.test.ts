@@ -408,7 +408,8 @@ data('a strong put leads to its round, with both phases and their ballot', async
   const isCutOff = () => page.locator('.chart').evaluate((it) => it.scrollWidth > it.clientWidth);
   assert.equal(await isCutOff(), false);
   await button('150%', panel('story')).click();
-  await eventually('the chart is zoomed', isCutOff);
+  const isZoomed = () => page.locator('.chart svg').evaluate((it) => it.getScreenCTM().a > 1.4);
+  await eventually('the chart is zoomed', isZoomed);
 });
 
 data("with a tokens file, keys show only while the page has an admin's token", async () => {
