@@ -1,6 +1,6 @@
 /**
- * What one connection with a signed token may do (RULES A23). The further its subject is beyond a
- * limit of traffic, the more is done about it. Its *debt* is the time that it needs to get back within:
+ * What one connection with a signed token may do (RULES A23). Its subject's *debt* is the time that
+ * it needs to get back within a limit of traffic. The larger that is, the more is done about it:
  *
  *   any debt      the connection is not read, or its watches wait, until the debt is paid
  *   over 0.5 s    requests are refused
