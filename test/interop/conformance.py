@@ -327,7 +327,7 @@ async def wrong_requests_are_refused_by_name_and_the_connection_lives_on():
     db, key, put_id = await connect(), fresh("wrong"), bytes(8)
     put = lambda options: (PUT, key, b"v", [], put_id, 1_760_000_000_000, 1, options)
     for code, request in [
-        ("UNKNOWN_OP", (15,)),
+        ("UNKNOWN_OP", (47,)),
         ("UNKNOWN_OP", (VALUE, key)),
         ("KEY_EMPTY", (GET, b"", {})),
         ("KEY_EMPTY", (GET, [b"", b"a"], {})),
