@@ -53,6 +53,8 @@ export class WsConnection implements Connection {
   #readWhole = 0;
   #pings = 0;
   #pingsSinceMs = 0;
+  /** Heartbeats that are not answered yet. */
+  #pongsDue = 0;
 
   constructor(ws: WebSocket, remote: string, pingsPerSecondMax: number) {
     this.#ws = ws;
@@ -65,8 +67,12 @@ export class WsConnection implements Connection {
       if (this.#outlet === undefined) this.#tlsRefusal = tlsRefusalOf(error);
     });
     ws.on('pong', (data) => {
-      // Pongs that nobody asked for cost as much as pings.
-      this.#pinged();
+      // An unsolicited pong costs as much as a ping.
+      if (this.#pongsDue === 0) this.#pinged();
+      else {
+        this.#pongsDue -= 1;
+        this.#heardFrame();
+      }
       this.#arrived = Number(String(data)) || 0;
     });
     ws.on('ping', () => this.#pinged());
@@ -182,6 +188,7 @@ export class WsConnection implements Connection {
     if (this.#silentBeats > more) return this.terminate();
     this.#heard = false;
     this.#readBefore = read;
+    this.#pongsDue += 1;
     this.#ws.ping(String(this.#sent));
   }
 

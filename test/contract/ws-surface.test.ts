@@ -327,6 +327,20 @@ it(
   { limits: { pingsPerSecondMax: 2 } },
 );
 
+it(
+  'only pongs that answer no heartbeat count as a flood',
+  async ({ links }) => {
+    const { ws, code } = await client(links);
+    let pings = 0;
+    ws.on('ping', () => (pings += 1));
+    await turnsUntil(() => pings >= 5 || code() !== undefined);
+    assert.equal(code(), undefined);
+    for (let i = 0; i < 10; i++) ws.pong();
+    await turnsUntil(() => code() === 4429);
+  },
+  { limits: { pingsPerSecondMax: 1, heartbeatMs: 200 } },
+);
+
 it('a client that never reads is seen in bufferedBytes, and terminate is prompt [bad input 7b]', async ({
   links,
   accepted,

@@ -91,7 +91,7 @@ export const LIMITS = {
     pingsPerSecondMax: count(
       50,
       [1, 100_000],
-      'Most pings and pongs a second on one connection. A client that sends more is disconnected with code 4429.',
+      'Most pings and unsolicited pongs a second on one connection. A client that sends more is disconnected with code 4429.',
     ),
     connectionsMax: count(
       10_000,
