@@ -97,7 +97,6 @@ const quorumFacts = (quorum: unknown): Facts => {
   return acks.length === 0 ? {} : { acks };
 };
 
-/** The answer to a request, in few words. */
 /** Why a request changed nothing although it was answered: a strong put's refusal, or a command's error. */
 export const refusalIn = (reply: unknown): string | undefined => {
   type Answer = { readonly type?: string; readonly results?: readonly Result[] };
@@ -107,6 +106,7 @@ export const refusalIn = (reply: unknown): string | undefined => {
   return first !== undefined && isError(first) ? 'command error' : undefined;
 };
 
+/** The answer to a request, in few words. */
 export const replyFacts = (reply: unknown): Facts => {
   const { type, code, message, acks, durable, record, degraded } = reply as Record<string, unknown>;
   const decided = (reply as { readonly outcome?: { readonly type?: string } }).outcome?.type;
