@@ -37,7 +37,7 @@ const shortened = (request: HandledRequest, waitedMs: number): HandledRequest =>
 };
 
 /** The time that `request` has, or `otherwiseMs` if it names none. */
-const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): number => {
+export const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): number => {
   const first = 'requests' in request ? request.requests[0]! : request;
   return 'timeoutMs' in first ? first.timeoutMs : otherwiseMs;
 };

@@ -7,7 +7,7 @@ import type { Timer } from '../../ports/clock.ts';
 import type { HandledRequest, StallCheck } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { failed } from '../coordinator/refusals.ts';
+import { STALLED } from '../coordinator/refusals.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
@@ -18,11 +18,6 @@ type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
 const CATCH_UP = { turns: 20, turnMs: 5 } as const;
 /** The mark of input that may be older than the last stall. */
 const STALE = -1;
-
-const STALLED = failed('TIMEOUT', 'this node stood still while the write waited for it', {
-  outcome: 'refused',
-  retryAfterMs: CATCH_UP.turns * CATCH_UP.turnMs,
-});
 
 export class Stalls implements StallCheck {
   readonly #dependencies: Dependencies;
@@ -48,6 +43,19 @@ export class Stalls implements StallCheck {
     this.#turnsLeft = CATCH_UP.turns;
     if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();
     tell('readiness', { type: 'node.stalled' });
+  }
+
+  nowMs(): number {
+    return this.#dependencies.deadlines.nowMs();
+  }
+
+  stalls(): number {
+    this.look();
+    return this.#count;
+  }
+
+  isCatchingUp(): boolean {
+    return this.#turnsLeft > 0;
   }
 
   mark(): number {

@@ -1,6 +1,9 @@
 /** Answers to requests that cannot succeed and get no coordinator. */
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { ErrorCode, ErrorDetails } from '../../core/base/errors.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
+import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { FailedReply, PutCommand } from '../../wire/peer-messages.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
@@ -47,6 +50,23 @@ export const overloaded = (alive: number): FailedReply =>
   failed('OVERLOADED', `${alive} requests are in flight on this node`, { retryAfterMs: 100 });
 
 export const TOO_LATE: FailedReply = failedReply(LATE.error);
+
+export const STALLED: FailedReply = failed(
+  'TIMEOUT',
+  'this node stood still while the write waited for it',
+  { outcome: 'refused', retryAfterMs: 100 },
+);
+
+/** Why a request that has waited may not begin any more, if so (RULES A17). */
+export const deadlineRefusal = (
+  request: HandledRequest,
+  deadline: Deadline,
+): FailedReply | undefined => {
+  const { type } = request;
+  const isWrite = type === 'operate' ? !isReadOnly(request) : type === 'put' || type === 'put-many';
+  if (isWrite && deadline.hasStalled) return STALLED;
+  return (isWrite ? deadline.isNear : deadline.hasPassed) ? TOO_LATE : undefined;
+};
 
 export const crashed = (outcome: 'refused' | 'unknown'): FailedReply =>
   failed('INTERNAL', 'the coordinator of this request crashed', { outcome });
