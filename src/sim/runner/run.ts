@@ -4,6 +4,7 @@
  */
 import type { ActorHost } from '../../node/coordinator/nursery.ts';
 import { keyOfText } from '../../core/base/ids.ts';
+import { withKnobs } from '../../core/base/knobs.ts';
 import { FEATURES } from '../../core/ring/features.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
@@ -18,7 +19,7 @@ import type { Observer } from '../world/events.ts';
 import { Paths } from '../checkers/paths.ts';
 import { scenarioOf } from '../world/scenario.ts';
 import type { Scenario, ScenarioOptions } from '../world/scenario.ts';
-import { FAULTS_MS } from '../world/swarm.ts';
+import { FAULTS_MS, knobsOf } from '../world/swarm.ts';
 import { withoutRealTime } from '../runtime/sandbox.ts';
 import { PubsubWorkload } from './pubsub-workload.ts';
 import { Stepper } from './stepper.ts';
@@ -64,7 +65,8 @@ const WARM_UP_MS = 3000;
 
 const SIDE_WORKLOADS = { strong: StrongWorkload, rows: RowWorkload, typed: TypedWorkload } as const;
 
-export const runSeed = (options: RunOptions): RunResult => withoutRealTime(() => run(options));
+export const runSeed = (options: RunOptions): RunResult =>
+  withoutRealTime(() => withKnobs(knobsOf(options.seed), () => run(options)));
 
 const run = (options: RunOptions): RunResult => {
   const { seed, digest, actorHost, watch, observe, basket, ...wishes } = options;

@@ -2,6 +2,7 @@
  * Swarm testing (Groce and others, 2012): a seed switches a few kinds of fault and of command fully
  * on, and the others off. Under all faults at once most requests fail, and so show nothing.
  */
+import { allKnobs } from '../../core/base/knobs.ts';
 import type { Random } from '../../ports/random.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { pick, randomStream } from '../runtime/random.ts';
@@ -37,6 +38,20 @@ export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly K
   const on = new Set([...new Set(kinds)].filter(() => random.fraction() < 0.5));
   on.add(pick(random, kinds));
   return kinds.filter((kind) => on.has(kind));
+};
+
+/** A seed lowers none of the limits that split or batch work, or this share of them. */
+const LOWERED_SHARES = [0, 0.25, 0.5, 0.5, 0.9];
+
+/** The knobs that a seed lowers. Each has a random stream of its own, so a new one moves no other. */
+export const knobsOf = (seed: number): Readonly<Record<string, number>> => {
+  const share = pick(randomStream(seed, 'knobs'), LOWERED_SHARES);
+  return Object.fromEntries(
+    allKnobs().flatMap(({ name, lowered }) => {
+      const random = randomStream(seed, `knob ${name}`);
+      return random.fraction() < share ? [[name, pick(random, lowered)]] : [];
+    }),
+  );
 };
 
 /** Each kind has a random stream of its own, so that a new kind moves no strike of another. */
