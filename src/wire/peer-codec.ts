@@ -149,6 +149,7 @@ const message = variants<PeerMessage>({
     site: optional(siteName),
     strongProposals: optional(uint),
     readiness: optional(announced),
+    serial: optional(uint),
   },
   ping: { sentAtMs: optional(finite), askedAtMs: optional(finite) },
   pong: {

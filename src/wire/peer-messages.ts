@@ -50,6 +50,8 @@ export type Hello = {
   readonly strongProposals?: number | undefined;
   /** RULES D3. An older node tells none. */
   readonly readiness?: Announced | undefined;
+  /** Counts the sender's connections since its start (RULES D1). An older node tells none. */
+  readonly serial?: number | undefined;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */

@@ -148,4 +148,19 @@ stories('peers in a far site stay healthy while their links close and open again
   assert.ok(said(world, 'peer.linked', from).length > 20);
 });
 
+stories('a node that dials two addresses of a peer after a restart keeps its link', () => {
+  const { world } = clusterOf({ seed: 1, nodes: 3, hasSecondAddresses: true });
+  const [host] = world.hosts;
+  for (let restart = 0; restart < 8; restart++) {
+    world.stop(host, () => undefined);
+    world.clock.advance(3000);
+    world.start(host);
+    world.clock.advance(500);
+    const before = world.transcript.length;
+    world.clock.advance(7000);
+    for (const event of ['peer.down', 'peer.unlinked'])
+      assert.deepEqual(said(world, event, before), []);
+  }
+});
+
 stories.run();

@@ -40,6 +40,8 @@ export type LinkEnds = {
   readonly cluster: string;
   readonly connection: Connection;
   readonly dialledBy: NodeId;
+  /** The dialler's number for the connection, unless one side is too old to rank by it. */
+  readonly serial: number | undefined;
   /** The link to the same life that was there before. */
   readonly earlier: PeerLink | undefined;
 };
@@ -55,6 +57,9 @@ export class PeerLink {
   readonly cluster: string;
   readonly connection: Connection;
   readonly dialledBy: NodeId;
+  readonly serial: number | undefined;
+  /** Links that an older peer ranks by their order of arrival share this value. */
+  tie = Symbol();
   readonly outbox: PeerMessage[] = [];
   /** Closes the connection a while after another one was preferred. */
   leaving: Timer | undefined;
@@ -90,6 +95,7 @@ export class PeerLink {
     this.cluster = ends.cluster;
     this.connection = ends.connection;
     this.dialledBy = ends.dialledBy;
+    this.serial = ends.serial;
     const { earlier } = ends;
     this.#words = earlier === undefined ? { newest: undefined, isCutOff: false } : earlier.#words;
     this.#heardAtMs = this.#pingedAtMs = this.#usedAtMs = nowMs;
@@ -108,11 +114,18 @@ export class PeerLink {
   }
 
   /**
-   * Whether it stays when the peer is met again, on a connection that `dialledBy` dialled. Both
-   * sides decide alike, unless this one broke and only the peer has noticed: then it is silent.
+   * Whether it stays when the peer is met again on `other`. Both sides decide alike, unless this
+   * one broke and only the peer has noticed: then it is silent.
    */
-  outranks(dialledBy: NodeId, nowMs: number, silentMsMax: number): boolean {
-    return this.dialledBy < dialledBy && msSince(this.#askedAtMs, nowMs) < silentMsMax;
+  outranks(other: PeerLink, nowMs: number, silentMsMax: number): boolean {
+    if (this.unansweredMs(nowMs) >= silentMsMax) return false;
+    if (this.dialledBy !== other.dialledBy) return this.dialledBy < other.dialledBy;
+    return (this.serial ?? 0) > (other.serial ?? 0);
+  }
+
+  /** Takes a link that was left into use again. Its last ping was answered on another. */
+  resume(): void {
+    this.leaving = this.#pingAtMs = undefined;
   }
 
   /** Queues `message` for the next flush. */

@@ -12,8 +12,8 @@
  * skips the offer, and its link stays open.
  *
  * Both sides may dial at once; of two connections between one pair the one that the smaller id
- * dialled stays, so both sides leave the same one. The peer may learn later that there are two, so
- * a link that is left is still heard for a while.
+ * dialled stays, and of one dialler's the later, so both sides leave the same one. The peer may
+ * learn later that there are two, so a link that is left is still heard for a while.
  */
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { PeerSigns } from '../../core/ring/suspicion.ts';
@@ -64,6 +64,7 @@ export class Peers {
   readonly #met = new Set<NodeId>();
   readonly #sentBytes = new Map<NodeId, number>();
   #dropped = 0;
+  #lastSerial = 0;
   #outdated: string | undefined;
   /** The cluster of the first member that was heard: a joining node may be dialled by two. */
   #heardCluster = '';
@@ -320,9 +321,10 @@ export class Peers {
     const { clock, config, trace, trust, digest, random } = this.#parts;
     let link: PeerLink | undefined;
     let reply: Reply = () => undefined;
+    const serial = ++this.#lastSerial;
     const greeting = new Greeting({
       role: route === undefined ? 'acceptor' : 'dialler',
-      own: this.#parts.hello(),
+      own: { serial, ...this.#parts.hello() },
       secrets: trust.secrets(),
       digest,
       random,
@@ -368,7 +370,7 @@ export class Peers {
             say(connection, step.message);
           } else if (step.type === 'met') {
             clock.clearTimeout(silent);
-            link = this.#meet(connection, route, step.hello, step.say);
+            link = this.#meet(connection, route, serial, step.hello, step.say);
             if (link !== undefined) reply = replyOn(link);
           } else if (step.type === 'unproved') {
             return this.#turnAway(connection, step.reason);
@@ -377,6 +379,7 @@ export class Peers {
             return;
           }
         }
+        if (link?.leaving !== undefined) this.#follow(link, nowMs);
       },
       closed: (code, reason) => {
         clock.clearTimeout(silent);
@@ -444,6 +447,7 @@ export class Peers {
   #meet(
     connection: Connection,
     route: Route | undefined,
+    ownSerial: number,
     hello: Hello,
     welcome: PeerMessage | undefined,
   ): PeerLink | undefined {
@@ -494,6 +498,7 @@ export class Peers {
       return undefined;
     }
     const dialledBy = route === undefined ? hello.node : self;
+    const serial = route === undefined || hello.serial === undefined ? hello.serial : ownSerial;
     // A link to a former life is dead, even if no close has come: its machine may have lost power.
     const held = this.#links.get(hello.node) ?? this.#idle.get(hello.node);
     if (held !== undefined && held.start !== hello.start) {
@@ -505,20 +510,21 @@ export class Peers {
     const [open, idle] = [this.#links.get(node), this.#idle.get(node)];
     const earlier = open ?? idle;
     const nowMs = clock.monotonicMs();
-    const link = new PeerLink({ node, start, cluster, connection, dialledBy, earlier }, nowMs);
+    const link = new PeerLink(
+      { node, start, cluster, connection, dialledBy, serial, earlier },
+      nowMs,
+    );
     this.#connections.set(connection, node);
-    if (open?.outranks(dialledBy, nowMs, config.helloTimeoutMs) === true) {
+    if (open?.outranks(link, nowMs, config.helloTimeoutMs) === true) {
       this.#leave(link, 'already linked');
       return link;
     }
+    if (serial === undefined && open?.dialledBy === dialledBy) link.tie = open.tie;
     this.#met.add(node);
     this.#parts.met(hello);
     for (const word of this.#parts.firstWords(node)) say(connection, word);
     for (const digest of this.#parts.digests()) say(connection, timed(digest, nowMs));
-    this.#links.set(node, link);
-    this.#idle.delete(node);
-    for (const message of earlier?.outbox.splice(0) ?? []) link.queue(message, nowMs);
-    this.#flush(link);
+    this.#use(link, earlier, nowMs);
     if (open === undefined) {
       trace.log(idle === undefined ? 'info' : 'debug', 'peer.linked', { peer: node });
       this.#parts.linksChanged();
@@ -526,10 +532,37 @@ export class Peers {
     return link;
   }
 
+  /** Sends on `link` from now on, beginning with what was queued for `earlier`. */
+  #use(link: PeerLink, earlier: PeerLink | undefined, nowMs: number): void {
+    this.#links.set(link.node, link);
+    this.#idle.delete(link.node);
+    for (const message of earlier?.outbox.splice(0) ?? []) link.queue(message, nowMs);
+    this.#flush(link);
+  }
+
+  /**
+   * Returns to the link `left` if an older peer sends on it while it owes an answer on the open one.
+   * The frame may only be late, so a ping makes the peer show its choice again.
+   */
+  #follow(left: PeerLink, nowMs: number): void {
+    const open = this.#links.get(left.node);
+    if (open?.tie !== left.tie) return;
+    if (open.unansweredMs(nowMs) > 0) {
+      this.#parts.clock.clearTimeout(left.leaving!);
+      left.resume();
+      this.#use(left, open, nowMs);
+      this.#leave(open, 'reconnected');
+    }
+    this.probe(left.node);
+  }
+
   /** Closes `link` later: the peer may send on it until it knows of the other. */
   #leave(link: PeerLink, reason: string, code: number = PEER_CLOSE.duplicate): void {
     const { clock, config } = this.#parts;
-    const close = () => link.connection.close(code, reason);
+    const close = () => {
+      link.leaving = undefined;
+      link.connection.close(code, reason);
+    };
     link.leaving = clock.setTimeout(close, config.helloTimeoutMs);
   }
 

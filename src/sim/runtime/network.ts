@@ -56,6 +56,11 @@ const SILENCE_MS = 30_000;
 /** A frame that takes longer than this is late, ms. */
 export const IN_TIME_MS = 100;
 
+/** Added to an address, it gives another that leads to the same host, as a load balancer does. */
+export const SECOND_ADDRESS = '/second';
+/** Through a second address, the first frame of one direction is held for up to this long. */
+const HELD_MS_MAX = 50;
+
 /** What became of a frame when it was sent. */
 export type FrameFate = 'sent' | 'lost' | 'doubled';
 
@@ -172,7 +177,8 @@ export class SimNetwork {
     if (ends.length > 0) this.#hangUp(ends[this.#random.integer(ends.length)]!, 1006, 'reset');
   }
 
-  #dial(from: string, to: string, purpose: LinkPurpose, events: ConnectionEvents): Connection {
+  #dial(from: string, address: string, purpose: LinkPurpose, events: ConnectionEvents): Connection {
+    const to = address.replace(SECOND_ADDRESS, '');
     const near = endAt(from, events, undefined);
     this.#ends.add(near);
     const delayMs = this.#delay(from, to);
@@ -188,6 +194,10 @@ export class SimNetwork {
       const far = endAt(to, undefined, near);
       near.peer = far;
       this.#ends.add(far);
+      if (to !== address) {
+        const held = this.#random.fraction() < 0.25 ? near : far;
+        held.arrivesAfter = this.#clock.nowMs + this.#random.fraction() * HELD_MS_MAX;
+      }
       far.events = accept(this.#connection(far, from), purpose);
       near.events?.opened();
     }, delayMs);

@@ -27,7 +27,7 @@ import { SimDisk } from '../runtime/disk.ts';
 import { keyOfLabel } from './key-labels.ts';
 import type { Observer, SimEvent } from './events.ts';
 import type { Loss } from './history.ts';
-import { CALM_NETWORK, SimNetwork } from '../runtime/network.ts';
+import { CALM_NETWORK, SECOND_ADDRESS, SimNetwork } from '../runtime/network.ts';
 import type { NetworkFaults } from '../runtime/network.ts';
 import { randomStream } from '../runtime/random.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../wire/peer-codec.ts';
@@ -54,6 +54,8 @@ export type WorldOptions = {
   readonly partitions?: number;
   /** Every node is given the addresses of the first so many. Default: of all. */
   readonly seeds?: number;
+  /** Whether the seeds are other addresses than those that their nodes advertise. */
+  readonly hasSecondAddresses?: boolean;
   readonly config?: Partial<Config>;
   readonly prefixDefaults?: PrefixDefaults;
   /** The prefixes that are strong from the founding. */
@@ -257,7 +259,9 @@ export class World {
       ...this.#options.access,
       isRestored: host.isRestored,
       place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
-      seeds: this.hosts.slice(0, this.#options.seeds).map(({ address }) => address),
+      seeds: this.hosts
+        .slice(0, this.#options.seeds)
+        .map(({ address }) => address + (this.#options.hasSecondAddresses ? SECOND_ADDRESS : '')),
       founding: as === 'newcomer' ? undefined : this.#founding(partitions),
       failed: (reason) => {
         this.say(`${host.id} fails: ${reason}`);

@@ -362,6 +362,42 @@ for (const secret of [undefined, 'a secret'])
     }
   });
 
+/** `b` greets on its connection `serial`. A released node numbers none. */
+const greet = ({ connected }, serial, start = 'b') => {
+  const side = connected();
+  side.say({ ...helloAs('b', 'c', start.repeat(16)), serial });
+  side.say({ type: 'round.at', round: 1, floor: 0, entered: 1, forgotten: 0 });
+  return side;
+};
+
+links('of the connections of one dialler the last dialled stays, in any order of arrival', () => {
+  for (const order of ['123', '132', '213', '231', '312', '321']) {
+    const world = setup();
+    const sides = [...order].map((serial) => greet(world, Number(serial)));
+    const last = sides[order.indexOf('3')];
+    world.peers.broadcast({ type: 'ping' });
+    world.clock.advance(1);
+    assert.equal(last.heard.at(-1), 'ping', order);
+    for (const side of sides) side.say({ type: 'ping' });
+    world.clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
+    for (const side of sides) assert.equal(side.state() === 'open', side === last, order);
+  }
+});
+
+links('a released node is followed to the connection on which it keeps sending', () => {
+  for (const kept of [0, 1]) {
+    const world = setup();
+    const sides = [greet(world), greet(world)];
+    // Frames that it sent before it chose may arrive late.
+    for (const index of [kept, kept, 1 - kept, 1 - kept, kept, kept]) {
+      sides[index].say({ type: 'pong' });
+      world.clock.advance(10);
+    }
+    world.clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
+    assert.deepEqual([sides[kept].state(), sides[1 - kept].state()], ['open', 'reconnected']);
+  }
+});
+
 links('a link that broke unnoticed gives way when the peer dials', () => {
   const { clock, network, a, b, heard } = pair();
   a.keepConnected('ws://b');
