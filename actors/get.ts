@@ -12,6 +12,7 @@
  *
  * A read that may degrade (RULES A13) also replies with fewer answers, once nobody is left to ask.
  * That of an operation round (T1) does so at its timeout too, if only fallbacks are silent.
+ * A round may also require the answers of certain nodes, beyond R.
  * The same machine runs in a client that coordinates its own reads.
  */
 import { assign, setup } from 'xstate';
@@ -20,7 +21,9 @@ import {
   allAnswered,
   answersLacking,
   askNext,
+  awaitsRequired,
   countedAnswers,
+  heardIn,
   isDegraded,
   lacksOwners,
   mayGoWithoutFallbacks,
@@ -59,6 +62,8 @@ export type GetReply =
       readonly degraded?: true;
       /** The nodes that answered, if fewer than R of them are owners. */
       readonly answered?: readonly NodeId[];
+      /** The nodes that the read of a round has heard. */
+      readonly heard?: readonly NodeId[];
     }
   | FailedReply;
 
@@ -130,7 +135,7 @@ export const getMachine = setup({
     }),
     askOneMore: ({ context }) => ask(context, 1),
     checkSilent: ({ context: { tally, input } }) => {
-      if (tally.degradable === undefined && tally.awaitedOwners === undefined) return;
+      if (tally.degradable === undefined && tally.round === undefined) return;
       for (const node of readAwaited(tally)) input.ports.checkHealth?.(input.request, node);
     },
     recordOneMore: assign(({ context }) => {
@@ -160,7 +165,8 @@ export const getMachine = setup({
     replyValue: ({ context }) => {
       const { input, reconciled, tally } = context;
       const fastest = tally.answers.find((answer) => answer.role === 'owner') ?? tally.answers[0];
-      const reply = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
+      const value = { type: 'value', record: reconciled.record, fastest: fastest!.node } as const;
+      const reply = tally.round === undefined ? value : { heard: heardIn(tally), ...value };
       if (!lacksOwners(tally)) return input.ports.reply(input.request, reply);
       const short = { ...reply, answered: tally.answers.map(({ node }) => node) };
       input.ports.reply(input.request, isDegraded(tally) ? { ...short, degraded: true } : short);
@@ -285,8 +291,10 @@ const failedReply = ({ tally, reconciled }: GetContext): FailedReply => {
   return {
     type: 'failed',
     code: 'QUORUM_NOT_MET',
-    message:
-      `needed ${tally.r} answers, got ${got}` + (missing > 0 ? `, ${missing} values missing` : ''),
+    message: awaitsRequired(tally)
+      ? 'the key looks expired, and a node that may know of a renewal has not answered'
+      : `needed ${tally.r} answers, got ${got}` +
+        (missing > 0 ? `, ${missing} values missing` : ''),
     details: {
       outcome: 'refused',
       wanted: tally.r,

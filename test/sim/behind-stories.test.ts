@@ -149,15 +149,91 @@ stories('nor does it go on alone while the owners are down and the fallback is s
   assert.equal(lastOf(answered(first, 'hset last 1; hlen').reply), 3);
 });
 
-stories('one slow fallback of two does not make it unwritable', () => {
-  for (const slow of [0, 1]) {
+stories('one slow fallback of two does not make it unwritable, unless it looks expired', () => {
+  const outcomes = [0, 1].map((slow) => {
     const { world, first, stale, second, third, answerMs, answered } = withStaleOwner(5);
     const fallbacks = world.hosts.filter((host) => ![stale, second, third].includes(host));
     for (const host of [second, third]) world.crash(host);
     answerMs[fallbacks[slow].id] = Infinity;
-    assert.equal(lastOf(answered(first, 'hset last 1').reply), 1);
+    const { reply } = answered(first, 'hset last 1; hlen');
+    assert.equal(lastOf(answered(first, 'set v').reply), 'OK');
+    return reply.type === 'failed' ? outcomeOf(reply) : lastOf(reply);
+  });
+  // Only one of the fallbacks has the renewal.
+  assert.deepEqual(outcomes.toSorted(), [3, 'refused']);
+});
+
+/**
+ * The first two owners of five nodes hold the hash with the field `old`, expired, and no repair reaches
+ * them. The third and the fallbacks have renewed it. Their answers take `answerMs[id]`, or 50 ms.
+ */
+const withTwoStaleOwners = () => {
+  const made = typed({ nodes: 5 });
+  const { world, run, first } = made;
+  const list = world.hosts[0].node.ringView.preferenceOf(KEY).map(({ node }) => world.hostOf(node));
+  const [stale, third] = [list.slice(0, 2), list[2]];
+  run(first, 'hset old 1; pexpire 8000');
+  for (const host of stale) world.stop(host, () => undefined);
+  until(world, 'they have stopped', () => stale.every(({ node }) => node === undefined));
+  assert.equal(run(world.hosts.indexOf(third), 'hset new 1; pexpire 3600000', {}, 2000), 1);
+  const answerMs = Object.fromEntries(stale.map(({ id }) => [id, 0]));
+  for (const host of stale) {
+    delayMessages(world, host, (from, { type }) => {
+      if (type === 'answer') return answerMs[from] ?? 50;
+      return REPAIRS.includes(type) && answerMs[from] !== 0 ? Infinity : 0;
+    });
+    world.start(host);
+  }
+  world.clock.advance(15_000);
+  const second = world.hosts.indexOf(stale[1]);
+  return { ...made, second, third, fallback: list[3], answerMs };
+};
+
+stories('two stale owners hear the third before they begin an expired key anew', () => {
+  // Coordinators take turns in whom they ask, and an owner that forwards saves the read.
+  for (const [via, waitMs] of [['second', 0], ...[0, 2000, 4000].map((ms) => ['first', ms])]) {
+    const made = withTwoStaleOwners();
+    made.world.clock.advance(waitMs);
+    assert.deepEqual(made.run(made[via], 'hset last 1; hkeys'), ['last', 'new', 'old']);
   }
 });
+
+for (const [how, fail] of [
+  ['down', (world, host) => world.crash(host)],
+  ['frozen', (_, host) => host.clock.pause(20_000)],
+]) {
+  stories(`they hear its fallback, however late, if the third owner is ${how}`, () => {
+    const { world, run, second, third, fallback, answerMs } = withTwoStaleOwners();
+    for (const { id } of world.hosts) answerMs[id] ??= id === fallback.id ? 400 : Infinity;
+    fail(world, third);
+    assert.equal(run(second, 'hset last 1; hlen', { timeoutMs: 5000 }, 5000), 3);
+  });
+}
+
+stories('they refuse the write while the third owner is up and does not answer', () => {
+  const { ask, second, third, answerMs } = withTwoStaleOwners();
+  answerMs[third.id] = Infinity;
+  assert.equal(outcomeOf(ask(second, requestOf('hset last 1'))), 'refused');
+});
+
+for (const [what, nodes, ttlMs, line, result, waits] of [
+  ['an increment of an expired key', 5, 100, 'incr', 1, true],
+  ['an increment of a live key', 5, 60_000, 'incr', 2, false],
+  ['a plain SET of an expired key', 5, 100, 'set v', 'OK', false],
+  ['an increment of an expired key in a site of N nodes', 3, 100, 'incr', 1, false],
+]) {
+  stories(`${what} ${waits ? 'waits' : 'does not wait'} until a frozen owner is down`, () => {
+    const { world, run, first } = typed({ nodes });
+    run(first, `incr; pexpire ${ttlMs}`);
+    const { ringView } = world.hosts[first].node;
+    const frozen = ringView.ownersOf(KEY)[2];
+    world.hostOf(frozen).clock.pause(20_000);
+    const sent = send(world, first, requestOf(line, { timeoutMs: 5000 }));
+    until(world, 'an answer', () => sent.reply !== undefined);
+    assert.deepEqual([lastOf(sent.reply), sent.reply.degraded], [result, false]);
+    assert.equal(ringView.healthOf(frozen) === 'down', waits);
+  });
+}
 
 stories('an owner that returns behind a narrow link loses no field of its renewed hashes', () => {
   const { world, first } = typed({ nodes: 4 });

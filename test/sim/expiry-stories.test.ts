@@ -111,6 +111,64 @@ stories('the removal does not hide a key that was begun anew out of reach', () =
   assert.deepEqual(run(0, 'smembers'), ['new']);
 });
 
+for (const [write, remove, result] of [
+  ['hset user 1', 'del', 0],
+  ['set user', 'del', 0],
+  ['set user', 'getdel', null],
+  ['incr', 'pexpire 0', 0],
+]) {
+  stories(`${remove} after ${write} beats a renewal that its expired copy has missed`, () => {
+    const { world, run, cutOff } = setUp(TWO_SITES);
+    run(0, `${write}; pexpire 8000`);
+    cutOff([0, 1]);
+    assert.equal(run(0, 'pexpire 600000', {}, 3000), 1);
+    assert.equal(run(2, remove), result);
+    world.network.heal();
+    world.clock.advance(15_000);
+    for (const at of [0, 2]) assert.equal(run(at, 'exists', { scope: 'all' }), 0);
+  });
+}
+
+stories('so does a DEL of expired siblings, whose merge has no content', () => {
+  const { world, run, cutOff } = setUp({ ...TWO_SITES, config: {} });
+  cutOff([0, 1]);
+  for (const at of [0, 2]) run(at, `sadd ${at}; pexpire 25000`);
+  world.network.heal();
+  world.clock.advance(15_000);
+  cutOff([0, 1]);
+  assert.equal(run(0, 'pexpire 600000', {}, 6000), 1);
+  assert.equal(world.hosts[2].node.recordOf(KEY).siblings.length, 2);
+  assert.equal(run(2, 'del'), 0);
+  world.network.heal();
+  world.clock.advance(15_000);
+  assert.equal(run(0, 'exists', { scope: 'all' }), 0);
+});
+
+for (const how of ['DEL', 'plain delete']) {
+  stories(`a ${how} of an expired copy does not hide a key that was begun elsewhere`, () => {
+    const { world, run, put, cutOff } = setUp(TWO_SITES);
+    cutOff([0, 1]);
+    run(2, 'sadd old; pexpire 100');
+    run(0, 'sadd new');
+    if (how === 'DEL') assert.equal(run(2, 'del'), 0);
+    else assert.equal(codeOf(put(2, '', { value: 'tombstone' }, 500)), 'applied');
+    world.network.heal();
+    world.clock.advance(15_000);
+    assert.deepEqual(run(2, 'smembers', { scope: 'all' }), ['new']);
+  });
+}
+
+stories('a DEL of an absent, deleted or swept key writes nothing', () => {
+  const { world, run, isFreed } = setUp();
+  for (const line of ['exists', 'set v px 100; del', `set ${LARGE} px 100`]) {
+    run(0, line);
+    until(world, 'the bytes are gone', isFreed, 10_000);
+    const before = world.hosts[0].node.recordOf(KEY);
+    assert.equal(run(0, 'del'), 0);
+    assert.deepEqual(world.hosts[0].node.recordOf(KEY), before);
+  }
+});
+
 stories('a key is reaped although one of its siblings never heard of the expiry', () => {
   const { world, run, cutOff } = setUp({ config: REAPING });
   cutOff([0]);

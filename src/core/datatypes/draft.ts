@@ -57,6 +57,8 @@ export type Write = {
   readonly limits: DatatypeLimits;
   /** For a key that a change leaves without an expiry, unless its expiry was taken away. */
   readonly defaultTtlMs?: number | undefined;
+  /** Whether the key's record has expired content, which its state may lack (RULES T5). */
+  readonly holdsExpired?: boolean;
 };
 
 /** Up to so many members or fields, a scan answers with one page. */
@@ -198,11 +200,24 @@ export class Draft {
     }
   }
 
-  /** Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. */
+  /**
+   * Whether there was a key. Its expiry stays, for what is added elsewhere at the same time. An
+   * expired key is removed too, or a renewal that this copy has missed would bring it back.
+   */
   delete(): boolean {
-    if (this.type === 'none') return false;
+    if (this.type !== 'none') {
+      this.clear();
+      return true;
+    }
+    const isInRecord = this.#state === this.#before && this.#write.holdsExpired === true;
+    if (isInRecord || datatypeOf(this.#state) !== 'none') this.removeExpired();
+    return false;
+  }
+
+  /** The expiry goes with the content, or it would hide a key that was begun elsewhere since. */
+  removeExpired(): void {
     this.clear();
-    return true;
+    this.#changed().expiries = [];
   }
 
   /** Removes all content, expired or not. */
@@ -414,9 +429,8 @@ export class Draft {
 
   /** Before any change to a key of `type`: what it hides must not show once it is empty. */
   #begin(type: Datatype): void {
-    const isNew = this.type === 'none';
-    this.#keepOnly(isNew ? 'none' : type);
-    if (isNew) this.#changed().expiries = [];
+    if (this.type === 'none') this.removeExpired();
+    else this.#keepOnly(type);
   }
 
   /** Begins a change of the size, unless it grows past a limit. */

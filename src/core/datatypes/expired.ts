@@ -39,9 +39,8 @@ export const removableSince = (
   return expiresAt instanceof MissingSegment || expiresAt > nowMs ? undefined : expiresAt;
 };
 
-/** The state after its removal. The expiry goes too, or it would hide a key begun elsewhere since. */
 export const removedState = (state: State, write: StateWrite): State => {
   const draft = new Draft(state, { ...write, limits: NO_LIMITS });
-  draft.clear();
-  return { ...whole(draft.finish()), expiries: [] };
+  draft.removeExpired();
+  return whole(draft.finish());
 };

@@ -1,7 +1,7 @@
 /** How a typed state becomes a sibling, and what a plain put does to a typed record (RULES T4–T6). */
 import { whole } from '../base/slices.ts';
 import type { PutId } from '../base/ids.ts';
-import { knowsPut } from '../record/record.ts';
+import { expired, knowsPut } from '../record/record.ts';
 import type { CausalContext, Mint, RecordOfKey, Sibling } from '../record/record.ts';
 import type { Dot } from '../record/vector.ts';
 import { contentTypeOf, datatypeOf, expiryOf } from './content.ts';
@@ -54,6 +54,15 @@ export const typedValueOf = (state: State, sink?: SegmentSink): TypedValue => {
 export const isDeleted = ({ isTyped, expiresAt }: TypedValue | Sibling): boolean =>
   isTyped === true && expiresAt === 0;
 
+/** `state` is the record's. It cannot tell alone, since a merge drops the content of expired siblings. */
+export const hasExpiredContent = (
+  { siblings }: RecordOfKey,
+  state: State,
+  nowMs: number,
+): boolean =>
+  siblings.some((it) => expired(it, nowMs) && it.value !== 'tombstone' && !isDeleted(it)) ||
+  (expiryOf(state) <= nowMs && datatypeOf(state) !== 'none');
+
 export type PutOverTyped =
   | { readonly type: 'wrong type'; readonly found: string }
   /** Write this instead of the put. */
@@ -82,8 +91,9 @@ export const putOverTyped = (
   }
   const write = { limits: NO_LIMITS, ...stateWrite(state, { putId, ...minting }) };
   const draft = new Draft(state, write);
-  if (value === 'tombstone') draft.clear();
-  else draft.setString(value, mint.expiresAt ?? Infinity);
+  if (value !== 'tombstone') draft.setString(value, mint.expiresAt ?? Infinity);
+  else if (draft.expiresAt <= minting.nowMs) draft.removeExpired();
+  else draft.clear();
   const replaced = record.siblings.filter((it) => it.isTyped).map((it) => it.putId);
   return {
     type: 'typed',

@@ -20,8 +20,15 @@ export type ReadTally = {
   readonly strict: boolean;
   /** Undefined if the read must have R answers that count. */
   readonly degradable: Degradable | undefined;
-  /** Only for a round (T1). Until R owners have answered, no fallback's answer ends the wait for these. */
-  readonly awaitedOwners: readonly NodeId[] | undefined;
+  readonly round: RoundRead | undefined;
+};
+
+/** The nodes that the read of an operation round waits for (T1). */
+export type RoundRead = {
+  /** Until R owners have answered, no fallback's answer ends the wait for these. */
+  readonly owners: readonly NodeId[];
+  /** These candidates are awaited however many others have answered, unless they are lost. */
+  readonly required: readonly NodeId[];
 };
 
 /** The fewest owners that a degraded read may rest on (A13). */
@@ -43,7 +50,7 @@ export const startRead = (
   candidates: readonly NodeId[],
   { r, strict }: Pick<ReadTally, 'r' | 'strict'>,
   degradable?: Degradable,
-  awaitedOwners?: readonly NodeId[],
+  round?: RoundRead,
 ): ReadTally => ({
   candidates,
   asked: NOBODY,
@@ -52,7 +59,7 @@ export const startRead = (
   r,
   strict,
   degradable,
-  awaitedOwners,
+  round,
 });
 
 /** Moves the next `count` candidates to the end of `asked`. */
@@ -66,7 +73,7 @@ export const askNext = (tally: ReadTally, count: number): ReadTally => {
     r: tally.r,
     strict: tally.strict,
     degradable: tally.degradable,
-    awaitedOwners: tally.awaitedOwners,
+    round: tally.round,
   };
 };
 
@@ -90,7 +97,7 @@ export const recordAnswer = (
     r: tally.r,
     strict: tally.strict,
     degradable: tally.degradable,
-    awaitedOwners: tally.awaitedOwners,
+    round: tally.round,
   };
 };
 
@@ -103,11 +110,13 @@ export const recordReadRefusal = (tally: ReadTally, node: NodeId): ReadTally => 
 
 /** Like a refusal, but `node` is known to be down, so that a read may degrade without it. */
 export const recordReadLoss = (tally: ReadTally, node: NodeId): ReadTally => {
-  const { degradable } = tally;
-  const refused = recordReadRefusal(tally, node);
-  if (degradable === undefined) return refused;
-  const owners = degradable.owners.filter((owner) => owner !== node);
-  return { ...refused, degradable: { ...degradable, owners } };
+  const { degradable, round } = tally;
+  const isOther = (each: NodeId): boolean => each !== node;
+  return {
+    ...recordReadRefusal(tally, node),
+    degradable: degradable && { ...degradable, owners: degradable.owners.filter(isOther) },
+    round: round && { ...round, required: round.required.filter(isOther) },
+  };
 };
 
 /** Waits for these nodes again. */
@@ -122,14 +131,17 @@ export const countedAnswers = ({ answers }: ReadTally): number => {
   return counted;
 };
 
-/** How many more nodes to ask to get R answers. */
+/** How many more nodes to ask to get R answers, and those of all required nodes. */
 export const answersLacking = (tally: ReadTally): number => {
   const counted = awaitsOwner(tally) ? ownerAnswers(tally) : countedAnswers(tally);
-  return Math.max(0, tally.r - counted - outstanding(tally));
+  let lacking = Math.max(0, tally.r - counted - outstanding(tally));
+  for (const node of tally.round?.required ?? NOBODY)
+    lacking = Math.max(lacking, tally.candidates.indexOf(node) + 1);
+  return lacking;
 };
 
 export const readVerdict = (tally: ReadTally): Verdict => {
-  if (awaitsOwner(tally)) return 'pending';
+  if (awaitsOwner(tally) || awaitsRequired(tally)) return 'pending';
   const counted = countedAnswers(tally);
   if (counted >= tally.r) return 'won';
   const toCome = outstanding(tally) + tally.candidates.length;
@@ -152,10 +164,23 @@ export const lacksOwners = (tally: ReadTally): boolean => ownerAnswers(tally) < 
  * answered, which is mostly the reader, the others may be silent because its own link is slow.
  */
 export const mayGoWithoutFallbacks = (tally: ReadTally): boolean =>
-  tally.awaitedOwners !== undefined &&
+  tally.round !== undefined &&
   tally.degradable !== undefined &&
   tally.answers.length > 1 &&
-  !awaitsOwner(tally);
+  !awaitsOwner(tally) &&
+  !awaitsRequired(tally);
+
+export const awaitsRequired = (tally: ReadTally): boolean => {
+  for (const node of tally.round?.required ?? NOBODY) if (isAwaited(tally, node)) return true;
+  return false;
+};
+
+/** The nodes that a won read has heard. A required node that has refused has no record to give. */
+export const heardIn = ({ answers, round }: ReadTally): readonly NodeId[] => {
+  const heard = answers.map(({ node }) => node);
+  for (const node of round?.required ?? NOBODY) if (!heard.includes(node)) heard.push(node);
+  return heard;
+};
 
 /** Who was asked and may still answer. */
 export const readAwaited = (tally: ReadTally): readonly NodeId[] =>
@@ -189,9 +214,9 @@ const mayDegrade = (tally: ReadTally): boolean => {
 };
 
 const awaitsOwner = (tally: ReadTally): boolean =>
-  tally.awaitedOwners !== undefined &&
+  tally.round !== undefined &&
   lacksOwners(tally) &&
-  tally.awaitedOwners.some((node) => isAwaited(tally, node));
+  tally.round.owners.some((node) => isAwaited(tally, node));
 
 const ownerAnswers = ({ answers }: ReadTally): number => {
   let owners = 0;

@@ -11,6 +11,7 @@ import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts
 import type { BatchedInput, BatchedPorts } from '../../../actors/batched.ts';
 import type { GetInput, GetReply } from '../../../actors/get.ts';
 import type { MintedWrite } from '../../../actors/put.ts';
+import type { RoundRead } from '../../core/quorum/read-tally.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
@@ -24,9 +25,9 @@ import type { Nursery } from './nursery.ts';
 import type { ResolvedPut } from './prefix-defaults.ts';
 import { crashed, failed, overloaded } from './refusals.ts';
 
-/** A read that `isForRound` hears R owners, or else all that are in reach (RULES T1). */
+/** The read of a `round` hears R owners, or else all that are in reach (RULES T1). */
 export type GetCommand = Omit<GetRequest, 'type'> &
-  Pick<GetInput, 'isPartial'> & { readonly isForRound?: boolean };
+  Pick<GetInput, 'isPartial'> & { readonly round?: RoundRead };
 
 /** The requests that a shared coordinator works for. */
 export type Members = readonly RequestId[];

@@ -460,17 +460,16 @@ export class Router {
       tooFew === undefined
         ? sites.afterGet(get, reply)
         : (result: GetReply) => reply(explained(result, tooFew));
-    const awaitedOwners = get.isForRound ? ring.readersIn(partition, 'owners') : undefined;
     // A silent owner must not cost a write, however short its timeout is.
-    const patienceMs = get.isForRound
+    const patienceMs = get.round
       ? Math.min(config.patienceMs, Math.ceil(get.timeoutMs / 2))
       : config.patienceMs;
     const inputOf = (request: RequestId): GetInput => ({
       request,
       key: get.key,
       isPartial: get.isPartial,
-      tally: startRead(candidates, { r, strict: get.strict }, degradable, awaitedOwners),
-      ports: get.isForRound ? this.#roundPorts : this.#getPorts,
+      tally: startRead(candidates, { r, strict: get.strict }, degradable, get.round),
+      ports: get.round ? this.#roundPorts : this.#getPorts,
       limits: config.replica.record,
       timeoutMs: get.timeoutMs,
       patienceMs,

@@ -12,11 +12,17 @@ import { failedReply } from '../../wire/reply-codec.ts';
 import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import { ColdSegment } from '../storage/segment-store.ts';
 import type { Dependencies } from './dependencies.ts';
+import { renewalHoldersOf } from './renewal-holders.ts';
 import { applyRound, failAll, isQueued, leftMsOf, membersOf } from './round.ts';
 import type { Found, Waiting } from './round.ts';
 
-/** The operations of the round that is reading or computing, then those that came since. */
-type Queue = { readonly key: Key; waiting: Waiting[] };
+type Queue = {
+  readonly key: Key;
+  /** The operations of the round that is reading or computing, then those that came since. */
+  waiting: Waiting[];
+  /** Whether that round has found the key expired, and reads again to look for a renewal. */
+  seeksRenewal: boolean;
+};
 
 /** The timeout of a round's first read, ms. Each further read gets twice that of the one before. */
 const FIRST_READ_MS_MAX = 1000;
@@ -47,7 +53,7 @@ export class KeyRounds {
     const { key } = waiting.operation;
     const known = this.#queues.get(key)?.waiting;
     if (known === undefined) {
-      const queue = { key, waiting: [waiting] };
+      const queue = { key, waiting: [waiting], seeksRenewal: false };
       this.#queues.set(key, queue);
       if (read === 'done') this.#apply(queue, [waiting], undefined);
       else this.#read(queue);
@@ -62,7 +68,7 @@ export class KeyRounds {
   /** Reads for the first operations of the queue. `lastReadMs` is the timeout of a read in vain. */
   #read(queue: Queue, prefetched?: Set<SegmentId>, lastReadMs?: number): void {
     const dependencies = this.#dependencies;
-    const { clock, nursery, router, segmentFetches } = dependencies;
+    const { clock, nursery, ring, router, segmentFetches } = dependencies;
     const { key } = queue;
     const waiting = (queue.waiting = queue.waiting.filter(isQueued));
     if (waiting.length === 0 || nursery.isStopped || nursery.isFull) {
@@ -80,7 +86,11 @@ export class KeyRounds {
         ? Math.min(Math.ceil(leftMs / 2), FIRST_READ_MS_MAX)
         : Math.min(leftMs, 2 * lastReadMs);
     const degraded = 'no-owner';
-    const get = { key, r, scope, strict: false, degraded, timeoutMs, isForRound: true } as const;
+    const awaited = {
+      owners: ring.readersIn(ring.placeOf(key).partition, 'owners'),
+      required: queue.seeksRenewal ? renewalHoldersOf(round, dependencies) : [],
+    };
+    const get = { key, r, scope, strict: false, degraded, timeoutMs, round: awaited } as const;
     router.shared.read(get, membersOf(round), (read) => {
       const isShort = read.type === 'failed' || read.answered !== undefined;
       if (isShort && segmentFetches.isFetching(key)) failAll(dependencies, round, FETCHING);
@@ -88,6 +98,7 @@ export class KeyRounds {
         return this.#apply(queue, round, read, prefetched);
       else if (timeoutMs < leftMs) return this.#read(queue, prefetched, timeoutMs);
       else failAll(dependencies, round, read.type === 'failed' ? refused(read) : UNREAD);
+      queue.seeksRenewal = false;
       this.#read(queue);
     });
   }
@@ -116,7 +127,14 @@ export class KeyRounds {
       dependencies.trace.log('error', 'coordinator.crashed', { request, error: String(error) });
       failAll(dependencies, round, crashed('unknown'));
     };
-    const applying = applyRound(dependencies, { round, read, prefetched, counts: this.counts });
+    queue.seeksRenewal = false;
+    const foundExpired = (): 'read-again' | 'go-on' => {
+      const holders = renewalHoldersOf(round, dependencies);
+      queue.seeksRenewal = holders.some((node) => read?.heard?.includes(node) !== true);
+      return queue.seeksRenewal ? 'read-again' : 'go-on';
+    };
+    const { counts } = this;
+    const applying = applyRound(dependencies, { round, read, prefetched, counts, foundExpired });
     dependencies.turns.run(applying, crash, () => {
       if (cold === undefined) this.#read(queue);
       else cold.prefetch(() => this.#read(queue, prefetched));

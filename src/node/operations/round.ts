@@ -40,6 +40,7 @@ type Work = {
   readonly read: Found | undefined;
   readonly prefetched: Set<SegmentId>;
   readonly counts: { rounds: number; operations: number };
+  readonly foundExpired: () => 'read-again' | 'go-on';
 };
 
 const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
@@ -62,6 +63,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
 
   const putId = hexOf(random.bytes(8)) as PutId;
   const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
+  if (open.holdsExpired && work.foundExpired() === 'read-again') return;
   // Judged after the write has been dated, so that a freeze in between cannot date it later.
   const beginMs = deadlines.nowMs();
   const timely = queued.filter(({ beginByMs }) => beginByMs > beginMs);
@@ -112,7 +114,7 @@ function* computed(
   const { nowMs, id, writer, mark } = open.write;
   const limits = limitsWith(config, features.enabled);
   const defaultTtlMs = defaultsOf(prefixDefaults, key).ttlMs;
-  const write = { nowMs, id, writer, mark, limits, defaultTtlMs };
+  const write = { nowMs, id, writer, mark, limits, defaultTtlMs, holdsExpired: open.holdsExpired };
   const { partition } = ring.placeOf(key);
   const version = ring.versionOf(partition);
   const stallMark = stalls.mark();

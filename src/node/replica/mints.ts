@@ -20,6 +20,8 @@ export type OpenState = {
   readonly record: RecordOfKey;
   readonly state: State;
   readonly write: StateWrite;
+  /** Whether the record has content that has expired, and that no write has removed. */
+  readonly holdsExpired: boolean;
   /**
    * Call in any later turn, before `mintNext`. Returns whether a next state may still build on this
    * one. Records that have arrived meanwhile then stay beside it, as concurrent writes.

@@ -28,6 +28,7 @@ import { beginningOf } from '../../core/datatypes/record-state.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import {
+  hasExpiredContent,
   isDeleted,
   putOverTyped,
   stateWrite,
@@ -218,7 +219,17 @@ export class Replica {
     const isOnDisk = (): boolean => sameRecord(stored, base) && !store.isBuffered(key);
     const last = this.#ownMe(me);
     const own = stateWrite(state, { nowMs, putId, next, last });
-    return { record: before, state, write: own, reopen, mintNext, mintSame, isOnDisk };
+    const holdsExpired = hasExpiredContent(before, state, nowMs);
+    return {
+      record: before,
+      state,
+      write: own,
+      holdsExpired,
+      reopen,
+      mintNext,
+      mintSame,
+      isOnDisk,
+    };
   }
 
   /** Buffers a record that was minted here, with hints if this node does not own it. */
