@@ -26,6 +26,7 @@ import { formatFor, lastEnd, loadIdentity, saveBook, saveIdentity } from './stor
 import type { Identity } from './storage/book-store.ts';
 import type { ClientPort } from './client-api/client-port.ts';
 import { composeClients } from './compose-clients.ts';
+import { defaultsOf } from './coordinator/prefix-defaults.ts';
 import { siteRefusal } from './coordinator/refusals.ts';
 import { Departure } from './transfer/departure.ts';
 import { dispatcher } from './dispatcher.ts';
@@ -237,6 +238,16 @@ export class Node {
   /** Whether `key` is under a strong prefix (RULES S1). */
   isStrong(key: Key): boolean {
     return this.#components.strongKeys.shardOf(key) !== undefined;
+  }
+
+  /** Returns whether this node knows that the cluster has enabled `feature` (RULES B6). */
+  hasFeature(feature: string): boolean {
+    return this.#components.features.enabled.includes(feature);
+  }
+
+  /** Returns whether the prefix of `key` has a default lifetime. */
+  hasDefaultTtl(key: Key): boolean {
+    return defaultsOf(this.#components.prefixDefaults, key).ttlMs !== undefined;
   }
 
   /** The owners for which this node keeps a hint on `key`. */

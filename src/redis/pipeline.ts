@@ -15,8 +15,10 @@ import type { Trace } from '../ports/trace.ts';
 import { arrayOf } from './commands/plan.ts';
 import type { Outcome, Plan } from './commands/plan.ts';
 import type { Statistics } from './commands/statistics.ts';
+import { hasLargeReply } from './requests/command-costs.ts';
 import { UNKNOWN, errorOf } from './requests/failures.ts';
-import { COMMANDS_PER_REQUEST, KeyQueues, hasLargeReply } from './requests/key-queues.ts';
+import { COMMANDS_PER_REQUEST, KeyQueues } from './requests/key-queues.ts';
+import type { KeyFacts } from './requests/key-queues.ts';
 import type { NodeRequests } from './requests/node-requests.ts';
 import { Pushes, sizeOf } from './resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
@@ -24,7 +26,7 @@ import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
 export type PipelineParts = {
   readonly config: Config;
   readonly requests: NodeRequests;
-  readonly node: { readonly turns: Turns };
+  readonly node: KeyFacts & { readonly turns: Turns };
   readonly clock: Clock;
   readonly trace: Trace;
   readonly statistics: Statistics;
@@ -100,7 +102,7 @@ export class Pipeline {
   constructor(parts: PipelineParts, owner: PipelineOwner) {
     this.#parts = parts;
     this.#owner = owner;
-    this.#queues = new KeyQueues(parts.requests, parts.config);
+    this.#queues = new KeyQueues(parts.requests, parts.config, parts.node);
   }
 
   get hasRoom(): boolean {

@@ -68,13 +68,38 @@ const args = list(bytes);
 const scope = oneOf('site', 'all');
 const stampId = textOf('a put id', isPutId);
 
-export const commands: Form<readonly Command[]> = list({
+const commands: Form<readonly Command[]> = list({
   write: (writer, command) => {
     writer.text(command.name);
     args.write(writer, command.args);
   },
   read: (reader) => ({ name: reader.text(), args: args.read(reader) }),
 });
+
+/** A node without the feature `transactions` reads only 0 and 1, and is sent no other value. */
+const flags = oneOf<number>(0, 1, 2, 3);
+const [STOPS_AT_ERROR, ABORTS_AT_LIMIT] = [1, 2];
+
+/** The messages of ordinary and of strong keys both have an operation in this form. */
+export const operation: Form<Operation & { readonly type: 'operate' }> = {
+  write: (writer, value) => {
+    commands.write(writer, value.commands);
+    flags.write(
+      writer,
+      (value.stopsAtError ? STOPS_AT_ERROR : 0) | (value.abortsAtLimit ? ABORTS_AT_LIMIT : 0),
+    );
+  },
+  read: (reader) => {
+    const all = commands.read(reader);
+    const bits = flags.read(reader);
+    const value = {
+      type: 'operate',
+      commands: all,
+      stopsAtError: (bits & STOPS_AT_ERROR) > 0,
+    } as const;
+    return bits & ABORTS_AT_LIMIT ? { abortsAtLimit: true, ...value } : value;
+  },
+};
 
 const stamp: Form<Stamp> = {
   write: (writer, { time, count, id }) => {
@@ -90,8 +115,7 @@ const operate: Form<Operate> = {
   write: (writer, message) => {
     writer.varint(message.request);
     key.write(writer, message.key);
-    commands.write(writer, message.commands);
-    flag.write(writer, message.stopsAtError);
+    operation.write(writer, message);
     writer.float64(message.timeoutMs);
     maybe(writer, uint, message.r);
     maybe(writer, uint, message.w);
@@ -103,14 +127,18 @@ const operate: Form<Operate> = {
     maybe(writer, stamp, message.stamp);
   },
   read: (reader) => {
+    const request = reader.varint();
+    const ownKey = key.read(reader);
+    const own = operation.read(reader);
     const message: { -readonly [Field in keyof Operate]: Operate[Field] } = {
       type: 'operate',
-      request: reader.varint(),
-      key: key.read(reader),
-      commands: commands.read(reader),
-      stopsAtError: flag.read(reader),
+      request,
+      key: ownKey,
+      commands: own.commands,
+      stopsAtError: own.stopsAtError,
       timeoutMs: finite.read(reader),
     };
+    if (own.abortsAtLimit) message.abortsAtLimit = true;
     if (isThere(reader)) message.r = reader.varint();
     if (isThere(reader)) message.w = reader.varint();
     if (isThere(reader)) message.dw = reader.varint();

@@ -22,7 +22,7 @@ import {
 } from './binary.ts';
 import type { Form, Shape, Shapes } from './binary.ts';
 import { siteId } from './event-form.ts';
-import { commands } from './operation-messages.ts';
+import { operation } from './operation-messages.ts';
 import type { FailedReply, RequestId, Round } from './peer-messages.ts';
 import * as forms from './strong-forms.ts';
 import type { FirstEpochs, ShardEpoch } from './strong-forms.ts';
@@ -199,7 +199,7 @@ const command = variants<StrongCommand>({
     value: optional(forms.strongValue),
     seen: optional(object<Seen>({ version: uint, hasValue: flag })),
   },
-  operate: { commands, stopsAtError: flag },
+  operate: { form: operation },
 });
 
 const outcome = variants<Outcome>({ ...forms.EFFECT_SHAPES, state: { state: forms.strongState } });

@@ -12,6 +12,7 @@ import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
 import { Turns } from '../../src/node/turns/turns.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
+import { failureOf } from '../../src/redis/requests/failures.ts';
 import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
 import { encoded, replyParser } from './resp-client.ts';
@@ -50,7 +51,14 @@ const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
   const turns = new Turns(clock, whole);
   const port = new RedisPort({
     handler: { handle: intercept?.(handle) ?? handle, stalls: stalls?.(clock) },
-    node: { budget, turns, partitions: () => 0, nowMs: () => clock.wallMs() },
+    node: {
+      budget,
+      turns,
+      hasFeature: () => true,
+      hasDefaultTtl: () => false,
+      partitions: () => 0,
+      nowMs: () => clock.wallMs(),
+    },
     config: whole,
     clock,
     trace: { log: (level, event) => assert.notEqual(level, 'error', event) },
@@ -178,7 +186,7 @@ redis('a command after EXEC sees what the transaction did to the connection', ()
 redis('a transaction with a bad command, or beyond a limit, runs nothing', () => {
   for (const [config, commands, error] of [
     [{}, ['XADD a 1'], '-ERR'],
-    [{}, times(1000, 'INCR a'), '-TOOLARGE'],
+    [{}, times(10_000, 'INCR a'), '-TOOLARGE'],
     [{ links: { clientFrameBytesMax: 100 } }, times(2, `SET a ${'x'.repeat(60)}`), '-TOOLARGE'],
     [{ clientBufferBytesMax: 1000 }, [`SET b ${'x'.repeat(1000)}`], '-TOOLARGE'],
   ]) {
@@ -215,13 +223,42 @@ redis('a transaction shares an operation only with commands that have small repl
 
 redis('an unknown outcome is told apart from a refusal, and is never repeated', () => {
   const { client, asked, time } = portWith();
-  client.send('INCR a', 'GET a', 'INCR b', 'INCR c');
+  client.send('GET a', 'INCR a', 'INCR b', 'INCR c');
   asked[0].fail('TIMEOUT', 'unknown');
   asked[1].fail('QUORUM_NOT_MET', 'refused');
   asked[2].fail('OVERLOADED', 'unknown');
   time.advance(60_000);
-  assert.deepEqual(client.heard(), ['-UNKNOWN', '-REFUSED', '-REFUSED', '-UNKNOWN']);
+  assert.deepEqual(client.heard(), ['-REFUSED', '-UNKNOWN', '-REFUSED', '-UNKNOWN']);
   assert.equal(asked.length, 3);
+});
+
+redis('reads do not fail with the writes of their batch, unless they could see a later one', () => {
+  const { client, asked, texts } = portWith();
+  client.send('TTL a', 'INCR a', 'STRLEN a', 'TTL b', 'INCR b', 'STRLEN b');
+  client.send('DECR a');
+  asked[0].fail('QUORUM_NOT_MET', 'refused');
+  asked[1].fail('TIMEOUT', 'unknown');
+  assert.deepEqual(texts().slice(2), ['a: ttl strlen', 'b: strlen']);
+  asked[2].answer(1n, 2n);
+  asked[3].fail('TIMEOUT', 'unknown');
+  assert.deepEqual(client.heard(), [':1', '-REFUSED', ':2', '-REFUSED', '-UNKNOWN', '-REFUSED']);
+  assert.deepEqual(texts().slice(4), ['a: decr']);
+});
+
+redis('the error of a read never says that it may have been applied', () => {
+  const message = 'it may have been applied';
+  const lost = { code: 'CONNECTION_LOST', message, details: { outcome: 'unknown' } };
+  assert.doesNotMatch(failureOf(lost, 'read').text, /applied/);
+});
+
+redis('a full disk does not refuse a DEL for the SET behind it', () => {
+  const { client, asked, texts } = portWith();
+  client.send('DEL a', 'SET a 1');
+  asked[0].fail('INSUFFICIENT_STORAGE', 'refused');
+  asked[1].answer(1n);
+  asked[2].fail('INSUFFICIENT_STORAGE', 'refused');
+  assert.deepEqual(texts(), ['a: del set', 'a: del', 'a: set']);
+  assert.deepEqual(client.heard(), [':1', '-REFUSED']);
 });
 
 redis('a write of several keys is refused only if all of them were', () => {

@@ -64,7 +64,7 @@ export type Write = {
 /** Up to so many members or fields, a scan answers with one page. */
 const ONE_PAGE_MAX = 10_000;
 /** What it costs to rewrite or index a segment. */
-const SEGMENT_STEPS = 10_000;
+export const SEGMENT_STEPS = 10_000;
 const NO_SIZE: Size = { count: 0, bytes: 0 };
 
 type OwnCollection<T> = Map<string, T> | SegmentedMap<T>;

@@ -3,6 +3,8 @@
  * They know nothing of how the state is read or replicated.
  */
 import type { Key } from '../base/ids.ts';
+import { knob } from '../base/knobs.ts';
+import type { Knob } from '../base/knobs.ts';
 import { ENTRY_STEPS, isSliced, whole } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
 import type { ScriptEngine } from './commands/scripts.ts';
@@ -23,6 +25,8 @@ export type Operation = {
   readonly commands: readonly Command[];
   /** Whether an error ends it. Otherwise the later commands run all the same, as in MULTI. */
   readonly stopsAtError: boolean;
+  /** If this is set and a limit leaves a command out, none changes anything (RULES T10). */
+  readonly abortsAtLimit?: boolean | undefined;
 };
 
 /** Only a plain SET can have a stamp, and may then be repeated (RULES T7). */
@@ -52,17 +56,26 @@ const RESULTS_TOO_LARGE: ErrorResult = {
 const COMMAND_STEPS = 2 * ENTRY_STEPS;
 
 /** This bounds how long one operation keeps the later ones of its key waiting. */
-const OPERATION_STEPS_MAX = 50_000_000;
+export const OPERATION_STEPS_MAX: Knob = knob('operation.steps', 50_000_000, [100_000, 300_000]);
+
+/** Only a transaction has more commands than this, and its steps grow in proportion. */
+export const OPERATION_COMMANDS_MAX = 1000;
 
 const TOO_MANY_STEPS: ErrorResult = {
   type: 'error',
-  text: `${TOO_LARGE} not run: the commands before it took over ${OPERATION_STEPS_MAX} steps`,
+  text: `${TOO_LARGE} not run: the commands before it took over ${OPERATION_STEPS_MAX.usual} steps`,
 };
 
 /** Whether a command was left out at a limit of its operation. All later ones were left out too. */
 export const isNotRun = (result: Result): boolean =>
   isError(result) &&
   (result.text === RESULTS_TOO_LARGE.text || result.text === TOO_MANY_STEPS.text);
+
+const ABORTED = `${TOO_LARGE} nothing was changed: the transaction's commands for this key`;
+
+/** Every command of an operation that was aborted at a limit has such a result. */
+export const isAborted = (result: Result): boolean =>
+  isError(result) && result.text.startsWith(ABORTED);
 
 /** Applies `operations` in their order, as one write. It asks for each only after the one before. */
 export function* applying(
@@ -71,12 +84,23 @@ export function* applying(
   write: Write,
   environment: Environment,
 ): Slices<Outcome> {
-  const draft = new Draft(state, write);
+  let draft = new Draft(state, write);
+  const taken: ((Operation & Stamped) | undefined)[] = [];
   const results: (readonly Result[])[] = [];
-  for (const operation of operations) {
-    const found = draft.useStamp(operation.stamp);
-    if (found === 'new') results.push(yield* resultsOf(draft, operation, environment));
-    else results.push([found === 'applied' ? OK : OVERTAKEN]);
+  for (const next of operations) {
+    for (let at = taken.push(next) - 1; at < taken.length; at++) {
+      const operation = taken[at];
+      if (operation === undefined) continue;
+      const own = yield* resultsOf(draft, operation, environment);
+      if (Array.isArray(own)) results[at] = own;
+      else {
+        // A draft cannot take changes back, so the earlier operations are applied to a new one.
+        results[at] = operation.commands.map(() => own);
+        taken[at] = undefined;
+        draft = new Draft(state, write);
+        at = -1;
+      }
+    }
   }
   return { state: yield* draft.finish(), results };
 }
@@ -85,17 +109,27 @@ export function* applying(
 export const applyOperations = (...args: Parameters<typeof applying>): Outcome =>
   whole(applying(...args));
 
+/** Returns a single error if the operation is aborted. The draft must not be used after that. */
 function* resultsOf(
   draft: Draft,
-  { commands, stopsAtError }: Operation,
+  { commands, stopsAtError, abortsAtLimit, stamp }: Operation & Stamped,
   environment: Environment,
-): Slices<readonly Result[]> {
+): Slices<Result[] | ErrorResult> {
+  const found = draft.useStamp(stamp);
+  if (found !== 'new') return [found === 'applied' ? OK : OVERTAKEN];
+  const { resultBytesMax } = draft.limits;
+  const length = Math.max(commands.length, OPERATION_COMMANDS_MAX);
+  const stepsMax = (OPERATION_STEPS_MAX.value * length) / OPERATION_COMMANDS_MAX;
   const results: Result[] = [];
   let [bytes, steps] = [0, 0];
   let notRun: Result | undefined;
   for (const command of commands) {
-    if (bytes >= draft.limits.resultBytesMax) notRun ??= RESULTS_TOO_LARGE;
-    if (steps > OPERATION_STEPS_MAX) notRun ??= TOO_MANY_STEPS;
+    if (bytes >= resultBytesMax) notRun ??= RESULTS_TOO_LARGE;
+    if (steps > stepsMax) notRun ??= TOO_MANY_STEPS;
+    if (notRun !== undefined && abortsAtLimit === true) {
+      const limit = steps > stepsMax ? `${stepsMax} steps` : `${resultBytesMax} bytes of replies`;
+      return { type: 'error', text: `${ABORTED} take over ${limit}` };
+    }
     const result = notRun ?? (yield* run(draft, command, environment));
     results.push(result);
     bytes += bytesIn(result);
@@ -111,7 +145,7 @@ export const isReadOnly = ({ commands }: Operation): boolean =>
   commands.every(({ name }) => COMMANDS.get(name)?.isWrite !== true);
 
 /** Whether an older release would not know one of its commands (RULES L5). */
-export const needsCollections = ({ commands }: Operation): boolean =>
+export const needsCollections = ({ commands }: Pick<Operation, 'commands'>): boolean =>
   commands.some(({ name }) => COMMANDS.get(name)?.needsCollections === true);
 
 function* run(draft: Draft, { name, args }: Command, environment: Environment): Slices<Result> {

@@ -27,6 +27,8 @@ export const COLLECTIONS = 'collections';
 export const DATABASES = 'databases';
 /** Nodes pass messages from publishers to subscribers (RULES P). */
 export const PUBSUB = 'pubsub';
+/** A transaction may be long, and changes nothing if it reaches a limit (RULES T10). */
+export const TRANSACTIONS = 'transactions';
 
 /**
  * The features that this release supports. A name is stored and sent, so it never changes and is
@@ -42,6 +44,7 @@ export const FEATURES: readonly string[] = [
   COLLECTIONS,
   DATABASES,
   PUBSUB,
+  TRANSACTIONS,
 ];
 
 /** The feature that a key belongs to, unless it is a plain key. */
@@ -51,7 +54,7 @@ export const featureOfKey = (key: Key): string | undefined => {
 };
 
 /** The features that leave records as they are. */
-const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG, PUBSUB];
+const SAME_RECORDS: readonly string[] = [STREAMS, SITES, WATCH, STRONG, PUBSUB, TRANSACTIONS];
 
 /** Those of `enabled` that a reader of the cluster's records, as in a backup, has to support. */
 export const neededForRecords = (enabled: readonly string[]): readonly string[] =>

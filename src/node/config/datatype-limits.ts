@@ -1,10 +1,17 @@
 /** The limits of typed keys, as they follow from the settings. */
+import { knob } from '../../core/base/knobs.ts';
 import type { DatatypeLimits } from '../../core/datatypes/limits.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import type { Config } from './config.ts';
 
 /** The entries of a collection where every operation reads and writes all of them. */
 export const MEMBERS_MAX = 10_000;
+
+/** This lets the simulator fill a reply without refusing records of that size. */
+const RESULT_BYTES_MAX = knob('operation.resultBytes', Infinity, [60_000, 150_000]);
+
+export const resultBytesMaxOf = (replica: { readonly recordBytesMax: number }): number =>
+  Math.min(replica.recordBytesMax, RESULT_BYTES_MAX.value);
 
 /** The limits of a key that can have no segments, such as a strong one. */
 export const limitsOf = (
@@ -13,7 +20,7 @@ export const limitsOf = (
 ): DatatypeLimits => ({
   valueBytesMax,
   membersMax: MEMBERS_MAX,
-  resultBytesMax: replica.recordBytesMax,
+  resultBytesMax: resultBytesMaxOf(replica),
   lacksCollections: !enabled.includes(COLLECTIONS),
 });
 
@@ -24,7 +31,7 @@ export const limitsWith = (config: Config, enabled: readonly string[]): Datatype
   return {
     valueBytesMax,
     membersMax: collections.membersMax,
-    resultBytesMax: replica.recordBytesMax,
+    resultBytesMax: resultBytesMaxOf(replica),
     large: {
       bytesMax: Math.max(collections.bytesMax, valueBytesMax),
       inlineBytesMax: Math.min(collections.inlineBytesMax, valueBytesMax),

@@ -158,7 +158,7 @@ export class Operations {
       const withinMs = Math.min(windowMs, timeoutMs);
       const beginByMs = deadlines.onClockOf(to, withinMs);
       const request = this.#open.sending(input.request, to, withinMs);
-      const { key, commands, stopsAtError, r, w, dw, scope } = operation;
+      const { key, commands, stopsAtError, abortsAtLimit, r, w, dw, scope } = operation;
       const type = 'operate';
       const header = ownHeaderOf(key, this.#dependencies);
       send(to, {
@@ -167,6 +167,7 @@ export class Operations {
         key,
         commands,
         stopsAtError,
+        abortsAtLimit,
         timeoutMs,
         r,
         w,

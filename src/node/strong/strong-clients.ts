@@ -173,8 +173,10 @@ export class StrongClients {
 
   operate(shard: ShardId, asked: OperateRequest, answer: (reply: OperationReply) => void): void {
     const { self, clock, clocks, config, requests } = this.#dependencies;
-    const { key, commands, stopsAtError, putId, writtenAt, attempt = 1, timeoutMs } = asked;
-    const first = requests.firstTry({ shard, key }, { type: 'operate', commands, stopsAtError });
+    const { key, commands, stopsAtError, abortsAtLimit } = asked;
+    const { putId, writtenAt, attempt = 1, timeoutMs } = asked;
+    const command = { type: 'operate', commands, stopsAtError, abortsAtLimit } as const;
+    const first = requests.firstTry({ shard, key }, command);
     const refusal =
       sizeRefusal(asked, config) ?? (isRead(first.command) ? undefined : scopeRefusal(asked));
     if (refusal !== undefined) return answer(refusal);

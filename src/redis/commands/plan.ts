@@ -13,7 +13,7 @@ import type { MemoryBudget } from '../../node/memory/memory-budget.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
 import type { Turns } from '../../node/turns/turns.ts';
-import type { KeyCommands } from '../requests/key-queues.ts';
+import type { KeyCommands, KeyFacts } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
 import type { ScriptCache } from './script-cache.ts';
@@ -115,7 +115,7 @@ export type RedisConnection = {
 };
 
 /** What the port asks its node besides requests. */
-export type NodeFacts = {
+export type NodeFacts = KeyFacts & {
   readonly budget: MemoryBudget;
   readonly id: string;
   readonly topics: Pick<

@@ -5,14 +5,16 @@
 import type { Key } from '../../core/base/ids.ts';
 import { ENTRY_STEPS, isSliced, mapped, settled } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
+import { OPERATION_COMMANDS_MAX } from '../../core/datatypes/operation.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { CommandError, OK, TOO_LARGE, resultOfError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import { TRANSACTIONS } from '../../core/ring/features.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Turns } from '../../node/turns/turns.ts';
 import { WORD_BYTES } from '../../wire/client-messages.ts';
+import { bytesOf } from '../requests/command-costs.ts';
 import { errorOf } from '../requests/failures.ts';
-import { OPERATION_COMMANDS_MAX, bytesOf } from '../requests/key-queues.ts';
 import { sizeOf } from '../resp/reply-writer.ts';
 import { arrayOf, local, unsupported } from './plan.ts';
 import type {
@@ -33,11 +35,15 @@ type Part = {
 };
 type Reply = (results: readonly (readonly Result[])[]) => Outcome;
 
+/** A transaction may have so many commands for one key, once every node gives it the steps for them. */
+export const TRANSACTION_COMMANDS_MAX = 10_000;
+
 export class Transaction {
   /** The database of the next command. A queued SELECT changes the connection's only at EXEC. */
   database: number;
   readonly #config: Config;
   readonly #turns: Turns;
+  readonly #commandsMax: number;
   readonly #parts = new Map<Key, Part>();
   readonly #replies: Reply[] = [];
   /** The commands that the port answers alone, and their results once EXEC has begun. */
@@ -52,6 +58,9 @@ export class Transaction {
     this.database = database;
     this.#config = config;
     this.#turns = node.turns;
+    this.#commandsMax = node.hasFeature(TRANSACTIONS)
+      ? TRANSACTION_COMMANDS_MAX
+      : OPERATION_COMMANDS_MAX;
   }
 
   /** The memory that it takes, roughly. */
@@ -146,10 +155,9 @@ export class Transaction {
     const to = part.commands.push(...commands);
     part.bytes += bytesOf(commands);
     const bytesMax = this.#config.links.clientFrameBytesMax;
-    if (to <= OPERATION_COMMANDS_MAX && part.bytes <= bytesMax)
-      return { index: part.index, from, to };
+    if (to <= this.#commandsMax && part.bytes <= bytesMax) return { index: part.index, from, to };
     throw new CommandError(
-      `${TOO_LARGE} a transaction has at most ${OPERATION_COMMANDS_MAX} commands and ${bytesMax} bytes for one key`,
+      `${TOO_LARGE} a transaction has at most ${this.#commandsMax} commands and ${bytesMax} bytes for one key`,
     );
   }
 }

@@ -21,7 +21,11 @@ export const failureOf = (
     return errorOf(`${UNKNOWN} the write may or may not have been applied (${code}: ${message})`);
   }
   if (code === 'VALUE_TOO_LARGE') return errorOf(`${TOO_LARGE} ${message}`);
-  return errorOf(`REFUSED nothing was changed (${code}: ${message})`);
+  // These failures speak of a write that may have been applied.
+  const isOfWrite =
+    kind === 'read' && (details['outcome'] === 'unknown' || code === 'RETRY_TOO_OLD');
+  const reason = isOfWrite ? 'this read got no result' : message;
+  return errorOf(`REFUSED nothing was changed (${code}: ${reason})`);
 };
 
 /** The error of a write to several keys, if some of them may have been changed before `cause`. */

@@ -59,12 +59,19 @@ export class NodeRequests {
 
   /** `done` may be called within this call. */
   operate(
-    { key, commands }: Pick<OperateRequest, 'key' | 'commands'>,
+    { key, commands, abortsAtLimit }: Pick<OperateRequest, 'key' | 'commands' | 'abortsAtLimit'>,
     done: (reply: OperationReply) => void,
     mark = this.stalls?.mark(),
   ): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
-    const request = { type: 'operate', key, commands, stopsAtError: false, timeoutMs } as const;
+    const request = {
+      type: 'operate',
+      key,
+      commands,
+      stopsAtError: false,
+      abortsAtLimit,
+      timeoutMs,
+    } as const;
     this.#send(request, done as Pending['done'], mark);
   }
 

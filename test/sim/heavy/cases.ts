@@ -7,10 +7,10 @@ import { hash } from 'node:crypto';
 import { putId } from '../../../src/core/base/ids.ts';
 import { rowKey } from '../../../src/core/base/row-keys.ts';
 import { messageBytesMaxOf } from '../../../src/node/config/config-checks.ts';
+import { TRANSACTION_COMMANDS_MAX } from '../../../src/redis/commands/transaction.ts';
 import { EPOCH_MS } from '../../../src/sim/runtime/clock.ts';
 import {
   ARGUMENTS_MAX,
-  COMMANDS_MAX,
   MANY_MAX,
   RANGE_LIMIT_MAX,
   SCAN_LIMIT_MAX,
@@ -223,7 +223,11 @@ const REDIS_CASES = [
   { name: 'EXEC', send: () => ['MULTI', 'HKEYS hash', 'SMEMBERS set', 'LRANGE list 0 -1', 'EXEC'] },
   {
     name: 'MULTI',
-    send: (at) => ['MULTI', ...times(scaled(COMMANDS_MAX), () => `INCR own:${at}`), 'EXEC'],
+    send: (at) => [
+      'MULTI',
+      ...times(scaled(TRANSACTION_COMMANDS_MAX), () => `INCR own:${at}`),
+      'EXEC',
+    ],
   },
   { name: 'DISCARD', send: () => ['MULTI', ['SADD', 'set', ...names()], 'DISCARD'] },
   ...['HELLO 2', 'AUTH token', 'QUIT', 'RESET', 'SELECT 1', 'CLIENT INFO', 'TIME'].map((line) =>

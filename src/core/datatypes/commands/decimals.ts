@@ -12,12 +12,14 @@ import type { CommandSpecs } from './spec.ts';
 type Decimal = bigint | 'infinite';
 
 const DECIMALS = 17;
-/** The range of a long double, and the longest text that Redis reads as one. */
-const [EXPONENT_MAX, TEXT_BYTES_MAX] = [4932, 5119];
+/** This is the range of a long double. */
+const EXPONENT_MAX = 4932;
+/** Redis reads no longer text as a long double, and no sum is longer. */
+export const DECIMAL_BYTES_MAX = 5119;
 
 const decimalOf = (bytes: Uint8Array | undefined, error = NO_FLOAT): Decimal => {
   if (bytes === undefined) return 0n;
-  const text = bytes.length > TEXT_BYTES_MAX ? '' : byteString(bytes);
+  const text = bytes.length > DECIMAL_BYTES_MAX ? '' : byteString(bytes);
   if (INFINITE.test(text)) return 'infinite';
   const [, digits, exponent = 0] = DECIMAL.exec(text) ?? [];
   if (digits === undefined || Math.abs(Number(exponent)) > EXPONENT_MAX)
