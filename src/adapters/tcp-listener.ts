@@ -6,6 +6,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import { areDescriptorsLow } from './descriptors.ts';
+import { sentBytesOf } from './sent-bytes.ts';
 import { listening } from './strangers.ts';
 import { contextOf, renewServer } from './tls.ts';
 import type { WsLimits } from './ws-links.ts';
@@ -112,6 +113,7 @@ const serve = (
       socket.uncork();
     },
     bufferedBytes: () => socket.writableLength,
+    sentBytes: () => sentBytesOf(socket),
     setReading: (isReading) => void (isReading ? socket.resume() : socket.pause()),
     end: () => {
       // Closed with unread input, a socket is reset, and the other end may lose what was sent.

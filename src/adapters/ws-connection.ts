@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers';
 import { WebSocket } from 'ws';
 import { TLS_REFUSED } from '../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
+import { sentBytesOf } from './sent-bytes.ts';
 import { tlsRefusalOf } from './tls.ts';
 import { framesOf, headOf } from './ws-frames.ts';
 
@@ -49,6 +50,8 @@ export class WsConnection implements Connection {
   #arrived = 0;
   /** Bytes received by the last heartbeat: part of a large message is a sign of life, too. */
   #readBefore = 0;
+  /** What a client had taken by the last heartbeat, if more waited. Taking more is a sign of life. */
+  #sentBefore = Infinity;
   /** Bytes received by the last whole frame of any kind. */
   #readWhole = 0;
   #pings = 0;
@@ -134,6 +137,10 @@ export class WsConnection implements Connection {
     return this.#ws.bufferedAmount + this.#gatheredBytes;
   }
 
+  sentBytes(): number {
+    return this.#outlet === undefined ? 0 : sentBytesOf(this.#outlet.socket as Socket);
+  }
+
   partBytes(): number {
     return this.#bytesRead - this.#readWhole;
   }
@@ -181,8 +188,11 @@ export class WsConnection implements Connection {
   beat(): void {
     if (this.#ws.readyState !== WebSocket.OPEN) return;
     const read = this.#bytesRead;
+    const isReading = this.sentBytes() > this.#sentBefore;
+    const isBehind = this.#outlet?.pace === 'by-turn' && this.#ws.bufferedAmount > 0;
+    this.#sentBefore = isBehind ? this.sentBytes() : Infinity;
     // A connection that is not being read cannot be heard.
-    const isAlive = this.#heard || read !== this.#readBefore || this.#ws.isPaused;
+    const isAlive = this.#heard || isReading || read !== this.#readBefore || this.#ws.isPaused;
     this.#silentBeats = isAlive ? 0 : this.#silentBeats + 1;
     const more = Math.min(BEATS_MAX, (this.#sent - this.#arrived) / BEAT_BYTES);
     if (this.#silentBeats > more) return this.terminate();

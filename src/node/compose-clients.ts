@@ -47,7 +47,6 @@ export const composeClients = (
       },
     }),
     isStrong,
-    stalls,
   };
   const turnedAway = meters.turnedAway.bind(meters);
   const signed = new SignedClients({
@@ -70,6 +69,7 @@ export const composeClients = (
     needs,
     turnedAway,
     turns,
+    stalls,
     budget,
   });
   return { handler, requestPart: { needs, handle }, clientPort };

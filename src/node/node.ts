@@ -8,6 +8,7 @@
 import type { AnyActorRef } from 'xstate';
 import type { Tell } from '../../actors/long-lived.ts';
 import type { NodePorts } from '../../actors/node.ts';
+import type { DeadlineClock } from '../core/base/deadline.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import { hexOf, partitionId, startId } from '../core/base/ids.ts';
 import type { Key, NodeId, PartitionId } from '../core/base/ids.ts';
@@ -231,6 +232,10 @@ export class Node {
   }
 
   /** The memory of the clients of all ports. */
+  get stalls(): DeadlineClock {
+    return this.#components.stalls;
+  }
+
   get budget(): MemoryBudget {
     return this.#components.budget;
   }

@@ -8,6 +8,8 @@ export type ByteStream = {
   writeShared(parts: readonly Uint8Array[]): void;
   /** Written, but not yet taken by the system. */
   bufferedBytes(): number;
+  /** The bytes that the system has taken so far. */
+  sentBytes?(): number;
   /** Whether to read. While it does not, the sender is slowed down. */
   setReading(isReading: boolean): void;
   /** Closes once all that was written has been sent. What still arrives is dropped. */

@@ -37,6 +37,8 @@ export type Connection = {
    * bound.
    */
   bufferedBytes(): number;
+  /** The bytes that the system has taken so far. */
+  sentBytes?(): number;
   /** About how many bytes have arrived of a frame that is not whole yet. */
   partBytes?(): number;
   /** Whether to read. Frames that have been read already may still arrive. */

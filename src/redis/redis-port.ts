@@ -49,6 +49,7 @@ export const factsOf = (
 ): Omit<NodeFacts, 'memory'> => ({
   id: self,
   budget: node.budget,
+  stalls: node.stalls,
   topics: node.topics,
   mailboxes: node.mailboxes,
   turns: node.turns,
@@ -75,14 +76,17 @@ export class RedisPort {
 
   constructor(parts: RedisPortParts) {
     const { clock, trace } = parts;
+    const { budget, stalls, turns } = parts.node;
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
     this.#host = {
       ...parts,
-      requests: new NodeRequests(parts),
+      requests: new NodeRequests({ ...parts, stalls }),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
-      budget: parts.node.budget,
+      budget,
+      stalls,
+      turns,
       statistics: this.#statistics,
       uptimeMs: () => clock.monotonicMs() - startedMs,
       connections: () => this.connections,
@@ -91,9 +95,11 @@ export class RedisPort {
         const prefix = text.split(' ', 1)[0]!;
         increment(this.#errors, this.#errors.has(prefix) ? prefix : 'other');
       },
-      cut: ({ remote }, reason, why) => {
+      cut: (session, reason, why) => {
+        // After an error, some of the session's commands may never end.
+        if (reason === 'error') this.#host.finished(session);
         increment(this.#cuts, reason);
-        const facts = { remote, reason, ...(why !== undefined && { why }) };
+        const facts = { remote: session.remote, reason, ...(why !== undefined && { why }) };
         limited((unsaid) => trace.log('warn', 'redis.closed', { ...facts, ...unsaid }));
       },
       finished: (session) => {
@@ -153,7 +159,7 @@ export class RedisPort {
       ),
       counter(
         'coterie_redis_connections_closed_total',
-        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, or could not be served a subscription.',
+        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, could not be served a subscription, or met an unexpected error.',
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];

@@ -1,38 +1,37 @@
 /**
- * One connection of a Redis client: it reads commands while its pipeline has room, checks them
- * against the token, and writes the replies of each event-loop turn together.
+ * One connection of a Redis client. It parses commands into plans for its pipeline, and writes the
+ * replies of each event-loop turn together. Its flow control and its token say how fast.
  *
  *   serving ──QUIT, end of input, bad input, drain──▶ finishing ──all answered──▶ ended ──▶ closed
- *      └───────────── HTTP, an invalid token, unread replies, a failed SUBSCRIBE ──────────────▶┘
+ *      └──────────── HTTP, an invalid token, lack of memory, a failed SUBSCRIBE ───────────────▶┘
  *
  * A command that was taken runs to its end, also if the connection is lost.
  */
-import { ENTRY_STEPS } from '../core/base/slices.ts';
+import { Arrival } from '../core/base/deadline.ts';
+import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
-import { Rate } from '../core/load/rate.ts';
-import type { Admit, ClientAccess } from '../node/client-api/client-access.ts';
+import { FlowControl } from '../node/memory/flow-control.ts';
+import type { Demand, FlowParts } from '../node/memory/flow-control.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
-import type { Timer } from '../ports/clock.ts';
+import { WORD_BYTES } from '../wire/client-messages.ts';
 import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
 import { Subscriptions } from './commands/subscriptions.ts';
-import { needsOf, planOf, rejection } from './commands/table.ts';
+import { changesData, planOf, rejection } from './commands/table.ts';
 import type { Transaction } from './commands/transaction.ts';
-import { REQUEST_COPIES } from '../node/memory/memory-budget.ts';
-import type { MemoryBudget } from '../node/memory/memory-budget.ts';
-import { WORD_BYTES } from '../wire/client-messages.ts';
-import { Pipeline, STREAMED_FROM_BYTES } from './pipeline.ts';
+import { ConnectionAccess } from './connection-access.ts';
+import type { AccessParts } from './connection-access.ts';
+import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
-import { failureOf } from './requests/failures.ts';
-import { InputQueue } from './resp/input-queue.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
 import { RequestParser } from './resp/request-parser.ts';
-import type { Parsed, ParserLimits } from './resp/request-parser.ts';
+import type { Parsed } from './resp/request-parser.ts';
 
 /** Why the node closes a connection. */
 export const CUT_REASONS = [
+  'error',
   'http',
   'memory',
   'protocol',
@@ -43,93 +42,58 @@ export const CUT_REASONS = [
 export type CutReason = (typeof CUT_REASONS)[number];
 
 /** The port, as its sessions see it. */
-export type SessionHost = PipelineParts &
-  RedisServer & {
-    readonly budget: MemoryBudget;
-    /** If absent, all clients may do everything. */
-    readonly admit: Admit | undefined;
-    cut(session: Session, reason: CutReason, why?: string): void;
-    /** It has nothing more to run or to write. */
-    finished(session: Session): void;
-    closed(session: Session): void;
-  };
+export type SessionHost = (AccessParts & FlowParts & PipelineParts & RedisServer) & {
+  cut(session: Session, reason: CutReason, why?: string): void;
+  /** The session has nothing more to run or to write. */
+  finished(session: Session): void;
+  closed(session: Session): void;
+};
 
-const WORDS_MAX = 100_000;
+/** `bytes` include the transaction that the command runs. It keeps its `plan` until the pipeline takes it. */
+type Command = {
+  readonly name: string;
+  readonly bytes: number;
+  plan: Plan | Slices<Plan> | undefined;
+};
+
 /** What it costs to parse and plan a small command. */
 const COMMAND_STEPS = 3 * ENTRY_STEPS;
-/** One smaller command is part of what any connection costs. */
-const COMMAND_COUNTED_FROM = 1024;
-/** Enough for HELLO with a token and a name. */
-const STRANGER_LIMITS: ParserLimits = { wordsMax: 10, bytesMax: 16 * 1024, skipsLarge: false };
-/** More commands than these before a valid token end the connection. */
-const STRANGER_COMMANDS_MAX = 16;
-/** A client with unread replies is cut off if it neither reads nor is read for so many heartbeats. */
-const UNREAD_HEARTBEATS_MAX = 2;
 
 export class Session implements ByteStreamEvents, RedisConnection {
   readonly server: SessionHost;
   readonly id: number;
   readonly labels = new Map<string, string>();
   readonly subscriptions: Subscriptions;
+  readonly access: ConnectionAccess;
   protocol: Protocol = 2;
   transaction: Transaction | undefined;
   database = 0;
   refusedDatabase: bigint | undefined;
   readonly #stream: ByteStream;
-  readonly #input = new InputQueue();
-  readonly #parser = new RequestParser(STRANGER_LIMITS);
+  readonly #flow: FlowControl;
+  readonly #parser: RequestParser;
   readonly #writer: ReplyWriter;
   readonly #pipeline: Pipeline;
-  readonly #rate: Rate;
-  readonly #meter: (steps: number) => boolean;
-  #state: 'serving' | 'finishing' | 'ended' | 'closed' = 'serving';
-  #access: ClientAccess | undefined;
-  #strangerCommands = 0;
-  /** The name of the command that was parsed last, or '' if that was no command. */
-  #commandName = '';
-  /** Its memory, with the transaction that it runs, until the pipeline has room for the next one. */
-  #commandBytes = 0;
-  /** Runs until the client has shown a token. */
-  #silence: Timer | undefined;
-  /** The making of that command's plan, while it waits for a later turn. */
-  #planning: Slices<Plan> | undefined;
-  /** A plan that waits for the pipeline, or for its rate until `timer` fires. */
-  #slowed: { readonly plan: Plan; timer: Timer | undefined } | undefined;
-  /** Runs while the session waits for the client to read. */
-  #unread: Timer | undefined;
-  /** Tells whether the oldest unparsed input has waited through a stall of the node (RULES A17). */
-  #inputMark = 0;
-  /** Whether the socket may still hold input from before a stall, so that the mark stays. */
-  #isBehindStall = false;
-  #quitsAfterInput = false;
-  #isReading = true;
-  #isStepDue = false;
-  /** It has had its share of a turn, and takes no command before the next one. */
-  #awaitsTurn = false;
+  /** In the state `last input` the session finishes once its input is used up. */
+  #state: 'serving' | 'last input' | 'finishing' | 'ended' | 'closed' = 'serving';
+  /** The command that was parsed last, and the arrival of the input that the parser has. */
+  #command: Command = { name: '', bytes: 0, plan: undefined };
+  #arrival: Arrival;
 
   constructor(stream: ByteStream, id: number, server: SessionHost) {
     this.server = server;
     this.id = id;
+    this.access = new ConnectionAccess(server, this);
     this.#stream = stream;
+    this.#flow = new FlowControl(stream, server, this);
+    this.#parser = new RequestParser(this.access.limits);
     this.#writer = new ReplyWriter((bytes) => {
       server.statistics.outputBytes += bytes.length;
       stream.write(bytes);
     });
-    this.#pipeline = new Pipeline(server, {
-      progressed: () => this.#stepSoon(),
-      allowance: () => this.#allowance(),
-      mayWriteOn: (steps, isStreamed) =>
-        !(isStreamed && stream.bufferedBytes() > STREAMED_FROM_BYTES) &&
-        (steps === 0 || this.#mayGoOn(steps)),
-    });
-    this.#meter = server.node.turns.meter();
-    this.subscriptions = new Subscriptions(server, {
-      stream,
-      step: () => this.#step(),
-      quit: () => this.quit(),
-      cut: (reason, why) => this.cut(reason, why),
-    });
-    this.#rate = new Rate(server.config.requestsPerSecondMax, server.clock.monotonicMs());
+    this.#pipeline = new Pipeline(server, this.#flow);
+    this.#arrival = new Arrival(server.stalls);
+    this.subscriptions = new Subscriptions(server, stream, this.#flow, this);
     this.reset();
   }
 
@@ -137,89 +101,53 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#stream.remote;
   }
 
-  get isAuthenticated(): boolean {
-    return this.server.admit === undefined || this.#access !== undefined;
-  }
-
   get isClosed(): boolean {
     return this.#state === 'closed';
   }
 
   received(bytes: Uint8Array): void {
-    this.server.budget.enforce();
-    if (this.#state !== 'serving') return;
+    if (!this.#takesCommands) return;
     this.server.statistics.inputBytes += bytes.length;
-    if (this.#isUsedUp && this.#slowed === undefined && !this.#isBehindStall)
-      this.#inputMark = this.server.requests.stalls?.mark() ?? 0;
-    this.#input.add(bytes);
-    if (this.#owesMuch) this.#renewPatience();
-    this.#takeCommands();
+    this.#flow.queue(bytes);
+    this.#flow.guard(() => this.#takeCommands());
   }
 
   ended(): void {
     this.quitAfterInput();
   }
 
-  quitAfterInput(): void {
-    this.#quitsAfterInput = true;
-    this.#stepSoon();
-  }
-
   sent(): void {
-    this.#renewPatience();
+    this.#flow.sent();
   }
 
   closed(): void {
     if (this.isClosed) return;
     this.#state = 'closed';
+    this.#command.plan = this.transaction = undefined;
     this.subscriptions.close();
-    for (const timer of [this.#silence, this.#unread, this.#slowed?.timer]) this.#stopTimer(timer);
-    this.#slowed = this.#planning = undefined;
-    this.transaction = undefined;
-    this.#input.clear();
-    this.#recordUsage();
+    this.access.stopTimers();
+    this.#flow.close();
     this.server.closed(this);
-    this.#stepSoon();
-  }
-
-  authenticate(token: string): boolean {
-    const access = this.server.admit?.(token);
-    if (access === 'unauthorized') return false;
-    this.#strangerCommands = 0;
-    this.#setAccess(access);
-    return true;
+    this.#flow.advanceSoon();
   }
 
   reset(): void {
     this.subscriptions.clear();
     this.protocol = 2;
-    this.transaction = undefined;
+    this.transaction = this.refusedDatabase = undefined;
     this.database = 0;
-    this.refusedDatabase = undefined;
     this.labels.delete('name');
-    this.#setAccess(undefined);
+    if (!this.isClosed) this.access.reset();
   }
 
-  /** Takes no more commands, and closes once those that it has taken are answered. */
   quit(): void {
-    if (this.#state !== 'serving') return;
-    this.#state = 'finishing';
-    this.#input.clear();
-    this.#stopTimer(this.#slowed?.timer);
-    this.#slowed = this.#planning = undefined;
-    this.#stepSoon();
+    if (this.#takesCommands) this.#state = 'finishing';
+    this.#flow.advanceSoon();
   }
 
-  /** Acts on what changes without an event of this connection: its token, and the free memory. */
-  review(): void {
-    this.#checkToken();
-    if (this.#access?.denialOfNeeds(this.subscriptions.needs) !== undefined)
-      this.cut('unauthorized');
-    this.#regulateInput();
-  }
-
-  #checkToken(): void {
-    if (this.#access?.isValid() === false) this.cut('unauthorized');
+  quitAfterInput(): void {
+    if (this.#state === 'serving') this.#state = 'last input';
+    this.#flow.advanceSoon();
   }
 
   /** Closes at once, without the replies that are due. */
@@ -230,265 +158,116 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.closed();
   }
 
-  #setAccess(access: ClientAccess | undefined): void {
-    const { clock, config } = this.server;
-    this.#access = access;
-    if (this.isAuthenticated) {
-      const bytesMax = config.links.clientFrameBytesMax;
-      const largerBytesMaxOf = (name: Uint8Array): number =>
-        this.server.commands.get(optionOf(name))?.bytesMax?.(config) ?? 0;
-      this.#parser.limits = { wordsMax: WORDS_MAX, bytesMax, largerBytesMaxOf, skipsLarge: true };
-      this.#stopTimer(this.#silence);
-      this.#silence = undefined;
-    } else if (!this.isClosed) {
-      this.#parser.limits = STRANGER_LIMITS;
-      this.#silence ??= clock.setTimeout(() => this.cut('unauthorized'), config.helloTimeoutMs);
-    }
+  /** Messages may be late, so a publisher keeps its connection until it sends a write. */
+  missedStall(): void {
+    if (!this.#command.name.endsWith('publish')) this.quitAfterInput();
   }
 
-  get #owedBytes(): number {
-    return this.#stream.bufferedBytes() + this.#pipeline.heldBytes;
+  /** Acts on what changes without an event of this connection: its token, its rate and the free memory. */
+  review(): void {
+    this.access.check(this.subscriptions);
+    if (!this.#isUsedUp || !this.#flow.isReading) this.#flow.advanceSoon();
   }
 
-  get #owesMuch(): boolean {
-    return this.#owedBytes >= this.server.budget.shareBytes;
-  }
-
-  /** Most values are far smaller than the room reserved for them, so their readers may borrow more. */
-  #allowance(): number {
-    const { budget, config } = this.server;
-    const unread = this.#stream.bufferedBytes();
-    const readsSmallValues =
-      this.#pipeline.lastValueBytes * config.inFlightMax <= budget.shareBytes;
-    const limit = unread === 0 && readsSmallValues ? 'may borrow' : 'own share';
-    return budget.allowanceOf(this, limit) - unread;
-  }
-
-  get #isCommandWaiting(): boolean {
-    return this.#planning !== undefined || this.#slowed !== undefined || !this.#pipeline.hasRoom;
-  }
-
-  #recordUsage(): void {
-    if (this.#commandBytes < COMMAND_COUNTED_FROM || !this.#isCommandWaiting)
-      this.#commandBytes = 0;
-    const held = this.isClosed
-      ? 0
-      : this.#owedBytes -
-        this.subscriptions.settle() +
-        this.#input.bytes +
-        this.#parser.heldBytes +
-        this.#commandBytes +
-        REQUEST_COPIES * this.#pipeline.queuedBytes +
-        (this.transaction?.bytes ?? 0);
-    this.server.budget.record(this, { held, reserved: this.#pipeline.reservedBytes });
-  }
-
-  /** Counts work against the turn (RULES A19). If that is spent, a later turn takes the next step. */
-  #mayGoOn(steps: number): boolean {
-    if (this.#meter(steps)) return true;
-    this.#awaitsTurn = true;
-    this.server.node.turns.later(this.#resume);
-    return false;
-  }
-
-  readonly #resume = (): void => {
-    this.#awaitsTurn = false;
-    this.#step();
-  };
-
-  #stepSoon(): void {
-    if (this.#isStepDue) return;
-    this.#isStepDue = true;
-    this.server.clock.endOfTurn(this.#dueStep);
-  }
-
-  readonly #dueStep = (): void => {
-    this.#isStepDue = false;
-    this.#step();
-  };
-
-  readonly #step = (): void => {
-    if (this.subscriptions.hasMessages) this.#checkToken();
-    if (this.subscriptions.finishMessage()) {
-      this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
-      if (!this.#pipeline.isWriting) this.subscriptions.write(this.protocol);
-    }
+  advance(): void {
+    this.#answer();
     this.#takeCommands();
-    if (this.#state !== 'serving' && this.#pipeline.isIdle) {
-      if (this.#state === 'finishing') {
-        this.#state = 'ended';
-        this.subscriptions.writeLast(this.protocol);
-        this.#stream.end();
-      }
-      this.server.finished(this);
+    if (this.#takesCommands || !this.#pipeline.isIdle) return;
+    if (this.#state === 'finishing') {
+      this.#state = 'ended';
+      this.subscriptions.writeLast(this.protocol);
+      this.#stream.end();
+      this.#flow.advanceSoon();
     }
-    this.server.budget.enforce();
-    if (!this.isClosed && this.#stream.bufferedBytes() > 0) this.#awaitReader();
-  };
-
-  /** It parses one chunk at most, so that a long queue of input does not hold up the node. */
-  #takeCommands(): void {
-    const chunk = this.#parser.hasInput || this.#awaitsTurn ? undefined : this.#input.take();
-    if (chunk !== undefined) this.#parser.push(chunk);
-    while (this.#state === 'serving' && this.#pipeline.hasRoom && !this.#owesMuch) {
-      if (this.#awaitsTurn || this.#slowed?.timer !== undefined) break;
-      const plan = this.#slowed?.plan ?? this.#nextPlan();
-      if (plan === undefined) break;
-      this.#slowed = this.#pipeline.accepts(plan) ? undefined : { plan, timer: undefined };
-      if (this.#slowed !== undefined) break;
-      const waitMs = this.#waitMsOf(plan);
-      if (waitMs === 0) this.#pipeline.add(this.#commandName, this.#unlessStalled(plan));
-      else this.#slow(plan, waitMs);
-      this.#mayGoOn(COMMAND_STEPS);
-    }
-    if (chunk !== undefined) this.#mayGoOn(1 + this.#parser.takeSteps());
-    this.#pipeline.advance();
-    this.#recordUsage();
-    if (!this.#parser.hasInput && !this.#input.isEmpty && !this.#awaitsTurn) this.#stepSoon();
-    this.#regulateInput();
+    this.server.finished(this);
   }
 
-  #regulateInput(): void {
-    if (this.#state !== 'serving') return;
-    const isUsedUp = this.#isUsedUp;
-    if (isUsedUp && this.#quitsAfterInput && this.#slowed === undefined) return this.quit();
-    const shouldRead = isUsedUp ? this.#hasMemoryToRead : this.#mayReadAhead;
-    if (shouldRead === this.#isReading) return;
-    if (shouldRead && isUsedUp && this.#hasUnreadFromStall) {
-      // Messages may be late, so a publisher keeps its connection until it sends a write.
-      if (!this.#commandName.endsWith('publish')) return this.quit();
-      this.#isBehindStall = true;
-    }
-    this.#stream.setReading((this.#isReading = shouldRead));
-  }
-
-  /** While memory is short, a connection that holds much waits for its own commands. */
-  get #hasMemoryToRead(): boolean {
-    const { budget } = this.server;
-    if (this.#pipeline.queuedBytes > 0 && budget.holdsTooMuch(this)) return false;
-    return budget.mayRead(this, this.#parser.heldBytes);
+  get #takesCommands(): boolean {
+    return this.#state === 'serving' || this.#state === 'last input';
   }
 
   get #isUsedUp(): boolean {
-    return !this.#parser.hasInput && this.#input.isEmpty && this.#planning === undefined;
+    return !this.#parser.hasInput && (this.#flow.nextInput ?? this.#command.plan) === undefined;
   }
 
-  /** Whether the socket may hold writes from before a stall, which would now pass for new ones. */
-  get #hasUnreadFromStall(): boolean {
-    const { stalls } = this.server.requests;
-    if (stalls?.refusalSince(this.#inputMark) === undefined) return false;
-    return stalls.refusalSince(stalls.mark()) === undefined;
+  get demand(): Demand {
+    const { mayStart } = this.#flow;
+    if (!this.#takesCommands || (mayStart && this.#isUsedUp)) return 'more';
+    const awaitsReader =
+      (!mayStart || this.#pipeline.isWriting) && this.#stream.bufferedBytes() > 0;
+    return awaitsReader && this.access.isAuthenticated ? 'ahead' : 'none';
   }
 
-  #unlessStalled(plan: Plan): Plan {
-    const refusal = this.server.requests.stalls?.refusalSince(this.#inputMark);
-    if (refusal === undefined || plan.type === 'local') return plan;
-    const isWrite = needsOf(plan).some(
-      (need) => need.type === 'role' && need.role !== 'read' && !need.isChannel,
-    );
-    if (!isWrite) return plan;
-    if (this.#isBehindStall) this.quitAfterInput();
-    return rejection(failureOf(refusal, 'write').text, this);
+  #answer(): void {
+    if (this.subscriptions.hasMessages) this.access.check();
+    if (!this.subscriptions.finishMessage()) return;
+    this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
+    if (!this.#pipeline.isWriting) this.subscriptions.write(this.protocol);
   }
 
-  /**
-   * Some clients write a whole pipeline before they read. Such a client would never finish if the
-   * session stopped reading, so its commands are queued, and run once it reads its replies.
-   */
-  get #mayReadAhead(): boolean {
-    const owes = this.#owesMuch || this.#pipeline.isWriting;
-    const waitsForReader = owes && this.#stream.bufferedBytes() > 0;
-    return waitsForReader && this.isAuthenticated && this.server.budget.mayReadAhead;
+  #takeCommands(): void {
+    const [flow, pipeline] = [this.#flow, this.#pipeline];
+    pipeline.resume();
+    while (this.#takesCommands && pipeline.hasRoom && flow.mayStart && !flow.awaitsTurn) {
+      const command = this.#command;
+      const { plan } = command;
+      if (plan === undefined) {
+        if (!this.#parse()) break;
+      } else if (isSliced(plan)) {
+        const next = plan.next();
+        if (next.done === true) command.plan = next.value;
+        else flow.spend(next.value);
+      } else if (this.access.takeRate(plan)) {
+        command.plan = undefined;
+        if (flow.hasMissedStall && changesData(plan)) this.quitAfterInput();
+        pipeline.add(command.name, plan, this.#arrival);
+        flow.spend(COMMAND_STEPS + this.#parser.takeSteps());
+      } else break;
+    }
+    pipeline.start();
+    if (this.#state === 'last input' && this.#isUsedUp) this.quit();
+    const isWaiting = this.#command.plan !== undefined || pipeline.isBlocked;
+    const heldBytes = (isWaiting ? this.#command.bytes : 0) + (this.transaction?.bytes ?? 0);
+    flow.regulate(this.#parser.heldBytes, heldBytes - this.subscriptions.settle());
   }
 
-  #nextPlan(): Plan | undefined {
-    if (this.#planning !== undefined) return this.#planOn(this.#planning);
-    const parsed = this.#parser.next();
-    if (parsed === undefined) return undefined;
-    this.#checkToken();
-    if (parsed.type === 'http') this.cut('http');
-    if (this.isClosed) return undefined;
+  /** Parses up to the end of a command or of a piece of input. Returns false if there is no input. */
+  #parse(): boolean {
+    const parser = this.#parser;
+    if (!parser.hasInput) {
+      const input = this.#flow.take();
+      if (input === undefined) return false;
+      parser.push(input.bytes);
+      this.#arrival = input.arrival;
+    }
+    parser.limits = this.access.limits;
+    const parsed = parser.next();
+    if (parsed === undefined) this.#flow.spend(ENTRY_STEPS + parser.takeSteps());
+    else if (parsed.type === 'http') this.cut('http');
+    else this.#command = this.#commandOf(parsed);
+    return true;
+  }
+
+  #commandOf(parsed: Exclude<Parsed, { readonly type: 'http' }>): Command {
+    this.access.check();
     this.server.statistics.commands += 1;
-    this.#commandName = parsed.type === 'command' ? optionOf(parsed.words[0]!) : '';
-    this.#commandBytes = this.#commandName === 'exec' ? (this.transaction?.bytes ?? 0) : 0;
-    if (parsed.type === 'command')
-      for (const { length } of parsed.words) this.#commandBytes += WORD_BYTES + length;
-    if (!this.isAuthenticated && ++this.#strangerCommands > STRANGER_COMMANDS_MAX) {
+    if (this.access.isOneTooMany())
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
-    }
-    return this.#planOf(parsed);
-  }
-
-  #planOf(parsed: Parsed): Plan | undefined {
-    if (parsed.type === 'command') {
-      return this.#planOn(planOf(this.#commandName, parsed.words, this, this.#denialOf));
-    }
-    if (parsed.type === 'invalid') {
+    if (parsed.type === 'invalid')
       return this.#closeWith('protocol', `ERR Protocol error: ${parsed.why}`);
-    }
-    const { bytesMax, wordsMax } = this.#parser.limits;
-    const limit =
-      parsed.type === 'too-large' && parsed.largerBytesMax > bytesMax
-        ? `this command has at most ${parsed.largerBytesMax} bytes, with ${WORD_BYTES} for each word`
-        : `a command has at most ${bytesMax} bytes and ${wordsMax} arguments`;
-    return rejection(`${TOO_LARGE} ${limit}`, this);
-  }
-
-  #planOn(planning: Slices<Plan>): Plan | undefined {
-    this.#planning = undefined;
-    for (let next = planning.next(); ; next = planning.next()) {
-      if (next.done === true) return next.value;
-      if (!this.#mayGoOn(next.value)) return void (this.#planning = planning);
-    }
+    if (parsed.type === 'too-large')
+      return { name: '', bytes: 0, plan: rejection(`${TOO_LARGE} ${parsed.why}`, this) };
+    const name = optionOf(parsed.words[0]!);
+    let bytes = name === 'exec' ? (this.transaction?.bytes ?? 0) : 0;
+    for (const { length } of parsed.words) bytes += WORD_BYTES + length;
+    return { name, bytes, plan: planOf(name, parsed.words, this) };
   }
 
   /** Answers the earlier commands, then says `text` and closes. */
-  #closeWith(reason: CutReason, text: string): undefined {
+  #closeWith(reason: CutReason, text: string): Command {
     this.server.cut(this, reason);
-    this.#pipeline.add(this.#commandName, rejection(text, this));
+    this.#pipeline.add('', rejection(text, this), this.#arrival);
     this.quit();
-  }
-
-  readonly #denialOf = (plan: Plan): string | undefined => {
-    const denial = this.#access?.denialOfNeeds(needsOf(plan));
-    return denial === 'unauthorized' ? 'the token is no longer valid' : denial?.message;
-  };
-
-  /** Counts the plan against the rates of the connection and its token, unless it has to wait. */
-  #waitMsOf(plan: Plan): number {
-    const { clock, config } = this.server;
-    const waitMs = this.#rate.take(config.requestsPerSecondMax, clock.monotonicMs());
-    if (waitMs > 0 || this.#access === undefined) return waitMs;
-    return this.#access.takeRate(
-      plan.type === 'keys' ? plan.parts.length : Number(plan.needs !== undefined),
-    );
-  }
-
-  #slow(plan: Plan, waitMs: number): void {
-    const timer = this.server.clock.setTimeout(() => {
-      this.#slowed = { plan, timer: undefined };
-      this.#checkToken();
-      this.#stepSoon();
-    }, waitMs);
-    this.#slowed = { plan, timer };
-  }
-
-  /** The session goes on when the client reads. One that does not would hold its replies for ever. */
-  #awaitReader(): void {
-    const { clock, config } = this.server;
-    const patienceMs = UNREAD_HEARTBEATS_MAX * config.links.heartbeatMs;
-    this.#unread ??= clock.setTimeout(() => this.cut('unread'), patienceMs);
-  }
-
-  /** The next step starts the wait for the reader anew, if there are still unread replies. */
-  #renewPatience(): void {
-    if (this.#unread === undefined) return;
-    this.#stopTimer(this.#unread);
-    this.#unread = undefined;
-    this.#stepSoon();
-  }
-
-  #stopTimer(timer: Timer | undefined): void {
-    if (timer !== undefined) this.server.clock.clearTimeout(timer);
+    return { name: '', bytes: 0, plan: undefined };
   }
 }

@@ -383,8 +383,6 @@ export type ClientHandler = {
   welcome(): Omit<WelcomeReply, 'type' | 'version'>;
   /** For clients in this process, which get no WELCOME. */
   isStrong?(key: Key): boolean;
-  /** For ports that read requests from sockets. */
-  readonly stalls?: StallCheck;
   /**
    * Replies once, perhaps within this call; to a request for many with a part for each, then
    * `done`. Nothing stops a request that has begun: who no longer wants the reply ignores it, and

@@ -1,21 +1,16 @@
 /** The Redis port on a virtual clock, in front of a node whose replies the test gives. */
 import * as assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { parseGrant } from '../../src/core/access/access.ts';
-import { bytesOfString, showKey } from '../../src/core/base/ids.ts';
-import { Listing } from '../../src/core/datatypes/listing.ts';
-import { accessBy, tokenHash } from '../../src/node/client-api/client-access.ts';
-import { Stalls } from '../../src/node/client-api/stalls.ts';
+import { bytesOfString } from '../../src/core/base/ids.ts';
+import { tokenHash } from '../../src/node/client-api/client-access.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
-import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
-import { Turns } from '../../src/node/turns/turns.ts';
-import { RedisPort } from '../../src/redis/redis-port.ts';
 import { failureOf } from '../../src/redis/requests/failures.ts';
-import { EPOCH_MS, LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { EPOCH_MS } from '../../src/sim/runtime/clock.ts';
 import { suite } from '../suite.ts';
-import { encoded, replyParser } from './resp-client.ts';
+import { listingOf, portWith, times } from './mock-port.ts';
+import { encoded } from './resp-client.ts';
 
 const redis = suite('the Redis port');
 
@@ -26,82 +21,6 @@ const token = (name, more = {}) => ({
   grants: [parseGrant(name)],
   ...more,
 });
-
-/** `asked` lists the requests that reached the node, each with ways to answer it. */
-const portWith = ({ tokens, links, stalls, intercept, ...config } = {}) => {
-  const time = new WorldClock();
-  const clock = new LifeClock(time);
-  const asked = [];
-  const settled =
-    (act) =>
-    (...args) => {
-      act(...args);
-      time.advance(1);
-    };
-  const handle = ({ key, commands }, reply) =>
-    asked.push({
-      text: `${showKey(key)}: ${commands.map(({ name }) => name).join(' ')}`,
-      answer: settled((...results) => reply({ type: 'operated', results })),
-      fail: settled((code, outcome) =>
-        reply({ type: 'failed', code, message: 'why', details: { outcome } }),
-      ),
-    });
-  const whole = { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } };
-  const budget = new MemoryBudget(clock, whole);
-  const turns = new Turns(clock, whole);
-  const port = new RedisPort({
-    handler: { handle: intercept?.(handle) ?? handle, stalls: stalls?.(clock) },
-    node: {
-      budget,
-      turns,
-      hasFeature: () => true,
-      hasDefaultTtl: () => false,
-      partitions: () => 0,
-      nowMs: () => clock.wallMs(),
-    },
-    config: whole,
-    clock,
-    trace: { log: (level, event) => assert.notEqual(level, 'error', event) },
-    admit: tokens && accessBy(() => tokens, { clock, digest: nodeDigest }),
-    engine: luaEngine(),
-    sha1: (bytes) => hash('sha1', bytes),
-  });
-  const connect = () => {
-    const replies = [];
-    const client = {
-      state: 'open',
-      isRead: true,
-      unreadBytes: 0,
-      write: settled((text) => client.events.received(bytesOfString(text))),
-      send: (...commands) => client.write(commands.map(encoded).join('')),
-      /** The replies since the last call, with errors cut to their prefixes. */
-      heard: () => replies.splice(0).map(prefixOnly),
-    };
-    client.events = port.accept({
-      remote: 'client:1',
-      write: replyParser((reply) => replies.push(reply)),
-      bufferedBytes: () => client.unreadBytes,
-      setReading: (isRead) => (client.isRead = isRead),
-      end: () => (client.state = 'ended'),
-      terminate: () => (client.state = 'cut'),
-    });
-    return client;
-  };
-  return {
-    port,
-    budget,
-    turns,
-    time,
-    asked,
-    connect,
-    client: connect(),
-    texts: () => asked.map(({ text }) => text),
-  };
-};
-
-const prefixOnly = (reply) =>
-  Array.isArray(reply) ? reply.map(prefixOnly) : reply.replace(/^(-\w+) .*/, '$1');
-const times = (count, item) => Array(count).fill(item);
 
 redis('a pipeline runs across keys at once, in order for each key, and replies in order', () => {
   const { client, asked, texts } = portWith();
@@ -117,23 +36,8 @@ redis('a pipeline runs across keys at once, in order for each key, and replies i
   assert.deepEqual(client.heard(), [':3', ':4']);
 });
 
-/** `stall` lets five seconds pass at once on the clock by which the node notices stalls. */
-const stallingPort = (config = {}) => {
-  let nowMs = 0;
-  const parts = {
-    config: DEFAULT_CONFIG,
-    trace: { log: () => {} },
-    deadlines: { nowMs: () => nowMs },
-  };
-  const made = portWith({
-    ...config,
-    stalls: (clock) => new Stalls({ ...parts, clock, tell: () => undefined }),
-  });
-  return { ...made, stall: () => (nowMs += 5000) };
-};
-
 redis('writes that waited through a stall are refused, in the socket or behind their key', () => {
-  const { client, asked, texts, time, stall } = stallingPort();
+  const { client, asked, texts, time, stall } = portWith();
   client.send('INCR a');
   client.send('SET a old');
   stall();
@@ -146,7 +50,7 @@ redis('writes that waited through a stall are refused, in the socket or behind t
 });
 
 redis('a connection that was not read during a stall and soon after it is closed', () => {
-  const { client, connect, asked, time, stall } = stallingPort({ inFlightMax: 1 });
+  const { client, connect, asked, time, stall } = portWith({ inFlightMax: 1 });
   client.send('INCR a', 'INCR b', 'FLUSHDB');
   stall();
   connect().send('PING');
@@ -269,14 +173,40 @@ redis('a write of several keys is refused only if all of them were', () => {
   assert.deepEqual(client.heard(), ['-UNKNOWN', '-REFUSED']);
 });
 
-redis('a command waits for an overloaded node, until the time of a request is up', () => {
+redis('a command waits for an overloaded node, and goes on with the time that it has left', () => {
+  const outcomeAfter = (overloadedMs, command) => {
+    const { client, asked, time } = portWith({
+      intercept: (handle) => (request, reply, deadline) =>
+        time.nowMs < overloadedMs
+          ? reply({ type: 'failed', code: 'OVERLOADED', details: {} })
+          : handle(request, reply, deadline),
+    });
+    client.send(command);
+    time.advance(DEFAULT_CONFIG.requestTimeoutMs + 100);
+    return [...asked.map(({ leftMs }) => leftMs), ...client.heard()];
+  };
+  assert.deepEqual(outcomeAfter(3000, 'INCR a'), [2000]);
+  assert.deepEqual(outcomeAfter(4900, 'INCR a'), ['-REFUSED']);
+  assert.deepEqual(outcomeAfter(4900, 'GET a'), [100]);
+  assert.deepEqual(outcomeAfter(6000, 'GET a'), ['-REFUSED']);
+});
+
+redis('the time of a command starts when it leaves the queue of its key', () => {
   const { client, asked, time } = portWith();
   client.send('INCR a');
-  asked[0].fail('OVERLOADED', 'refused');
-  time.advance(DEFAULT_CONFIG.requestTimeoutMs);
-  assert.deepEqual([asked.length, client.heard()], [2, []]);
-  asked[1].fail('OVERLOADED', 'refused');
-  assert.deepEqual(client.heard(), ['-REFUSED']);
+  client.send('DECR a');
+  time.advance(4900);
+  asked[0].answer(1n);
+  assert.equal(asked[1].leftMs, DEFAULT_CONFIG.requestTimeoutMs);
+});
+
+redis('the keys of a command that begin after a stall are not written', () => {
+  const { client, asked, time, stall } = portWith({ inFlightMax: 1 });
+  client.send('MSET a 1 b 2');
+  stall();
+  time.advance(200);
+  asked[0].answer(null);
+  assert.deepEqual([asked.length, client.heard()], [1, ['-UNKNOWN']]);
 });
 
 redis('nothing runs before a valid token, or after RESET', () => {
@@ -368,16 +298,6 @@ redis('a command of many keys may be as large as a transaction, and is planned i
   assert.ok(turns.counts.waits >= 5, `${turns.counts.waits} waits`);
 });
 
-/** A long list, and how many of its items have been decoded. */
-const listingOf = (count, nameOf = (at) => `member ${at}`) => {
-  const decoded = { count: 0 };
-  function* each() {
-    for (let at = 0; at < count; at++, decoded.count++) yield bytesOfString(nameOf(at));
-  }
-  const bytes = 30 * count;
-  return { decoded, result: new Listing({ type: 'set', count, bytes, heldBytes: bytes, each }) };
-};
-
 redis('a long reply is decoded only as the client reads, and nothing overtakes it', () => {
   const { client, asked, time } = portWith();
   const { decoded, result } = listingOf(50_000);
@@ -411,7 +331,7 @@ redis('sets are combined as they arrive, a few at a time, whatever they take tog
 });
 
 redis('the replies to MGET and EXEC have a limit', () => {
-  const { client, asked } = portWith({ clientBufferBytesMax: 1000 });
+  const { client, asked } = portWith({ clientBufferBytesMax: 1000, allClientsBytesMax: 1e6 });
   client.send('MGET a b');
   for (const each of asked) each.answer(new Uint8Array(600));
   assert.deepEqual(client.heard(), ['-TOOLARGE']);
@@ -439,7 +359,7 @@ redis('the rates of a connection and of a token slow a client down', () => {
   }
 });
 
-redis('a client with many unread replies waits, and is cut off if it never reads', () => {
+redis('a client with many unread replies waits until it reads', () => {
   const { connect, texts, time } = portWith({ clientBufferBytesMax: 1000 });
   const [slow, stuck] = [connect(), connect()];
   for (const [name, client] of Object.entries({ slow, stuck })) {
@@ -451,7 +371,7 @@ redis('a client with many unread replies waits, and is cut off if it never reads
   slow.unreadBytes = 0;
   slow.events.sent();
   time.advance(2 * DEFAULT_CONFIG.links.heartbeatMs);
-  assert.deepEqual([texts(), slow.state, stuck.state], [['slow: get'], 'open', 'cut']);
+  assert.deepEqual([texts(), slow.state, stuck.state], [['slow: get'], 'open', 'open']);
 });
 
 /** A connection has room for four values, and all of them together for 128. */
@@ -520,6 +440,7 @@ redis('such pipelines take half of the memory at most, and go on when there is r
   assert.ok(first.written >= 6 && first.written <= 7, `${first.written} commands`);
   first.events.closed();
   world.port.review();
+  world.time.advance(1);
   assert.deepEqual([second.isRead, second.state], [true, 'open']);
 });
 
@@ -685,8 +606,8 @@ redis('loading scripts counts against the rate of a token, also in a transaction
 redis('a command that waits for a cluster feature holds up no other connection', () => {
   const refusal = { type: 'failed', code: 'NOT_READY', details: { feature: 'collections' } };
   const { client, connect, texts, time } = portWith({
-    intercept: (handle) => (request, reply) =>
-      request.commands[0].name === 'zcard' ? reply(refusal) : handle(request, reply),
+    intercept: (handle) => (request, reply, deadline) =>
+      request.commands[0].name === 'zcard' ? reply(refusal) : handle(request, reply, deadline),
   });
   client.send('ZCARD z');
   connect().send('INCR a');

@@ -41,6 +41,18 @@ const hostOf =
     }
   };
 
+/** WebAssembly reserves gigabytes of address space, which a limit such as `ulimit -v` may refuse. */
+const newInterpreter = (limits: ScriptLimits): Interpreter => {
+  try {
+    return new Interpreter(PRELUDE, limits);
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw new CommandError(
+      'ERR this node has no address space for scripts: raise ulimit -v, or start Node.js with --disable-wasm-trap-handler',
+    );
+  }
+};
+
 export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine => {
   let interpreter: Interpreter | undefined;
   /** Bytecode by source, the last used last. */
@@ -65,7 +77,7 @@ export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine =>
   };
 
   const inLua = (entry: string, chunk: string, host: Host): ReturnType<Interpreter['call']> => {
-    interpreter ??= new Interpreter(PRELUDE, limits);
+    interpreter ??= newInterpreter(limits);
     try {
       return interpreter.call(entry, chunk, host);
     } catch (error) {

@@ -8,17 +8,16 @@
  * A refused request never ends a greeted connection; a frame of the protocol between nodes, a token
  * that is no longer valid, or a client that does not read its answers does.
  */
+import { Arrival } from '../../core/base/deadline.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
-import { ENTRY_STEPS } from '../../core/base/slices.ts';
+import { AWAIT_BUDGET, ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
-import { isReadOnly } from '../../core/datatypes/operation.ts';
-import { heldBytesIn } from '../../core/datatypes/results.ts';
 import { Rate } from '../../core/load/rate.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
-import type { Trace } from '../../ports/trace.ts';
 import { partsOfChanges } from '../../wire/changes-codec.ts';
 import { PROTOCOL_VERSION, PUSH_ID, WORD_BYTES } from '../../wire/client-messages.ts';
 import type {
@@ -33,35 +32,27 @@ import type {
   ServerReply,
 } from '../../wire/client-messages.ts';
 import type { OperatedReply } from '../../wire/operation-messages.ts';
+import type { FailedReply } from '../../wire/peer-messages.ts';
 import { encodeServerReply, failedReply } from '../../wire/reply-codec.ts';
 import { decodeClientRequest } from '../../wire/request-decoder.ts';
 import { encodeResults, isLongList } from '../../wire/result-bytes.ts';
 import type { Config } from '../config/config.ts';
-import { ALWAYS_ANSWERED, crashed, TOO_LATE } from '../coordinator/refusals.ts';
-import { REQUEST_COPIES } from '../memory/memory-budget.ts';
-import type { MemoryBudget, Reader } from '../memory/memory-budget.ts';
+import { ALWAYS_ANSWERED, STALLED, deadlineRefusal } from '../coordinator/refusals.ts';
+import { FlowControl } from '../memory/flow-control.ts';
+import type { Demand, FlowParts } from '../memory/flow-control.ts';
 import { TurnQueue } from '../turns/turn-queue.ts';
-import type { Turns } from '../turns/turns.ts';
 import { tooFast } from './client-access.ts';
-import { afterWait } from './client-handler.ts';
+import { timeoutMsOf } from './client-handler.ts';
 import { ConnectionToken } from './connection-token.ts';
 import type { TokenParts } from './connection-token.ts';
 import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
-import { FrameQueue, REQUEST_STEPS } from './frame-queue.ts';
-import type { Wait } from './frame-queue.ts';
+import { LargeReads, heldBytesOf, isRead } from './large-reads.ts';
 import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
 
-export type ClientPortParts = TokenParts & {
-  readonly clock: Clock;
+export type ClientPortParts = (FlowParts & TokenParts) & {
   readonly config: RequestLimits &
-    Pick<
-      Config,
-      'inFlightMax' | 'requestsPerSecondMax' | 'clientBufferBytesMax' | 'helloTimeoutMs' | 'watches'
-    >;
+    Pick<Config, 'requestsPerSecondMax' | 'helloTimeoutMs' | 'watches'>;
   readonly handler: ClientHandler;
-  readonly turns: Turns;
-  readonly budget: MemoryBudget;
-  readonly trace?: Trace;
   /** Told of each request that is refused before the handler sees it. */
   readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
 };
@@ -79,11 +70,10 @@ const CLIENT_CLOSE = {
   limited: 4429,
 } as const;
 
-/** A client with fewer unread answers than this part of `clientBufferBytesMax` is not behind. */
-const BEHIND_FROM = 32;
-
-/** Less than this is part of what any connection costs. */
-const COUNTED_FROM_BYTES = 256;
+/** What a request or a part of one costs, besides a step for each byte of it and of its reply. */
+const REQUEST_STEPS = 4 * ENTRY_STEPS;
+/** A larger frame is decoded only in a turn that is not spent. */
+const SMALL_FRAME_BYTES = 256 * ENTRY_STEPS;
 
 /** Refusals before HELLO; the next one cuts the connection. */
 const STRANGER_REFUSALS_MAX = 8;
@@ -97,24 +87,25 @@ const NEAR_MS = 5000;
 const wordsIn = (request: ClientRequest): number =>
   request.type === 'operate' ? request.commands.reduce((sum, { args }) => sum + args.length, 0) : 0;
 
-export class ClientSession implements ConnectionEvents, Reader {
+/** Unlike the Redis port, this one refuses a message that has waited through a stall (RULES P4). */
+export const arrivalRefusal = (
+  request: HandledRequest,
+  deadline: Deadline,
+): FailedReply | undefined =>
+  request.type === 'publish' && deadline.hasStalled ? STALLED : deadlineRefusal(request, deadline);
+
+export class ClientSession implements ConnectionEvents {
   readonly #connection: Connection;
   readonly #parts: ClientPortParts;
   readonly #port: PortState;
   readonly #gone: () => void;
   #long: TurnQueue | undefined;
-  /** What the long replies hold that wait to be encoded. */
-  #longBytes = 0;
   readonly #inFlight = new NumberMap<HandledRequest>();
   readonly #watches: ConnectionWatches;
-  readonly #frames: FrameQueue;
-  /** The frames of the requests that the handler has not answered yet, cancelled or not. */
-  #requestBytes = 0;
-  /** As last recorded in the budget. */
-  #heldBytes = 0;
+  readonly #flow: FlowControl;
+  readonly #reads: LargeReads;
   /** Unread bytes of messages that other subscribers share. They are counted elsewhere. */
   #sharedBytes = 0;
-  #isReading = true;
   #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
   readonly #silence: Timer;
   readonly #rate: Rate;
@@ -137,22 +128,19 @@ export class ClientSession implements ConnectionEvents, Reader {
     this.#rate = new Rate(config.requestsPerSecondMax, clock.monotonicMs());
     this.#watches = new ConnectionWatches({
       clock,
-      isBehind: () => this.#isBehind,
+      isBehind: () => this.#flow.isBehind || this.#token.signed?.isBehind === true,
       denialOf: (request) => this.#denialOf(request),
       counted: (request, change) => this.#token.signed?.countWatch(request, change),
-      send: (id, reply) => {
-        // The first batch was counted as an answer.
-        if (reply.type === 'changes' && reply.watch === undefined) this.#token.signed?.count(reply);
-        this.#send(id, reply);
-      },
+      send: (id, reply) =>
+        this.#flow.guard(() => {
+          // The first batch was counted as an answer.
+          if (reply.type === 'changes' && reply.watch === undefined)
+            this.#token.signed?.count(reply);
+          this.#send(id, reply);
+        }),
     });
-    this.#frames = new FrameQueue({
-      clock,
-      turns: parts.turns,
-      stalls: parts.handler.stalls,
-      take: (frame, wait) => this.#decode(frame, wait),
-      advanced: () => this.review(),
-    });
+    this.#flow = new FlowControl(connection, parts, this);
+    this.#reads = new LargeReads(clock, this.#flow);
     this.#silence = clock.setTimeout(
       () => this.#close(CLIENT_CLOSE.silent, 'HELLO was expected'),
       config.helloTimeoutMs,
@@ -166,42 +154,48 @@ export class ClientSession implements ConnectionEvents, Reader {
     if (this.#state === 'closing') return;
     const flood = this.#token.signed?.received(frame.length);
     if (flood !== undefined) return this.#close(CLIENT_CLOSE.limited, flood);
-    // The reader may have caught up, and a frame that is whole is no part any more.
-    if (this.#heldBytes > 0) this.review();
+    const flow = this.#flow;
     // HELLO never waits, since a stranger may send only a few bytes.
-    if (this.#state === 'awaiting-hello') this.#decode(frame);
-    else this.#frames.add(frame);
-    this.review();
+    if (this.#state === 'serving' && (flow.nextInput !== undefined || !this.#mayDecode(frame)))
+      flow.queue(new Uint8Array(frame));
+    else flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
+    this.#regulate();
   }
 
   buffersChanged(): void {
-    this.review();
+    this.#regulate();
   }
 
-  /** Records what it holds, and reads on if its frames have had their turn and there is memory. */
-  review(): void {
-    const { budget } = this.#parts;
+  advance(): void {
+    const flow = this.#flow;
+    while (flow.nextInput !== undefined && this.#mayDecode(flow.nextInput.bytes)) {
+      const { bytes, arrival } = flow.take()!;
+      this.#decode(bytes, arrival);
+    }
+    this.#reads.resume();
+    this.#regulate();
+  }
+
+  /** What is left in the socket from before a stall has to be read now, or it would pass for new. */
+  #mayDecode({ length }: Uint8Array): boolean {
+    if (this.#parts.stalls.isCatchingUp()) return true;
+    return !this.#flow.awaitsTurn && (length < SMALL_FRAME_BYTES || this.#flow.spend(AWAIT_BUDGET));
+  }
+
+  get demand(): Demand {
+    const isDue = this.#flow.nextInput === undefined && this.#token.signed?.isPaused !== true;
+    return isDue || this.#state === 'closing' ? 'more' : 'none';
+  }
+
+  #regulate(): void {
     const connection = this.#connection;
-    if (this.#state === 'closing') return;
-    const partBytes = connection.partBytes?.() ?? 0;
-    const inputBytes = partBytes + this.#frames.bytes + REQUEST_COPIES * this.#requestBytes;
     this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
-    this.#hold(connection.bufferedBytes() - this.#sharedBytes + this.#longBytes + inputBytes);
-    const isDue = this.#frames.bytes === 0 && this.#token.signed?.isPaused !== true;
-    const shouldRead = isDue && budget.mayRead(this, partBytes);
-    if (shouldRead !== this.#isReading) connection.setReading?.((this.#isReading = shouldRead));
-    budget.enforce();
+    this.#flow.regulate(connection.partBytes?.() ?? 0, -this.#sharedBytes);
   }
 
-  #hold(bytes: number): void {
-    const held = bytes < COUNTED_FROM_BYTES ? 0 : bytes;
-    if (held === this.#heldBytes) return;
-    this.#heldBytes = held;
-    this.#parts.budget.record(this, { held, reserved: 0 });
-  }
-
-  #decode(frame: Uint8Array, wait?: Wait): void {
+  #decode(frame: Uint8Array, arrival: Arrival): void {
     if (this.#state === 'closing') return;
+    this.#flow.spend(REQUEST_STEPS + frame.length);
     const decoded = decodeClientRequest(frame, this.#parts.config);
     if (decoded.type === 'foreign') {
       this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
@@ -209,8 +203,8 @@ export class ClientSession implements ConnectionEvents, Reader {
       this.#refuse(decoded.id, this.#rateRefusal() ?? decoded.error);
     } else {
       const words = wordsIn(decoded.request);
-      this.#frames.spend(words * ENTRY_STEPS);
-      this.#take(decoded.id, decoded.request, frame.length + words * WORD_BYTES, wait);
+      if (words > 0) this.#flow.spend(words * ENTRY_STEPS);
+      this.#take(decoded.id, decoded.request, frame.length + words * WORD_BYTES, arrival);
     }
   }
 
@@ -219,9 +213,9 @@ export class ClientSession implements ConnectionEvents, Reader {
     this.#parts.clock.clearTimeout(this.#silence);
     this.#inFlight.clear();
     this.#watches.close();
+    this.#reads.close();
     this.#token.signed?.close();
-    this.#frames.clear();
-    this.#hold(0);
+    this.#flow.close();
     this.#gone();
   }
 
@@ -246,7 +240,7 @@ export class ClientSession implements ConnectionEvents, Reader {
     this.push({ type: 'going-away' });
   }
 
-  #take(id: number, request: ClientRequest, bytes: number, wait: Wait | undefined): void {
+  #take(id: number, request: ClientRequest, bytes: number, arrival: Arrival): void {
     if (this.#state === 'awaiting-hello') {
       if (request.type === 'hello') return this.#greet(id, request);
       const message = `expected HELLO as the first message, found ${request.type}`;
@@ -267,7 +261,7 @@ export class ClientSession implements ConnectionEvents, Reader {
     const admitted = this.#token.admit(request, bytes);
     if (typeof admitted === 'string') this.#close(CLIENT_CLOSE.unauthorized, admitted);
     else if (admitted instanceof CoterieError) this.#turnAway(id, request, admitted);
-    else this.#begin(id, admitted, bytes, wait);
+    else this.#begin(id, admitted, bytes, arrival);
   }
 
   #renew(id: number, token: string): void {
@@ -278,11 +272,11 @@ export class ClientSession implements ConnectionEvents, Reader {
   }
 
   /** A request that has waited for its turn begins only with the time that is left (RULES A17). */
-  #begin(id: number, request: HandledRequest, bytes: number, wait: Wait | undefined): void {
-    const stalled = this.#parts.handler.stalls?.refusalOf(request, wait?.mark);
-    const inTime = wait === undefined ? request : afterWait(request, wait.ms);
-    if (stalled === undefined && inTime !== undefined) return this.#handle(id, inTime, bytes);
-    const refusal = stalled ?? TOO_LATE;
+  #begin(id: number, request: HandledRequest, bytes: number, arrival: Arrival): void {
+    const timeoutMs = timeoutMsOf(request, this.#parts.config.requestTimeoutMs);
+    const deadline = arrival.deadline(timeoutMs, 'arrival');
+    const refusal = arrivalRefusal(request, deadline);
+    if (refusal === undefined) return this.#handle(id, request, bytes, deadline);
     this.#parts.turnedAway?.(request.type, refusal.code);
     this.#send(id, refusal);
   }
@@ -301,7 +295,7 @@ export class ClientSession implements ConnectionEvents, Reader {
       const spoken = { versionMin: PROTOCOL_VERSION, versionMax: PROTOCOL_VERSION };
       return this.#refuse(id, new CoterieError('UNSUPPORTED_VERSION', message, spoken));
     }
-    const refused = this.#token.present(token, () => this.review());
+    const refused = this.#token.present(token, () => this.#regulate());
     if (refused !== undefined) {
       const { unauthorized, limited } = CLIENT_CLOSE;
       return this.#close(refused.reason === 'token' ? unauthorized : limited, refused.why);
@@ -326,11 +320,9 @@ export class ClientSession implements ConnectionEvents, Reader {
     }
     // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
     if (type === 'ping' || type === 'token') return undefined;
-    if (this.#isOwedMuch) {
-      return overloaded(READ_FIRST.message);
-    }
-    const holdsTooMuch = this.#requestBytes >= LARGE_BYTES && budget.holdsTooMuch(this);
-    if (holdsTooMuch || !budget.hasRoomFor(bytes)) {
+    if (!this.#flow.mayReply) return overloaded(READ_FIRST.message);
+    // Room was reserved only for a request of a frame's size, and its words take more.
+    if (!this.#flow.mayStart || (bytes > config.links.clientFrameBytesMax && budget.isShort)) {
       return overloaded('this node is short of memory: wait for the requests in flight');
     }
     if (this.#inFlight.size >= inFlightMax) {
@@ -351,9 +343,9 @@ export class ClientSession implements ConnectionEvents, Reader {
     return tooFast('a connection', requestsPerSecondMax, retryAfterMs);
   }
 
-  #handle(id: number, request: HandledRequest, bytes: number): void {
-    if ('requests' in request) this.#frames.spend(request.requests.length * REQUEST_STEPS);
-    this.#requestBytes += bytes;
+  #handle(id: number, request: HandledRequest, bytes: number, deadline: Deadline): void {
+    if ('requests' in request) this.#flow.spend(request.requests.length * REQUEST_STEPS);
+    this.#flow.requestBytes += bytes;
     const put = request.type === 'put-many' ? request.requests[0] : request;
     if (put?.type === 'put') {
       this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();
@@ -362,10 +354,9 @@ export class ClientSession implements ConnectionEvents, Reader {
     const { signed } = this.#token;
     signed?.countRequest(1);
     const answer = (reply: ServerReply): void => {
-      signed?.count(reply);
       if (reply.type !== 'part' && bytes > 0) {
         signed?.countRequest(-1);
-        this.#requestBytes -= bytes;
+        this.#flow.requestBytes -= bytes;
         bytes = 0;
       }
       // The request may be cancelled, and its id in use again.
@@ -378,33 +369,42 @@ export class ClientSession implements ConnectionEvents, Reader {
       if (watch === undefined) this.#send(id, this.#paced(request, reply));
       else this.#keep(id, request, watch, reply as ChangesReply);
     };
+    this.#reads.serve(request, deadline, this.#ask, answer);
+  }
+
+  /** A request that crashes must neither end the node nor stay without an answer. */
+  readonly #ask: ClientHandler['handle'] = (request, answer, deadline) => {
+    const guarded: typeof answer = (reply) =>
+      this.#flow.guard(() => {
+        this.#token.signed?.count(reply);
+        answer(reply);
+      });
     try {
-      this.#parts.handler.handle(request, answer);
+      this.#parts.handler.handle(request, guarded, deadline);
     } catch (error) {
-      // A request that crashes must neither end the node nor stay without an answer.
       this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
       answer(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
     }
-  }
+  };
 
   /** Long replies are encoded in slices, one after another. Each stays in flight until then. */
   #sendLong(id: number, request: HandledRequest, reply: OperatedReply): void {
-    const heldBytes = reply.results.reduce<number>((sum, each) => sum + heldBytesIn(each), 0);
+    const heldBytes = heldBytesOf(reply);
     const isAwaited = (): boolean => this.#inFlight.get(id) === request;
-    const end = (last: ServerReply): void => {
-      this.#longBytes -= heldBytes;
-      if (!isAwaited()) return this.review();
+    const end = (): void => {
+      this.#flow.holdReply(-heldBytes);
+      if (!isAwaited()) return this.#regulate();
       this.#inFlight.delete(id);
-      this.#send(id, last);
+      this.#send(id, reply);
     };
     function* encoding(): Slices<void> {
       if (isAwaited()) yield* encodeResults(reply.results);
-      end(reply);
+      end();
     }
-    this.#longBytes += heldBytes;
-    this.review();
+    this.#flow.holdReply(heldBytes);
+    this.#regulate();
     this.#long ??= new TurnQueue(this.#parts.turns);
-    this.#long.add(encoding, () => end(crashed('unknown')));
+    this.#long.add(encoding, (error) => this.#flow.crashed(error));
   }
 
   /** From its first batch on, a watch does not count as a request in flight. */
@@ -414,7 +414,7 @@ export class ClientSession implements ConnectionEvents, Reader {
     const tooMany = isFull
       ? tooManyWatches(perConnectionMax)
       : this.#token.signed?.watchRefusal(request);
-    if (tooMany === undefined && !this.#isOwedMuch) {
+    if (tooMany === undefined && this.#flow.mayReply) {
       return this.#watches.add(id, request, watch, first);
     }
     watch.cancel();
@@ -438,25 +438,7 @@ export class ClientSession implements ConnectionEvents, Reader {
    * again, rather than cut off for answers that it had no time to read.
    */
   #paced(request: HandledRequest, reply: ServerReply): ServerReply {
-    if (!this.#isOwedMuch) return reply;
-    const { type } = reply.type === 'part' ? reply.answer : reply;
-    const isRead =
-      type === 'operated'
-        ? request.type === 'operate' && isReadOnly(request)
-        : type === 'value' || type === 'replica-is' || type === 'rows';
-    return isRead ? inPlaceOf(reply, READ_FIRST) : reply;
-  }
-
-  /** Whether its unread answers exceed half the limit, or it is behind while memory is short. */
-  get #isOwedMuch(): boolean {
-    const { budget } = this.#parts;
-    const bytes = this.#connection.bufferedBytes() + this.#longBytes;
-    return bytes > budget.shareBytes || (bytes > 0 && budget.holdsTooMuch(this));
-  }
-
-  get #isBehind(): boolean {
-    if (this.#token.signed?.isBehind) return true;
-    return this.#connection.bufferedBytes() > this.#parts.config.clientBufferBytesMax / BEHIND_FROM;
+    return this.#flow.mayReply || !isRead(request, reply) ? reply : inPlaceOf(reply, READ_FIRST);
   }
 
   #cancel(id: number): void {
@@ -483,7 +465,7 @@ export class ClientSession implements ConnectionEvents, Reader {
       length += part.length;
       if (at % 2 === 1) sharedBytes += part.length;
     });
-    this.#frames.spend(length - sharedBytes);
+    this.#flow.spend(length - sharedBytes);
     const { clientBufferBytesMax: bytesMax } = this.#parts.config;
     if (length >= LARGE_BYTES) {
       const error = replyRefusal(reply, length, this.#connection.bufferedBytes(), bytesMax);
@@ -495,18 +477,17 @@ export class ClientSession implements ConnectionEvents, Reader {
       this.#sharedBytes += sharedBytes;
       reply.whenUncounted(() => {
         this.#sharedBytes = Math.max(0, this.#sharedBytes - sharedBytes);
-        this.review();
+        this.#regulate();
       });
     } else this.#connection.send(sharedBytes === 0 ? parts[0]! : encodeServerReply(id, reply));
     if (this.#connection.bufferedBytes() > bytesMax) this.cut();
-    else this.review();
+    else this.#regulate();
   }
 
   /** Without a goodbye, which would wait for a client that does not read. */
   cut(): void {
     this.#state = 'closing';
-    this.#frames.clear();
-    this.#hold(0);
+    this.#flow.close();
     this.#connection.terminate();
   }
 

@@ -187,7 +187,7 @@ export const LIMITS = {
   allClientsBytesMax: live.bytes(
     0,
     [0, 256 * GiB],
-    'Memory for the requests, unread replies and messages of all clients, on both ports. Beyond it, the client that holds most is disconnected. It is at least 3 times `clientBufferBytesMax`, and 0 means 16 times.',
+    'Memory for the requests, unread replies and messages of all clients, on both ports. Beyond it, clients that do not read or hold most are disconnected. It is at least 3 times `clientBufferBytesMax`, and 0 means 16 times.',
   ),
   watches: {
     perConnectionMax: live.count(

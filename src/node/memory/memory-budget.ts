@@ -3,22 +3,21 @@
  * its transaction and its unread replies, and *reserves* room for replies in flight. A watch holds
  * its unread changes.
  *
- *     0 ── connections may borrow ── ¼ ── ½ ── large requests wait ── 1 ── the largest are cut off
+ *     0 ── connections may borrow ── ¼ ── ½ ── large requests and replies wait ── 1 ── cuts
  */
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { knob } from '../../core/base/knobs.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Config } from '../config/config.ts';
 import { allClientsBytesOf } from '../config/memory.ts';
+import { RoomQueue } from './room-queue.ts';
 
 export type Usage = { readonly held: number; readonly reserved: number };
 
 export type Holder = {
   /** Ends the holder, which records within this call that it holds nothing. */
-  cut(reason: 'memory'): void;
-};
-
-export type Reader = Holder & {
-  /** Asks `mayRead` again. */
-  review(): void;
+  cut(reason: 'memory' | 'unread'): void;
+  /** Returns for how long its client has taken none of the output that waits for it. */
+  unreadMs?(): number;
 };
 
 /** Holders that share their bytes, as the subscribers of one message do. */
@@ -31,46 +30,49 @@ export type Pool = {
 
 export type BudgetConfig = Pick<Config, 'clientBufferBytesMax' | 'allClientsBytesMax' | 'links'>;
 
-/** A request in flight is in memory so many times: as it came, in its record, and for disk or peers. */
-export const REQUEST_COPIES = 3;
+/** Most replies of unknown size are small, so they do not wait behind those known to be large. */
+export type RoomKind = 'request' | 'large reply' | 'unknown reply';
 
-/** From this part of the total on, memory is short. The rest is left for replies and messages. */
+type Ranked = { readonly holder: Holder; readonly bytes: number; readonly unreadMs: number };
+
+/** From this part of the total on, memory is short. */
 const SHORT_FROM = 1 / 2;
-/** A connection may reserve more than its own share until this part is held or reserved. */
+/** A connection may have more than its own share until this part is held or reserved. */
 const BORROW_UNTIL = 1 / 4;
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
 const CUT_UNTIL = 127 / 128;
-/** A request is large once so much of it has arrived and it is not whole yet. */
-const LARGE_REQUEST_BYTES = 32 * 1024;
-/** How often the large requests that wait are looked at. One goes on while less than `SLOW_FROM` is expected. */
-const LOOK_EVERY_MS = 10;
-const SLOW_FROM = 5 / 8;
-/** After so many looks in vain, one goes on in any case. Those under way may be slow, or stuck. */
-const LOOKS_MAX = 20;
+/** While memory is short, the clients that have read nothing for two heartbeats may keep this part. */
+const UNREAD_SHARE = 1 / 8;
+
+/** The oldest reply that waits for room goes on once none has got any for so long. */
+const REPLY_PATIENCE_MS = knob('flow.replyPatienceMs', 5000, [10, 100]);
 
 const NO_USAGE: Usage = { held: 0, reserved: 0 };
 
 export class MemoryBudget {
-  /** How many holders were cut off, and how many large requests have had to wait. */
-  readonly counts = { cuts: 0, waits: 0 };
-  readonly #clock: Pick<Clock, 'setTimeout' | 'clearTimeout'>;
+  readonly rooms: Readonly<Record<RoomKind, RoomQueue>>;
   readonly #config: BudgetConfig;
   readonly #usages = new Map<Holder, Usage>();
   readonly #pools: Pool[] = [];
-  /** The connections that are reading a large request, and those that wait to; oldest first. */
-  readonly #reading = new Set<Reader>();
-  readonly #waiting = new Set<Reader>();
-  /** Those of the first that are expected to have their whole request soon. */
-  readonly #expected = new Set<Reader>();
-  #timer: Timer | undefined;
-  #looks = 0;
   #held = 0;
   #reserved = 0;
+  #cuts = 0;
   #isCutting = false;
 
-  constructor(clock: Pick<Clock, 'setTimeout' | 'clearTimeout'>, config: BudgetConfig) {
-    this.#clock = clock;
+  constructor(clock: Clock, config: BudgetConfig) {
     this.#config = config;
+    const ofReplies = { patienceMs: REPLY_PATIENCE_MS.value, lapses: false };
+    this.rooms = {
+      request: new RoomQueue(clock, this, { share: 5 / 8, patienceMs: 200, lapses: true }),
+      'large reply': new RoomQueue(clock, this, { share: SHORT_FROM, ...ofReplies }),
+      'unknown reply': new RoomQueue(clock, this, { share: 3 / 4, ...ofReplies }),
+    };
+  }
+
+  /** How many holders were cut off, and how many requests and replies have had to wait. */
+  get counts(): { readonly cuts: number; readonly waits: number } {
+    const waits = Object.values(this.rooms).reduce((sum, queue) => sum + queue.waits, 0);
+    return { cuts: this.#cuts, waits };
   }
 
   get bytesMax(): number {
@@ -83,13 +85,13 @@ export class MemoryBudget {
     return bytes;
   }
 
-  /** The bytes of replies, unread or in flight, at which a connection stops taking commands. */
-  get shareBytes(): number {
-    return this.#config.clientBufferBytesMax / 2;
+  get isShort(): boolean {
+    return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }
 
-  get mayReadAhead(): boolean {
-    return this.heldBytes < SHORT_FROM * this.bytesMax;
+  /** The bytes that anybody may take without a reservation. */
+  get spareBytes(): number {
+    return BORROW_UNTIL * this.bytesMax - this.heldBytes;
   }
 
   /** The pool has to call `enforce` when it has grown. */
@@ -103,99 +105,55 @@ export class MemoryBudget {
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);
-    if (usage.held === 0) this.#endReading(holder as Reader);
   }
 
-  /** How many bytes of replies `holder` may have now, unread or in flight. */
-  allowanceOf(holder: Holder, limit: 'own share' | 'may borrow'): number {
-    const own = this.#usages.get(holder) ?? NO_USAGE;
+  /** How many bytes of replies a holder that uses `own` may have now, unread or in flight. */
+  allowanceOf(own: Usage, shareBytes: number, limit: 'own share' | 'may borrow'): number {
     const others = this.heldBytes + this.#reserved - own.held - own.reserved;
-    const share = Math.min(this.shareBytes, this.bytesMax - others);
+    const share = Math.min(shareBytes, this.bytesMax - others);
     return limit === 'own share' ? share : Math.max(share, BORROW_UNTIL * this.bytesMax - others);
   }
 
-  /** Whether memory is short, and `holder` has at least an equal share of what it is short from. */
-  holdsTooMuch(holder: Holder): boolean {
-    if (this.mayReadAhead) return false;
-    const { held } = this.#usages.get(holder) ?? NO_USAGE;
-    return held * this.#usages.size >= SHORT_FROM * this.bytesMax;
+  /** Whether memory is short, and would be if all holders had `heldBytes`. */
+  isTooMuch(heldBytes: number): boolean {
+    return this.isShort && heldBytes * this.#usages.size >= SHORT_FROM * this.bytesMax;
   }
 
-  /** Whether a decoded request may begin. `mayRead` has left room only for one of a frame's size. */
-  hasRoomFor(bytes: number): boolean {
-    return bytes <= this.#config.links.clientFrameBytesMax || this.mayReadAhead;
-  }
-
-  /**
-   * Whether `reader` may read on, now that it has `partBytes` of a request. If not, it is reviewed
-   * later. Thousands of large requests that all arrived at once would fill any budget.
-   */
-  mayRead(reader: Reader, partBytes: number): boolean {
-    if (partBytes < LARGE_REQUEST_BYTES) this.#endReading(reader);
-    else if (this.#reading.has(reader)) return true;
-    else if (this.#waiting.size === 0 && this.#hasRoomToRead) this.#beginReading(reader);
-    else if (!this.#waiting.has(reader)) {
-      this.counts.waits += 1;
-      this.#waiting.add(reader);
-      this.#timer ??= this.#clock.setTimeout(this.#look, LOOK_EVERY_MS);
-    }
-    return this.#waiting.size === 0 || !this.#waiting.has(reader);
-  }
-
-  /** If all together hold more than the total, cuts off those that hold most. */
+  /** Cuts off holders while all together hold more than the total. */
   enforce(): void {
     if (this.heldBytes <= this.bytesMax || this.#isCutting) return;
     this.#isCutting = true;
-    const holders = [
-      ...[...this.#usages].map(([holder, { held }]) => [holder, held] as const),
-      ...this.#pools.flatMap((pool) => pool.holders()),
-    ];
-    for (const [holder, bytes] of holders.toSorted((a, b) => b[1] - a[1])) {
-      if (bytes === 0 || this.heldBytes <= CUT_UNTIL * this.bytesMax) break;
-      this.counts.cuts += 1;
+    for (const { holder } of this.#ranked()) {
+      if (this.heldBytes <= CUT_UNTIL * this.bytesMax) break;
+      this.#cuts += 1;
       holder.cut('memory');
     }
     this.#isCutting = false;
   }
 
-  /** What may be held once the large requests that are being read are whole. */
-  get #expectedBytes(): number {
-    const growthBytes = (REQUEST_COPIES - 1) * this.#config.links.clientFrameBytesMax;
-    return this.heldBytes + this.#expected.size * growthBytes;
-  }
-
-  get #hasRoomToRead(): boolean {
-    return this.#expectedBytes < SHORT_FROM * this.bytesMax;
-  }
-
-  #endReading(reader: Reader): void {
-    if (this.#reading.size > 0 && this.#reading.delete(reader)) this.#expected.delete(reader);
-    if (this.#timer === undefined || !this.#waiting.delete(reader) || this.#waiting.size > 0)
-      return;
-    this.#clock.clearTimeout(this.#timer);
-    this.#timer = undefined;
-  }
-
-  #beginReading(reader: Reader): void {
-    this.#reading.add(reader);
-    this.#expected.add(reader);
-  }
-
-  readonly #look = (): void => {
-    this.#timer = undefined;
-    const isOverdue = ++this.#looks >= LOOKS_MAX;
-    if (isOverdue) this.#expected.clear();
-    if (isOverdue || this.#expectedBytes < SLOW_FROM * this.bytesMax) this.#admit();
-    if (this.#waiting.size > 0) this.#timer ??= this.#clock.setTimeout(this.#look, LOOK_EVERY_MS);
-  };
-
-  #admit(): void {
-    this.#looks = 0;
-    for (const reader of this.#waiting) {
-      this.#waiting.delete(reader);
-      this.#beginReading(reader);
-      reader.review();
-      if (!this.#hasRoomToRead) break;
+  /** Cuts off clients that do not read, if others need their memory. Call it once a gossip round. */
+  cutUnread(): void {
+    const patienceMs = 2 * this.#config.links.heartbeatMs;
+    const unread = this.#ranked().filter(({ unreadMs }) => unreadMs >= patienceMs);
+    let left = unread.reduce((sum, { bytes }) => sum + bytes, 0);
+    for (const { holder, bytes } of unread) {
+      const isNeeded = this.isShort || this.rooms['large reply'].hasWaiters;
+      if (!isNeeded || left <= UNREAD_SHARE * this.bytesMax) return;
+      left -= bytes;
+      this.#cuts += 1;
+      holder.cut('unread');
     }
+  }
+
+  /** Those that have read nothing for the most seconds come first, and among equals the largest. */
+  #ranked(): readonly Ranked[] {
+    const secondsOf = ({ unreadMs }: Ranked): number => Math.floor(unreadMs / 1000);
+    return [
+      ...[...this.#usages].map(([holder, { held }]) => [holder, held] as const),
+      ...this.#pools.flatMap((pool) => (pool.bytes > 0 ? pool.holders() : [])),
+    ]
+      .filter(([, bytes]) => bytes > 0)
+      .map(([holder, bytes]) => ({ holder, bytes, unreadMs: holder.unreadMs?.() ?? 0 }))
+      .toSorted((a, b) => secondsOf(b) - secondsOf(a) || b.bytes - a.bytes);
   }
 }

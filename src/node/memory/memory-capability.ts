@@ -1,4 +1,4 @@
-/** Reports what uses the memory of a node. */
+/** Reports what uses the memory of a node, and frees that of clients that do not read. */
 import type { Storage } from '../../ports/storage.ts';
 import type { MemoryReport } from '../../wire/status.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
@@ -39,10 +39,11 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
     cuts: budget.counts.cuts,
   });
   return {
+    on: { housekeeping: () => budget.cutUnread() },
     status: () => ({ memory: report() }),
     notes: () => [
-      !budget.mayReadAhead &&
-        `the clients of ${self} hold over half of allClientsBytesMax: it reads large requests more slowly, and at the limit it cuts off those that hold most`,
+      budget.isShort &&
+        `the clients of ${self} hold over half of allClientsBytesMax: large requests and replies wait, and it may cut off clients that do not read or hold most`,
     ],
     metrics: () => {
       const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = report();
@@ -65,7 +66,7 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
         ),
         total(
           'coterie_memory_waits_total',
-          'Large requests that had to wait for memory before they were read.',
+          'Large requests and replies that had to wait for memory.',
           budget.counts.waits,
         ),
         total(

@@ -16,7 +16,7 @@ export type MailboxesDependencies = {
   readonly turns: Turns;
 };
 
-export type MailboxReader = {
+export type MailboxReader = Pick<Holder, 'unreadMs'> & {
   /** Sends what the client can take now, or cuts it off if the mailbox has overflowed. */
   read(): void;
   /** The node does not serve any more. */
@@ -54,7 +54,7 @@ export class Mailboxes implements Pool {
   }
 
   holders(): readonly (readonly [Holder, number])[] {
-    return [...this.#open].map((mailbox) => [{ cut: () => mailbox.overflow() }, mailbox.heldBytes]);
+    return [...this.#open].map((mailbox) => [mailbox, mailbox.heldBytes]);
   }
 
   open(reader: MailboxReader): Mailbox {
@@ -83,7 +83,7 @@ export class Mailboxes implements Pool {
     this.count(delivery, 1);
     this.schedule(mailbox);
     this.#setUnoffered(mailbox, mailbox.unofferedBytes + costOf(delivery.message));
-    if (mailbox.bytes > config.clientBufferBytesMax) mailbox.overflow();
+    if (mailbox.bytes > config.clientBufferBytesMax) mailbox.cut();
     budget.enforce();
   }
 
@@ -137,7 +137,7 @@ export class Mailboxes implements Pool {
   };
 }
 
-export class Mailbox implements Subscriber {
+export class Mailbox implements Subscriber, Holder {
   readonly reader: MailboxReader;
   /** The cost of its messages, as if it shared none. */
   bytes = 0;
@@ -215,7 +215,11 @@ export class Mailbox implements Subscriber {
     return this.#lent.reduce((bytes, { message }) => bytes + costOf(message), this.bytes);
   }
 
-  overflow(): void {
+  unreadMs(): number {
+    return this.reader.unreadMs?.() ?? 0;
+  }
+
+  cut(): void {
     this.#state = 'overflowed';
     this.release();
     this.take(Infinity);

@@ -20,7 +20,7 @@ const LABEL_BYTES_MAX = 1024;
 const utf8 = new TextDecoder();
 
 const authenticate = (connection: RedisConnection, token: Uint8Array): void => {
-  if (connection.authenticate(utf8.decode(token))) return;
+  if (connection.access.authenticate(utf8.decode(token))) return;
   throw new CommandError('WRONGPASS invalid username-password pair or user is disabled.');
 };
 
@@ -57,7 +57,7 @@ const hello = ([version, ...args]: Args, connection: RedisConnection): Result =>
     else throw new CommandError(`ERR Syntax error in HELLO option '${shown(args[at]!)}'`);
   }
   if (token !== undefined) authenticate(connection, token);
-  if (!connection.isAuthenticated) {
+  if (!connection.access.isAuthenticated) {
     throw new CommandError('NOAUTH Authentication required: add AUTH default <token> to HELLO.');
   }
   if (name !== undefined) connection.labels.set('name', name);

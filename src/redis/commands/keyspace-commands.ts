@@ -7,13 +7,14 @@ import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { patternOf } from '../../core/datatypes/commands/scans.ts';
 import { SYNTAX_ERROR, integerOf, optionOf } from '../../core/datatypes/commands/spec.ts';
 import type { Args } from '../../core/datatypes/commands/spec.ts';
+import { Listing, listingOfNames } from '../../core/datatypes/listing.ts';
 import { CommandError, OK, TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
 import type { KeysReply, ScanRequest } from '../../wire/client-messages.ts';
 import { errorOf, failureOf, partlyApplied } from '../requests/failures.ts';
 import { ADMIN, arrayOf } from './plan.ts';
-import type { PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import type { PortCommand, PortCommands, RedisConnection, Running } from './plan.ts';
 import { CURSOR_END, cursorOf, placeOf, startOfPartition } from './scan-cursor.ts';
 
 const READ_ALL: readonly Need[] = [{ type: 'role', role: 'read' }];
@@ -24,7 +25,7 @@ const SCAN_PAGES_MAX = 256;
 const SPARSE_PAGE_ROWS = 128;
 const PARTITIONS_AT_ONCE = 4;
 const KEYS_AT_ONCE = 32;
-/** What a listed key costs to keep, besides its bytes. */
+/** A listed key takes so much in a reply besides its bytes, and twice as much in memory. */
 const LISTED_KEY_BYTES = 16;
 
 type ScanOptions = { pattern: string; count: number; type: string | undefined };
@@ -82,12 +83,13 @@ const onEach = async (
   { server }: RedisConnection,
   keys: readonly Key[],
   name: 'type' | 'del',
+  { arrival }: Running,
 ): Promise<Result[]> => {
   const results = keys.map((): Result => null);
   const commands = [{ name, args: [] }];
   const run = (index: number): Promise<void> =>
     new Promise((resolve, reject) =>
-      server.requests.operate({ key: keys[index]!, commands }, (reply) => {
+      server.requests.operate({ key: keys[index]!, commands }, arrival, (reply) => {
         if (reply.type === 'failed') {
           return reject(new CommandError(failureOf(reply, name === 'del' ? 'write' : 'read').text));
         }
@@ -144,19 +146,28 @@ const namesFrom = async (
   return { names: new Glob(pattern).filter(keys.map(nameOfKey)), to };
 };
 
-const scan = async ([cursor, ...args]: Args, connection: RedisConnection): Promise<Result> => {
+const scan = async (
+  [cursor, ...args]: Args,
+  connection: RedisConnection,
+  running: Running,
+): Promise<Result> => {
   const from = cursorIn(cursor!);
   const options = scanOptionsOf(args);
   const { names, to } = await namesFrom(connection, from, options);
   const keys = names.map((name) => databaseKey(connection.database, name));
-  const types = options.type === undefined ? undefined : await onEach(connection, keys, 'type');
+  const types =
+    options.type === undefined ? undefined : await onEach(connection, keys, 'type', running);
   const isWanted = (index: number): boolean =>
     types === undefined || (types[index] as { readonly text: string }).text === options.type;
   const found = names.filter((_, index) => isWanted(index)).map(bytesOfKey);
   return arrayOf([bytesOfString(String(to < CURSOR_END ? to : 0)), arrayOf(found)]);
 };
 
-const listKeys = async ([arg]: Args, connection: RedisConnection): Promise<Result> => {
+const listKeys = async (
+  [arg]: Args,
+  connection: RedisConnection,
+  { hold }: Running,
+): Promise<Result> => {
   const { clientBufferBytesMax } = connection.server.config;
   const found: Key[] = [];
   let bytes = 0;
@@ -165,13 +176,16 @@ const listKeys = async ([arg]: Args, connection: RedisConnection): Promise<Resul
   await walk(connection, { database: connection.database, prefix: prefixOf(pattern) }, (keys) => {
     const names = glob.filter(keys.map(nameOfKey));
     found.push(...names);
-    for (const name of names) bytes += LISTED_KEY_BYTES + name.length;
+    const added = names.reduce((sum, { length }) => sum + LISTED_KEY_BYTES + length, 0);
+    bytes += added;
+    hold(added + LISTED_KEY_BYTES * names.length);
     if (bytes <= clientBufferBytesMax) return;
     throw new CommandError(
       `${TOO_LARGE} the keys take over ${clientBufferBytesMax} bytes: use SCAN`,
     );
   });
-  return arrayOf(found.map(bytesOfKey));
+  const heldBytes = bytes + LISTED_KEY_BYTES * found.length;
+  return new Listing({ ...listingOfNames('array', found, found.length, bytes), heldBytes });
 };
 
 const countKeys = async (_: Args, connection: RedisConnection): Promise<Result> => {
@@ -190,6 +204,7 @@ export const checkFlushOptions = (args: Args): void => {
 const flush = async (
   args: Args,
   connection: RedisConnection,
+  running: Running,
   database = connection.database,
 ): Promise<Result> => {
   checkFlushOptions(args);
@@ -198,7 +213,7 @@ const flush = async (
     await walk(connection, { database }, async (all) => {
       const keys = all.filter((key) => !connection.server.node.isStrong(key));
       hasBegun ||= keys.length > 0;
-      await onEach(connection, keys, 'del');
+      await onEach(connection, keys, 'del', running);
     });
     return OK;
   } catch (error) {
@@ -210,12 +225,17 @@ const flush = async (
 const keyspaceCommand = (
   [argsMin, argsMax]: readonly [number, number],
   needs: readonly Need[],
-  run: (args: Args, connection: RedisConnection) => Promise<Result>,
+  run: (args: Args, connection: RedisConnection, running: Running) => Promise<Result>,
 ): PortCommand => ({
   argsMin,
   argsMax,
   flags: [needs === ADMIN ? 'write' : 'readonly', 'no_multi'],
-  plan: (args, connection) => ({ type: 'barrier', needs, run: () => run(args, connection) }),
+  plan: (args, connection) => ({
+    type: 'barrier',
+    needs,
+    run: (running) => run(args, connection, running),
+    replyBytesMax: run === listKeys ? 2 * connection.server.config.clientBufferBytesMax : undefined,
+  }),
 });
 
 export const KEYSPACE_COMMANDS: PortCommands = {
@@ -223,7 +243,7 @@ export const KEYSPACE_COMMANDS: PortCommands = {
   keys: keyspaceCommand([1, 1], READ_ALL, listKeys),
   dbsize: keyspaceCommand([0, 0], READ_ALL, countKeys),
   flushdb: keyspaceCommand([0, Infinity], ADMIN, flush),
-  flushall: keyspaceCommand([0, Infinity], ADMIN, (args, connection) =>
-    flush(args, connection, EVERY_DATABASE),
+  flushall: keyspaceCommand([0, Infinity], ADMIN, (args, connection, running) =>
+    flush(args, connection, running, EVERY_DATABASE),
   ),
 };

@@ -1,5 +1,6 @@
 /** What the port does for a command, and what it may use for that. */
 import type { Need } from '../../core/access/access.ts';
+import type { Arrival, DeadlineClock } from '../../core/base/deadline.ts';
 import { bytesOfString, showBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
@@ -13,6 +14,7 @@ import type { MemoryBudget } from '../../node/memory/memory-budget.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
 import type { Turns } from '../../node/turns/turns.ts';
+import type { Trace } from '../../ports/trace.ts';
 import type { KeyCommands, KeyFacts } from '../requests/key-queues.ts';
 import type { NodeRequests } from '../requests/node-requests.ts';
 import type { Protocol } from '../resp/reply-writer.ts';
@@ -27,10 +29,15 @@ export type PlanNeed = Need & { readonly isChannel?: true };
 /** It is sliced if a client chooses how much work it is. */
 export type Outcome = Result | Slices<Result>;
 
+/** A running command can tell when it arrived, and count the bytes that it has gathered of its reply. */
+export type Running = { readonly arrival: Arrival; hold(bytes: number): void };
+
 /** Without `needs`, any client that was admitted may run it. */
 export type Plan = {
   /** Called once the token has allowed the plan, also if a transaction only queues it. */
   readonly allowed?: () => void;
+  /** The plan waits until there is so much memory for its reply. */
+  readonly replyBytesMax?: number | undefined;
 } & (
   | {
       /** Operations on keys. Their commands tell which grants they need. */
@@ -62,7 +69,7 @@ export type Plan = {
        * one. A barrier also waits until those are written, and cannot be in a transaction.
        */
       readonly type: 'barrier' | 'ordered';
-      readonly run: () => Outcome | Promise<Result>;
+      readonly run: (running: Running) => Outcome | Promise<Result>;
       readonly needs?: readonly PlanNeed[];
     }
   | {
@@ -101,11 +108,14 @@ export type RedisConnection = {
   database: number;
   /** The database that the client last asked for, if there is no such database. */
   refusedDatabase: bigint | undefined;
-  readonly isAuthenticated: boolean;
+  readonly access: {
+    readonly isAuthenticated: boolean;
+    authenticate(token: string): boolean;
+    /** Says why the token does not allow a plan, if so. */
+    readonly denialOf: (plan: Plan) => string | undefined;
+  };
   /** Whether nobody waits for a reply any more. */
   readonly isClosed: boolean;
-  /** Returns whether the token is valid. If not, nothing changes. */
-  authenticate(token: string): boolean;
   /** Makes the connection as it was when it was accepted. */
   reset(): void;
   /** Closes it after the replies that are due. */
@@ -117,6 +127,7 @@ export type RedisConnection = {
 /** What the port asks its node besides requests. */
 export type NodeFacts = KeyFacts & {
   readonly budget: MemoryBudget;
+  readonly stalls: DeadlineClock;
   readonly id: string;
   readonly topics: Pick<
     TopicTable,
@@ -138,6 +149,7 @@ export type NodeFacts = KeyFacts & {
 
 export type RedisServer = {
   readonly config: Config;
+  readonly trace: Trace;
   readonly requests: NodeRequests;
   readonly scripts: ScriptCache;
   /** Compiles the scripts that are loaded, and runs those without a key. */

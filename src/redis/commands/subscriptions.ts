@@ -7,6 +7,7 @@ import { TOPIC_KINDS, byKind, prefixOf } from '../../core/base/topics.ts';
 import type { Delivery, TopicKind } from '../../core/base/topics.ts';
 import { TOO_LARGE } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { FlowControl } from '../../node/memory/flow-control.ts';
 import type { Mailbox, MailboxReader } from '../../node/pubsub/mailboxes.ts';
 import { CHANGE_STEPS } from '../../node/pubsub/topic-table.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
@@ -18,9 +19,6 @@ import type { MessageStream } from './message-writer.ts';
 import type { RedisServer } from './plan.ts';
 
 export type SubscriptionsOwner = {
-  readonly stream: MessageStream;
-  /** Messages wait, and the turn has room. The owner has to call `write` after the replies that are due. */
-  step(): void;
   quit(): void;
   /** Closes the connection without another reply. */
   cut(reason: 'unread' | 'unserved', why?: string): void;
@@ -39,6 +37,7 @@ export const needsOfTopics = (kind: TopicKind, names: readonly string[]): readon
 
 export class Subscriptions implements MailboxReader {
   readonly #server: RedisServer;
+  readonly #flow: FlowControl;
   readonly #owner: SubscriptionsOwner;
   readonly #writer: MessageWriter;
   #names = byKind(() => new Set<string>());
@@ -51,10 +50,16 @@ export class Subscriptions implements MailboxReader {
   #nextRound: Promise<HandledReply> | undefined;
   #isClosed = false;
 
-  constructor(server: RedisServer, owner: SubscriptionsOwner) {
+  constructor(
+    server: RedisServer,
+    stream: MessageStream,
+    flow: FlowControl,
+    owner: SubscriptionsOwner,
+  ) {
+    this.#flow = flow;
     this.#server = server;
     this.#owner = owner;
-    this.#writer = new MessageWriter(server, owner.stream);
+    this.#writer = new MessageWriter(server, stream);
   }
 
   get size(): number {
@@ -104,7 +109,11 @@ export class Subscriptions implements MailboxReader {
 
   read(): void {
     if (this.#mailbox.hasOverflowed) this.#owner.cut('unread');
-    else this.#owner.step();
+    else this.#flow.advance();
+  }
+
+  unreadMs(): number {
+    return this.#flow.unreadMs();
   }
 
   end(): void {

@@ -34,13 +34,13 @@ export const PORT_COMMANDS: ReadonlyMap<string, PortCommand> = new Map(
 
 const QUEUED = local((): Result => ({ type: 'status', text: 'QUEUED' }));
 
-/** `name` is the first word in lower case. `denialOf` says why the token does not allow a plan. */
+/** `name` is the first word in lower case. */
 export function* planOf(
   name: string,
   words: readonly Uint8Array[],
   connection: RedisConnection,
-  denialOf: (plan: Plan) => string | undefined,
 ): Slices<Plan> {
+  const { denialOf } = connection.access;
   try {
     const command = checkedCommand(name, words, connection);
     checkSubscribed(name, connection);
@@ -59,7 +59,10 @@ export function* planOf(
     // EXEC counts only its keys against the token's rate, so a plan with other needs counts here.
     return plan.needs === undefined ? QUEUED : { ...QUEUED, needs: plan.needs };
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
+    if (!(error instanceof CommandError)) {
+      connection.server.trace.log('error', 'client-request.crashed', { error: String(error) });
+      return rejection('ERR the command crashed before it ran', connection);
+    }
     return (name === 'exec' && words.length > 1 ? badExec : rejection)(error.message, connection);
   }
 }
@@ -95,7 +98,7 @@ const badExec = (text: string, connection: RedisConnection): Plan => {
 const checkedCommand = (
   name: string,
   words: readonly Uint8Array[],
-  { isAuthenticated }: RedisConnection,
+  { access }: RedisConnection,
 ): PortCommand => {
   const command = PORT_COMMANDS.get(name);
   if (command === undefined) {
@@ -104,7 +107,7 @@ const checkedCommand = (
   if (words.length <= command.argsMin || words.length - 1 > command.argsMax) {
     throw new CommandError(wrongArity(name));
   }
-  if (isAuthenticated || command.flags?.includes('no_auth') === true) return command;
+  if (access.isAuthenticated || command.flags?.includes('no_auth') === true) return command;
   throw new CommandError('NOAUTH Authentication required.');
 };
 
@@ -145,3 +148,7 @@ export const needsOf = (plan: Plan): readonly PlanNeed[] => {
   });
   return [...needs, ...ofKeys];
 };
+
+export const changesData = (plan: Plan): boolean =>
+  plan.type !== 'local' &&
+  needsOf(plan).some((need) => need.type === 'role' && need.role !== 'read' && !need.isChannel);

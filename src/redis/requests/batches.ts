@@ -2,6 +2,7 @@
  * Decides which waiting commands of a key share an operation, and which of them are sent again. The
  * client has not asked for a batch, so each must do in it what it would do alone (RULES T10).
  */
+import type { Arrival } from '../../core/base/deadline.ts';
 import { marksOf } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { knob } from '../../core/base/knobs.ts';
@@ -24,8 +25,7 @@ export type Sharing = 'any' | 'reads' | 'none';
 /** A member of a batch is one command, or all that a transaction does to the key. */
 export type Member = {
   readonly commands: readonly Command[];
-  /** The mark tells whether the member has waited through a stall of the node. */
-  readonly mark: number | undefined;
+  readonly arrival: Arrival;
   readonly bytes: number;
   readonly largeReplies: number;
   sharing: Sharing;
@@ -76,7 +76,7 @@ export const batchLengthOf = (waiting: readonly Member[], terms: BatchTerms): nu
     large += member.largeReplies;
     bytes += member.bytes + sumOf(commands, extraBytesOf);
     return (
-      member.mark !== first.mark ||
+      !member.arrival.isBetweenSameStallsAs(first.arrival) ||
       member.sharing !== first.sharing ||
       (!terms.hasCollections && needsCollections(member) !== needsCollections(first)) ||
       count > COMMANDS_MAX.value ||

@@ -8,6 +8,7 @@ import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { COLLECTIONS, TRANSACTIONS } from '../../core/ring/features.ts';
 import { resultBytesMaxOf } from '../../node/config/datatype-limits.ts';
+import type { FlowControl } from '../../node/memory/flow-control.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { batchLengthOf, isTransaction, resendsOf } from './batches.ts';
@@ -25,8 +26,15 @@ export type KeyFacts = {
   hasDefaultTtl(key: Key): boolean;
 };
 
-type Entry = Member & {
+/** This is what the queues know of the sender of some commands. */
+type Sender = Pick<Member, 'arrival'> & {
+  /** Returns true to drop the results of an operation that only reads. It then has to call `repeat`. */
+  readonly putsOff: ((results: readonly Result[], repeat: () => void) => boolean) | undefined;
+  /** Takes a result for each command. After that, `start` has more to do. */
   readonly done: (results: readonly Result[]) => void;
+};
+
+type Entry = (Member & Sender) & {
   readonly weight: number;
   readonly reservedBytes: number;
 };
@@ -47,23 +55,19 @@ export const COMMANDS_PER_REQUEST = 8;
 export class KeyQueues {
   readonly #requests: NodeRequests;
   readonly #limits: KeyQueuesLimits;
+  readonly #flow: FlowControl;
   readonly #node: KeyFacts;
   /** The keys that have commands waiting or in flight. */
   readonly #queues = new Map<Key, Queue>();
   /** Those of them that have none in flight. */
   #ready: Queue[] = [];
   #weight = 0;
-  #bytes = 0;
-  #reservedBytes = 0;
 
-  constructor(requests: NodeRequests, limits: KeyQueuesLimits, node: KeyFacts) {
+  constructor(requests: NodeRequests, limits: KeyQueuesLimits, node: KeyFacts, flow: FlowControl) {
+    this.#flow = flow;
     this.#requests = requests;
     this.#limits = limits;
     this.#node = node;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   get isFull(): boolean {
@@ -71,27 +75,23 @@ export class KeyQueues {
     return (
       this.#queues.size >= inFlightMax ||
       this.#weight >= inFlightMax * COMMANDS_PER_REQUEST ||
-      this.#bytes >= 2 * links.clientFrameBytesMax
+      this.#flow.requestBytes >= 2 * links.clientFrameBytesMax
     );
   }
 
-  /** The room that the replies to come may need: a value of the largest size for each large one. */
-  get reservedBytes(): number {
-    return this.#reservedBytes;
-  }
-
   /**
-   * `done` gets a result for each command. After each call of it, `start` has more to do. A listing
-   * is taken to be as large as the last large reply, which had `lastBytes`.
+   * Each value to come reserves the largest size. A listing is taken to be as large as the last large
+   * reply, which had `lastBytes`.
    */
-  add({ key, commands }: KeyCommands, lastBytes: number, done: Entry['done']): void {
+  add({ key, commands }: KeyCommands, lastBytes: number, { arrival, putsOff, done }: Sender): void {
     const { valueBytesMax, collections, replica } = this.#limits;
     const hasListing = lastBytes > valueBytesMax && commands.some(isListing);
     const largeReplies = sumOf(commands, (command) => Number(hasLargeReply(command)));
     const entry: Entry = {
       commands,
       done,
-      mark: this.#requests.stalls?.mark(),
+      arrival,
+      putsOff,
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
@@ -102,8 +102,8 @@ export class KeyQueues {
       ),
     };
     this.#weight += entry.weight;
-    this.#bytes += entry.bytes;
-    this.#reservedBytes += entry.reservedBytes;
+    this.#flow.requestBytes += entry.bytes;
+    this.#flow.reservedBytes += entry.reservedBytes;
     const known = this.#queues.get(key);
     if (known !== undefined) return void known.entries.push(entry);
     const queue = { key, entries: [entry] };
@@ -125,6 +125,12 @@ export class KeyQueues {
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     const hear = (reply: OperationReply): void => {
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
+      const { putsOff } = sent[0]!;
+      if (putsOff && !commands.some(isWrite) && putsOff(results, () => this.#ready.push(queue))) {
+        // The sender reserves room of the right size instead.
+        this.#flow.reservedBytes -= sumOf(sent, (entry) => entry.reservedBytes);
+        return void entries.unshift(...sent.map((entry) => ({ ...entry, reservedBytes: 0 })));
+      }
       const resends = sent.length === 1 ? undefined : resendsOf(sent, reply);
       if (resends !== undefined) entries.unshift(...sent.filter((_, index) => resends[index]));
       if (entries.length === 0) this.#queues.delete(key);
@@ -140,13 +146,15 @@ export class KeyQueues {
       if (!resends.includes(undefined)) this.start();
     };
     const abortsAtLimit = sent.some(isTransaction) && this.#node.hasFeature(TRANSACTIONS);
-    this.#requests.operate({ key, commands, abortsAtLimit }, hear, sent[0]!.mark);
+    this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, (reply) =>
+      this.#flow.guard(() => hear(reply)),
+    );
   }
 
   #answer({ done, weight, bytes, reservedBytes }: Entry, results: readonly Result[]): void {
     this.#weight -= weight;
-    this.#bytes -= bytes;
-    this.#reservedBytes -= reservedBytes;
+    this.#flow.requestBytes -= bytes;
+    this.#flow.reservedBytes -= reservedBytes;
     done(results);
   }
 

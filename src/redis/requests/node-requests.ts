@@ -1,10 +1,13 @@
 /**
  * Passes the requests of all Redis connections to the node. A Redis client expects a busy server to
  * be slow, and does not ask again by itself. So a request that is refused because the node is
- * overloaded or not ready waits here and is sent again, until the time of a request is up.
+ * overloaded or not ready waits here and is sent again, until its deadline.
  */
+import { Deadline } from '../../core/base/deadline.ts';
+import type { Arrival, DeadlineClock } from '../../core/base/deadline.ts';
 import { CoterieError, marksOf } from '../../core/base/errors.ts';
 import { Line } from '../../core/collections/line.ts';
+import { deadlineRefusal } from '../../node/coordinator/refusals.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type {
@@ -13,7 +16,6 @@ import type {
   KeysReply,
   OperateRequest,
   ScanRequest,
-  StallCheck,
 } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
@@ -23,6 +25,7 @@ import { failedReply } from '../../wire/reply-codec.ts';
 export type NodeRequestsParts = {
   readonly handler: ClientHandler;
   readonly clock: Clock;
+  readonly stalls: DeadlineClock;
   readonly trace: Trace;
   readonly config: { readonly requestTimeoutMs: number };
 };
@@ -30,10 +33,9 @@ export type NodeRequestsParts = {
 type Pending = {
   readonly request: OperateRequest | ScanRequest | PublishRequest | SubscribeRequest;
   readonly done: (reply: HandledReply) => void;
-  /** Tells whether it has waited through a stall of the node. */
-  readonly mark: number | undefined;
-  /** Set when it first has to wait. */
-  deadlineMs: number | undefined;
+  readonly deadline: Deadline;
+  /** The node's last refusal, which says more than a timeout would. */
+  refusal: FailedReply | undefined;
   before: Pending | undefined;
   after: Pending | undefined;
 };
@@ -53,15 +55,11 @@ export class NodeRequests {
     this.#parts = parts;
   }
 
-  get stalls(): StallCheck | undefined {
-    return this.#parts.handler.stalls;
-  }
-
-  /** `done` may be called within this call. */
+  /** The operation's time starts now, and its stalls at `arrival`. `done` may be called within this call. */
   operate(
     { key, commands, abortsAtLimit }: Pick<OperateRequest, 'key' | 'commands' | 'abortsAtLimit'>,
+    arrival: Arrival,
     done: (reply: OperationReply) => void,
-    mark = this.stalls?.mark(),
   ): void {
     const timeoutMs = this.#parts.config.requestTimeoutMs;
     const request = {
@@ -72,7 +70,7 @@ export class NodeRequests {
       abortsAtLimit,
       timeoutMs,
     } as const;
-    this.#send(request, done as Pending['done'], mark);
+    this.#send(request, done as Pending['done'], arrival.deadline(timeoutMs, 'now'));
   }
 
   scan(page: Omit<ScanRequest, 'type' | 'timeoutMs'>): Promise<KeysReply | FailedReply> {
@@ -98,17 +96,20 @@ export class NodeRequests {
     );
   }
 
-  #send(request: Pending['request'], done: Pending['done'], mark?: number): void {
+  #send(
+    request: Pending['request'],
+    done: Pending['done'],
+    deadline = new Deadline(this.#parts.stalls, request.timeoutMs),
+  ): void {
     const pending = {
       request,
       done,
-      mark,
-      deadlineMs: undefined,
+      deadline,
+      refusal: undefined,
       before: undefined,
       after: undefined,
     };
     if (this.#waiting.size === 0 && this.#attempt(pending)) return;
-    this.#timeLeftMs(pending);
     this.#waiting.add(pending);
     this.#checkRoomLater();
   }
@@ -116,43 +117,41 @@ export class NodeRequests {
   /** Returns false if this node has no room for it now. */
   #attempt(pending: Pending): boolean {
     const { handler, clock, trace } = this.#parts;
-    const isPublish = pending.request.type === 'publish';
+    const { request, deadline, done } = pending;
+    const late = deadlineRefusal(request, deadline);
+    if (late !== undefined) {
+      done(pending.refusal ?? late);
+      return true;
+    }
     let isWithinCall = true;
     let hasRoom = true;
     const hear = (reply: HandledReply): void => {
       if (!isWithinCall && this.#waiting.size > 0) this.#resumeSoon();
-      if (reply.type !== 'failed' || !isPassing(reply)) return pending.done(reply);
-      const leftMs = this.#timeLeftMs(pending);
+      if (reply.type !== 'failed' || !isPassing(reply)) return done(reply);
+      pending.refusal = reply;
       const { sameKey, feature, retryAfterMs = RETRY_AFTER_MS } = reply.details;
       // Nobody can have subscribed before the feature, so a message need not wait for it.
-      if (leftMs <= 0 || (isPublish && feature !== undefined)) pending.done(reply);
+      if (request.type === 'publish' && feature !== undefined) done(reply);
       else if (isWithinCall && sameKey !== true && feature === undefined) hasRoom = false;
-      else {
+      else
         clock.setTimeout(
-          () => {
-            this.#waiting.add(pending);
-            this.#resumeSoon();
-          },
-          Math.min(Math.ceil(leftMs), Number(retryAfterMs)),
+          () => this.#retry(pending),
+          Math.min(deadline.leftMs, Number(retryAfterMs)),
         );
-      }
     };
     try {
-      const stalled = isPublish ? undefined : this.stalls?.refusalOf(pending.request, pending.mark);
-      if (stalled === undefined) handler.handle(pending.request, hear);
-      else hear(stalled);
+      handler.handle(request, hear, deadline);
     } catch (error) {
       trace.log('error', 'client-request.crashed', { error: String(error) });
-      hear(failedReply(new CoterieError('INTERNAL', `the ${pending.request.type} crashed`)));
+      hear(failedReply(new CoterieError('INTERNAL', `the ${request.type} crashed`)));
     }
     isWithinCall = false;
     return hasRoom;
   }
 
-  #timeLeftMs(pending: Pending): number {
-    const nowMs = this.#parts.clock.monotonicMs();
-    pending.deadlineMs ??= nowMs + pending.request.timeoutMs;
-    return pending.deadlineMs - nowMs;
+  #retry(pending: Pending): void {
+    this.#waiting.add(pending);
+    this.#resumeSoon();
   }
 
   #resumeSoon(): void {

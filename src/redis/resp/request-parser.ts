@@ -23,7 +23,7 @@ export type ParserLimits = {
 /** After `invalid` or `http` the parser must not be used any more. */
 export type Parsed =
   | { readonly type: 'command'; readonly words: readonly Uint8Array[] }
-  | { readonly type: 'too-large'; readonly largerBytesMax: number }
+  | { readonly type: 'too-large'; readonly why: string }
   | { readonly type: 'invalid'; readonly why: string }
   | { readonly type: 'http' };
 
@@ -60,7 +60,6 @@ const NO_BULK_END = invalid('expected CRLF after a bulk string');
 export class RequestParser {
   /** It may be changed between two commands. */
   limits: ParserLimits;
-  readonly #later: Uint8Array[] = [];
   #chunk: Uint8Array = NO_BYTES;
   #at = 0;
   #expected: Expected = 'start';
@@ -85,7 +84,7 @@ export class RequestParser {
 
   /** Whether `next` has bytes to look at. */
   get hasInput(): boolean {
-    return this.#at < this.#chunk.length || this.#later.length > 0;
+    return this.#at < this.#chunk.length;
   }
 
   /** The memory of the command that is not whole yet. */
@@ -102,29 +101,19 @@ export class RequestParser {
     return steps;
   }
 
-  /** The words of commands may be views of `chunk`. */
+  /** Call it only when the input is used up. The words of commands may be views of `chunk`. */
   push(chunk: Uint8Array): void {
-    this.#later.push(chunk);
+    this.#chunk = chunk;
+    this.#at = 0;
   }
 
   /** Undefined when the input is used up. */
   next(): Parsed | undefined {
-    while (this.hasInput) {
-      if (this.#at === this.#chunk.length) {
-        this.#chunk = this.#later.shift()!;
-        this.#at = 0;
-      }
-      while (this.#at < this.#chunk.length) {
-        const parsed = this.#step();
-        this.#steps += 1;
-        if (parsed === undefined) continue;
-        this.#isFirst = false;
-        return parsed;
-      }
-    }
-    this.#chunk = NO_BYTES;
-    this.#at = 0;
-    return undefined;
+    let parsed: Parsed | undefined;
+    for (; parsed === undefined && this.hasInput; this.#steps++) parsed = this.#step();
+    if (parsed !== undefined) this.#isFirst = false;
+    if (!this.hasInput) this.push(NO_BYTES);
+    return parsed;
   }
 
   #step(): Parsed | undefined {
@@ -255,7 +244,12 @@ export class RequestParser {
     const words = this.#words;
     this.#words = undefined;
     if (words !== undefined) return { type: 'command', words };
-    return { type: 'too-large', largerBytesMax: this.#largerBytesMax };
+    const { bytesMax, wordsMax } = this.limits;
+    const why =
+      this.#largerBytesMax > bytesMax
+        ? `this command has at most ${this.#largerBytesMax} bytes, with ${WORD_BYTES} for each word`
+        : `a command has at most ${bytesMax} bytes and ${wordsMax} arguments`;
+    return { type: 'too-large', why };
   }
 
   #readInline(): Parsed | undefined {

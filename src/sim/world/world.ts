@@ -2,6 +2,7 @@
  * A whole cluster in one process: the same nodes as in production, on simulated clocks, disks and
  * network, in one synchronous, deterministic loop.
  */
+import { Arrival } from '../../core/base/deadline.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { FeatureSupport } from '../../core/ring/features.ts';
 import { nodeId } from '../../core/base/ids.ts';
@@ -10,6 +11,7 @@ import type { StrongPrefix } from '../../core/ring/members.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { partitionOf } from '../../core/ring/ring.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
+import { arrivalRefusal } from '../../node/client-api/client-session.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { NodeParts } from '../../node/node-parts.ts';
@@ -440,7 +442,10 @@ export class World {
         this.clock.schedule(arrive, pausedForMs);
         return;
       }
-      const stalled = host.node.handler.stalls?.refusalOf(request);
+      const stalled = arrivalRefusal(
+        request,
+        new Arrival(host.node.stalls).deadline(Infinity, 'now'),
+      );
       if (stalled !== undefined) {
         this.clock.schedule(() => reply(stalled), CLIENT_DELAY_MS);
         return;

@@ -83,6 +83,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
     budget,
     config: CONFIG,
     needs: () => [],
+    stalls: { nowMs: clock.monotonicMs, stalls: () => 0, isCatchingUp: () => false },
     handler: {
       welcome: () => ({
         node: nodeId('n1'),
@@ -92,7 +93,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
         addresses: ['ws://10.0.0.1:7400'],
         nowMs: 1_760_000_000_000,
       }),
-      handle: (request, reply) => void handled.push({ request, reply }),
+      handle: (request, reply, deadline) => void handled.push({ request, reply, deadline }),
     },
     ...parts,
   });
@@ -510,7 +511,7 @@ port('lets large frames take turns, in order, while small requests of others pas
     assert.equal(handled.length, count);
   }
   assert.deepEqual([sizes().slice(2), heavy.state.isRead], [[100_011, 100_012, 100_013], true]);
-  assert.equal(handled.at(-1).request.timeoutMs, 997);
+  assert.equal(handled.at(-1).deadline.leftMs, 997);
   for (const { reply } of handled) reply(VALUE);
   assert.equal(budget.heldBytes, 0);
 });
@@ -543,7 +544,7 @@ port('refuses more requests of a client whose requests in flight make memory sho
 });
 
 port('reads large frames a few at a time, and goes on though those are stuck', () => {
-  const { greeted, clock, budget } = world({ config: { ...ROOMY, allClientsBytesMax: 1e6 } });
+  const { greeted, clock, budget } = world({ config: { ...ROOMY, allClientsBytesMax: 1.5e6 } });
   const clients = Array.from({ length: 5 }, greeted);
   for (const { state, events } of clients) {
     state.partBytes = 40_000;
@@ -556,6 +557,7 @@ port('reads large frames a few at a time, and goes on though those are stuck', (
   for (let look = 1; look < 20; look++) clock.advance(10);
   assert.equal(read(), 3);
   for (const { events } of clients) events.closed(1006, '');
+  clock.advance(10);
   assert.deepEqual([budget.heldBytes, clock.pending], [0, 0]);
 });
 
@@ -590,6 +592,7 @@ port('forgets what is in flight when the connection closes', () => {
   assert.deepEqual(inbox, []);
   assert.equal(clientPort.sessions, 0);
   assert.equal(budget.heldBytes, 0, 'it would count against all others for ever');
+  clock.advance(0);
   assert.equal(clock.pending, 0);
 });
 
@@ -690,5 +693,66 @@ port(
     assert.ok(turns.counts.turns >= 9, `${turns.counts.turns} turns`);
   },
 );
+
+const HGETALL = { ...GET, type: 'operate', commands: [{ name: 'hgetall', args: [] }] };
+const operated = (result) => ({ type: 'operated', results: [result], node: 'n1', degraded: false });
+
+port('puts off a large read until there is room or its time is up, but no plain value', () => {
+  const config = { ...ROOMY, clientBufferBytesMax: 1e6, allClientsBytesMax: 3e6 };
+  const { clock, handled, greeted, budget } = world({ config });
+  const [holders, { say, inbox }] = [[greeted(), greeted()], greeted()];
+  const leaveUnread = (bytes) => {
+    for (const { state, events } of holders) {
+      state.bufferedBytes = bytes;
+      events.buffersChanged();
+    }
+  };
+  const large = operated({ type: 'array', items: [new Uint8Array(300_000)] });
+  const answers = () => short(inbox.splice(0).filter(([id]) => id !== 0));
+  leaveUnread(700_000);
+  say(2, HGETALL);
+  say(3, { ...HGETALL, timeoutMs: 1000 });
+  say(4, GET);
+  for (const { reply } of handled.splice(0, 2)) reply(large);
+  handled.pop().reply({ ...VALUE, values: [new Uint8Array(300_000)] });
+  clock.advance(100);
+  assert.deepEqual([answers(), handled], [['4 value', '2 OVERLOADED'], []]);
+  leaveUnread(0);
+  clock.advance(10);
+  handled.pop().reply(large);
+  assert.deepEqual([answers(), budget.heldBytes], [['3 operated'], 0]);
+});
+
+port('logs an unexpected error at any step, and ends only that connection', () => {
+  const crash = () => assert.fail('injected');
+  const long = new Listing({ type: 'set', count: 5000, bytes: 1, heldBytes: 1, each: crash });
+  const steps = {
+    decoding: ({ events }) =>
+      events.received(new Proxy(NONSENSE, { get: (_, name) => (name === 'length' ? 1 : crash()) })),
+    admitting: ({ say }) => say(2, { type: 'status' }),
+    answering: (_, reply) =>
+      reply({
+        ...VALUE,
+        get values() {
+          return crash();
+        },
+      }),
+    'answering in slices': (_, reply) => reply(operated(long)),
+  };
+  for (const [name, step] of Object.entries(steps)) {
+    const logged = [];
+    const { greeted, handled } = world({
+      trace: { log: (_, event) => logged.push(event) },
+      admit: () => ({ refusalOf: () => undefined }),
+      needs: ({ type }) => (type === 'status' ? crash() : []),
+    });
+    const [struck, other] = [greeted(), greeted()];
+    for (const { say } of [struck, other]) say(10, GET);
+    step(struck, handled[0].reply);
+    handled[1].reply(VALUE);
+    const found = [struck.state.end, logged, short(other.inbox)];
+    assert.deepEqual(found, ['terminated', ['client-request.crashed'], ['10 value']], name);
+  }
+});
 
 port.run();

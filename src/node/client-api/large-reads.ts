@@ -1,0 +1,84 @@
+/**
+ * Puts off the reads of one client connection whose results turn out large while there is no room
+ * for them (RULES A20). Each runs again once it has room, within its deadline.
+ */
+import type { Deadline } from '../../core/base/deadline.ts';
+import { isList } from '../../core/datatypes/listing.ts';
+import { isReadOnly } from '../../core/datatypes/operation.ts';
+import { heldBytesIn } from '../../core/datatypes/results.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
+import type { ClientHandler, HandledRequest, ServerReply } from '../../wire/client-messages.ts';
+import { bytesOfContent } from '../../wire/content-bytes.ts';
+import { failedReply } from '../../wire/reply-codec.ts';
+import type { Answer } from '../capability/client-requests.ts';
+import type { FlowControl } from '../memory/flow-control.ts';
+import type { Room } from '../memory/room-queue.ts';
+import { overloaded } from './reply-refusals.ts';
+
+type Waiting = { readonly room: Room; readonly timer: Timer; end: Answer; repeat(): void };
+
+const NO_ROOM = failedReply(overloaded('this node had no memory for so large a reply in time'));
+
+/** Whether `reply` holds values, and its request has changed nothing. */
+export const isRead = (request: HandledRequest, reply: ServerReply): boolean => {
+  const { type } = reply.type === 'part' ? reply.answer : reply;
+  if (type === 'operated') return request.type === 'operate' && isReadOnly(request);
+  return type === 'value' || type === 'replica-is' || type === 'rows';
+};
+
+/** The memory of the collections in a reply. Plain values are left out, since they never wait. */
+export const heldBytesOf = (reply: ServerReply): number => {
+  if (reply.type === 'value') return reply.content ? bytesOfContent(reply.content).length : 0;
+  if (reply.type !== 'operated' || !reply.results.some(isList)) return 0;
+  return reply.results.reduce<number>((sum, each) => sum + heldBytesIn(each), 0);
+};
+
+export class LargeReads {
+  readonly #clock: Clock;
+  readonly #flow: FlowControl;
+  readonly #waiting = new Set<Waiting>();
+
+  constructor(clock: Clock, flow: FlowControl) {
+    this.#clock = clock;
+    this.#flow = flow;
+  }
+
+  serve(
+    request: HandledRequest,
+    deadline: Deadline,
+    ask: ClientHandler['handle'],
+    answer: Answer,
+  ): void {
+    const hear: Answer = (reply) => {
+      const bytes = heldBytesOf(reply);
+      if (this.#flow.mayKeep(bytes) || !isRead(request, reply)) return answer(reply);
+      const room = this.#flow.reserve('large reply', bytes);
+      const end: Answer = (last) => {
+        room.release();
+        answer(last);
+      };
+      if (room.isGranted) return end(reply);
+      const timer = this.#clock.setTimeout(
+        () => this.#taken(waiting).end(NO_ROOM),
+        deadline.leftMs,
+      );
+      const waiting: Waiting = { room, timer, end, repeat: () => ask(request, end, deadline) };
+      this.#waiting.add(waiting);
+    };
+    ask(request, hear, deadline);
+  }
+
+  resume(): void {
+    for (const waiting of this.#waiting) if (waiting.room.isGranted) this.#taken(waiting).repeat();
+  }
+
+  close(): void {
+    for (const waiting of this.#waiting) this.#taken(waiting).end(NO_ROOM);
+  }
+
+  #taken(waiting: Waiting): Waiting {
+    this.#waiting.delete(waiting);
+    this.#clock.clearTimeout(waiting.timer);
+    return waiting;
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * The flow control of one client connection, on either port (RULES A19, A20). It counts what the
+ * connection holds, and decides when it is read, when its next request starts, and when it is cut
+ * off. Where it says no, the Redis port waits and the client port answers `OVERLOADED`.
+ */
+import { Arrival } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
+import { knob } from '../../core/base/knobs.ts';
+import { Line } from '../../core/collections/line.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Connection } from '../../ports/links.ts';
+import type { Trace } from '../../ports/trace.ts';
+import type { Config } from '../config/config.ts';
+import type { Turns } from '../turns/turns.ts';
+import type { BudgetConfig, Holder, MemoryBudget, RoomKind, Usage } from './memory-budget.ts';
+import type { Room } from './room-queue.ts';
+
+export type FlowParts = {
+  readonly clock: Clock;
+  readonly config: BudgetConfig & Pick<Config, 'inFlightMax'>;
+  readonly trace?: Trace;
+  readonly budget: MemoryBudget;
+  readonly stalls: DeadlineClock;
+  readonly turns: Turns;
+};
+
+export type FlowSocket = Pick<Connection, 'bufferedBytes' | 'sentBytes' | 'setReading'>;
+
+/** The session of the connection. */
+export type FlowOwner = {
+  readonly demand: Demand;
+  /** Takes input and writes replies as far as it may, and then calls `regulate`. */
+  advance(): void;
+  /** Closes the connection at once, and its flow control with it. */
+  cut(reason: 'memory' | 'unread' | 'error'): void;
+  /**
+   * The connection was not read during a stall and soon after it, so writes from before the stall
+   * could pass for new ones (A17). If the session has this method, all further input counts as old.
+   */
+  missedStall?(): void;
+};
+
+export type Input = { readonly bytes: Uint8Array; readonly arrival: Arrival };
+type Queued = Input & { before: Queued | undefined; after: Queued | undefined };
+
+/**
+ * Whether a session can use more input. `ahead` means that it waits for its client to read: some
+ * clients write a whole pipeline first, and would never finish if they were not read.
+ */
+export type Demand = 'more' | 'ahead' | 'none';
+
+/** A larger reply needs room, and is written only as fast as its client reads. */
+export const LARGE_REPLY_BYTES = knob('flow.largeReplyBytes', 256 * 1024, [16, 256]);
+/** A request needs room once so much of it has arrived and it is not whole yet. */
+const LARGE_REQUEST_BYTES = knob('flow.largeRequestBytes', 32 * 1024, [16]);
+/** A request in flight is in memory so many times: as it came, in its record, and for disk or peers. */
+const REQUEST_COPIES = 3;
+/** A piece of input costs so much to keep, besides its bytes. */
+const INPUT_BYTES = 400;
+/** Less than this is part of what any connection costs. */
+const COUNTED_FROM_BYTES = 256;
+/** With less than this part of its limit under way, a connection goes on while memory is short. */
+const SMALL_SHARE = 1 / 512;
+
+export class FlowControl implements Holder {
+  /** The size of the requests that are not answered yet, and the room that their values may need. */
+  requestBytes = 0;
+  reservedBytes = 0;
+  /** The connection has had its share of this turn, and is advanced in a later one. */
+  awaitsTurn = false;
+  readonly #socket: FlowSocket;
+  readonly #parts: FlowParts;
+  readonly #owner: FlowOwner;
+  readonly #meter: (steps: number) => boolean;
+  readonly #input = new Line<Queued>();
+  #inputBytes = 0;
+  #replyBytes = 0;
+  #usage: Usage = { held: 0, reserved: 0 };
+  #requestRoom: Room | undefined;
+  /** What the socket had sent when that was last seen to change. */
+  #progress = { sentBytes: NaN, atMs: 0 };
+  /** The moment at which reading was paused, and that of a pause which outlasted a stall. */
+  #pausedAt: Arrival | undefined;
+  #missedFrom: Arrival | undefined;
+  #awaitsReader = false;
+  #isAdvanceDue = false;
+  #isClosed = false;
+
+  constructor(socket: FlowSocket, parts: FlowParts, owner: FlowOwner) {
+    this.#socket = socket;
+    this.#parts = parts;
+    this.#owner = owner;
+    this.#meter = parts.turns.meter();
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get isReading(): boolean {
+    return this.#pausedAt === undefined;
+  }
+
+  get hasMissedStall(): boolean {
+    return this.#missedFrom !== undefined;
+  }
+
+  /** The oldest input that waits. */
+  get nextInput(): Input | undefined {
+    return this.#input.first;
+  }
+
+  /** Call it in the socket's callback. `bytes` must not change afterwards. */
+  queue(bytes: Uint8Array): void {
+    const arrival = this.#missedFrom ?? new Arrival(this.#parts.stalls);
+    this.#input.add({ bytes, arrival, before: undefined, after: undefined });
+    this.#inputBytes += INPUT_BYTES + bytes.length;
+  }
+
+  take(): Input | undefined {
+    const { first } = this.#input;
+    if (first === undefined) return undefined;
+    this.#input.delete(first);
+    this.#inputBytes -= INPUT_BYTES + first.bytes.length;
+    return first;
+  }
+
+  /** Counts work against the turn, and returns whether the connection may go on in this one. */
+  spend(steps: number): boolean {
+    if (this.#meter(steps)) return true;
+    this.awaitsTurn = true;
+    this.#parts.turns.later(this.#resume);
+    return false;
+  }
+
+  /** Whether the connection's unread replies and its requests in flight allow one more request. */
+  get mayStart(): boolean {
+    return this.#isWithinShare(this.requestBytes);
+  }
+
+  /** Whether its unread replies allow one more value. */
+  get mayReply(): boolean {
+    return this.#isWithinShare(0);
+  }
+
+  /** Whether output that can wait should, because the client has enough to read. */
+  get isBehind(): boolean {
+    return this.#socket.bufferedBytes() > LARGE_REPLY_BYTES.value;
+  }
+
+  /**
+   * Whether one more value may be asked for. One always may, so a GET waits for no other connection.
+   * Most values are far smaller than the room reserved for them, so their readers may borrow more.
+   */
+  mayReserve(lastValueBytes: number): boolean {
+    if (this.reservedBytes === 0) return true;
+    const { budget, config } = this.#parts;
+    const [unread, share] = [this.#socket.bufferedBytes(), config.clientBufferBytesMax / 2];
+    const mayBorrow = unread === 0 && lastValueBytes * config.inFlightMax <= share;
+    const allowed = budget.allowanceOf(this.#usage, share, mayBorrow ? 'may borrow' : 'own share');
+    return unread + this.#replyBytes + this.reservedBytes < allowed;
+  }
+
+  /** Whether a reply for which no room was reserved may be kept. If not, its read waits for room. */
+  mayKeep(bytes: number): boolean {
+    return (
+      bytes <= LARGE_REPLY_BYTES.value || this.#isClosed || bytes <= this.#parts.budget.spareBytes
+    );
+  }
+
+  /** The session is advanced when the room is granted, unless that happens at once. */
+  reserve(kind: RoomKind, bytes: number): Room {
+    return this.#parts.budget.rooms[kind].reserve(bytes, this.advance);
+  }
+
+  /** Counts more bytes of replies that are not written yet, or fewer if negative. */
+  holdReply(bytes: number): void {
+    this.#replyBytes += bytes;
+    // Others must see a large reply before they keep theirs.
+    if (bytes > LARGE_REPLY_BYTES.value) this.#record(this.#usage.held + bytes);
+  }
+
+  /**
+   * Records what the connection holds, and lets it be read or not. `partBytes` have come of a request
+   * that is not whole. `otherBytes` are what the session holds besides, less output that a pool counts.
+   */
+  regulate(partBytes: number, otherBytes: number): void {
+    if (this.#isClosed) return;
+    const { budget, config } = this.#parts;
+    const inputBytes = this.#inputBytes + partBytes + REQUEST_COPIES * this.requestBytes;
+    const unread = this.#socket.bufferedBytes();
+    this.#awaitsReader = unread > 0;
+    this.#record(inputBytes + otherBytes + this.#replyBytes + unread);
+    if (partBytes < LARGE_REQUEST_BYTES.value)
+      this.#requestRoom = void this.#requestRoom?.release();
+    else {
+      const bytes = REQUEST_COPIES * config.links.clientFrameBytesMax;
+      this.#requestRoom ??= this.reserve('request', bytes);
+    }
+    const { demand } = this.#owner;
+    const hasRoom = demand === 'ahead' ? !budget.isShort : this.#requestRoom?.isGranted !== false;
+    this.#setReading(demand !== 'none' && hasRoom);
+    budget.enforce();
+  }
+
+  /** Call it when the socket has finished a write. */
+  sent(): void {
+    if (this.#awaitsReader) this.advanceSoon();
+  }
+
+  readonly advance = (): void => {
+    this.#isAdvanceDue = false;
+    this.guard(() => this.#owner.advance());
+  };
+
+  /** Advances the session once, at the end of this turn. */
+  advanceSoon(): void {
+    if (this.#isAdvanceDue) return;
+    this.#isAdvanceDue = true;
+    this.#parts.clock.endOfTurn(this.advance);
+  }
+
+  guard(step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      this.crashed(error);
+    }
+  }
+
+  /** An unexpected error in a step of the session ends this connection, and nothing else. */
+  crashed(error: unknown): void {
+    this.#parts.trace?.log('error', 'client-request.crashed', { error: String(error) });
+    this.#owner.cut('error');
+  }
+
+  unreadMs(): number {
+    const atMs = this.#parts.clock.monotonicMs();
+    const sentBytes = this.#socket.bufferedBytes() > 0 ? (this.#socket.sentBytes?.() ?? NaN) : NaN;
+    if (sentBytes !== this.#progress.sentBytes) this.#progress = { sentBytes, atMs };
+    return atMs - this.#progress.atMs;
+  }
+
+  cut(reason: 'memory' | 'unread'): void {
+    this.#owner.cut(reason);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#input.takeAll();
+    this.#requestRoom?.release();
+    this.#parts.budget.record(this, { held: 0, reserved: 0 });
+  }
+
+  #setReading(shouldRead: boolean): void {
+    if (shouldRead === this.isReading) return;
+    const [{ stalls }, pausedAt] = [this.#parts, this.#pausedAt];
+    this.#pausedAt = shouldRead ? undefined : new Arrival(stalls);
+    this.#socket.setReading?.(shouldRead);
+    if (!this.#owner.missedStall || !pausedAt?.hasStalled || stalls.isCatchingUp()) return;
+    this.#missedFrom = pausedAt;
+    this.#owner.missedStall();
+  }
+
+  #isWithinShare(requestBytes: number): boolean {
+    const { budget, config } = this.#parts;
+    const unread = this.#socket.bufferedBytes() + this.#replyBytes;
+    if (unread + requestBytes <= SMALL_SHARE * config.clientBufferBytesMax) return true;
+    return unread <= config.clientBufferBytesMax / 2 && !budget.isTooMuch(this.#usage.held);
+  }
+
+  #record(bytes: number): void {
+    const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
+    if (this.#isClosed || (held === this.#usage.held && reserved === this.#usage.reserved)) return;
+    this.#parts.budget.record(this, (this.#usage = { held, reserved }));
+  }
+
+  readonly #resume = (): void => {
+    this.awaitsTurn = false;
+    this.advance();
+  };
+}

@@ -1,0 +1,97 @@
+/** Lets large requests or replies into the memory for clients a few at a time, oldest first (RULES A20). */
+import type { Clock, Timer } from '../../ports/clock.ts';
+
+/** Memory that is reserved for one request or reply, or that it waits for. */
+export type Room = { readonly isGranted: boolean; release(): void };
+
+export type RoomTerms = {
+  /** Room is granted while less than this part of the total is held, or reserved in this queue. */
+  readonly share: number;
+  /** If none was granted for so long, the oldest waiter goes on in any case. */
+  readonly patienceMs: number;
+  /** The earlier reservations then count no more, since their clients may never use them. */
+  readonly lapses: boolean;
+};
+
+type Total = { readonly bytesMax: number; readonly heldBytes: number };
+type Claim = { isGranted: boolean; readonly bytes: number; readonly granted: () => void };
+
+/** How often the queue checks whether holders have freed memory. */
+const POLL_MS = 10;
+/** A waiter needs at most this part of the total to be free, so that the largest gets room too. */
+const NEEDED_MAX = 1 / 8;
+
+export class RoomQueue {
+  /** How many have had to wait so far. */
+  waits = 0;
+  readonly #clock: Clock;
+  readonly #total: Total;
+  readonly #terms: RoomTerms;
+  readonly #waiting = new Set<Claim>();
+  readonly #granted = new Set<Claim>();
+  #reservedBytes = 0;
+  #sinceMs = 0;
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, total: Total, terms: RoomTerms) {
+    this.#clock = clock;
+    this.#total = total;
+    this.#terms = terms;
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** `granted` is called only if the room is not granted at once. */
+  reserve(bytes: number, granted: () => void): Room {
+    const claim = { bytes, granted, isGranted: false, release: (): void => this.#release(claim) };
+    if (this.hasWaiters || !this.#fits(claim)) this.#wait(claim);
+    else this.#grant(claim);
+    return claim;
+  }
+
+  #fits({ bytes }: Claim): boolean {
+    const { bytesMax, heldBytes } = this.#total;
+    const needed = Math.min(bytes, NEEDED_MAX * bytesMax);
+    return heldBytes + this.#reservedBytes + needed <= this.#terms.share * bytesMax;
+  }
+
+  #wait(claim: Claim): void {
+    if (!this.hasWaiters) this.#sinceMs = this.#clock.monotonicMs();
+    this.waits += 1;
+    this.#waiting.add(claim);
+    this.#timer ??= this.#clock.setTimeout(this.#poll, POLL_MS);
+  }
+
+  #grant(claim: Claim): void {
+    claim.isGranted = true;
+    this.#granted.add(claim);
+    this.#reservedBytes += claim.bytes;
+  }
+
+  #release(claim: Claim): void {
+    if (!this.#granted.delete(claim)) return void this.#waiting.delete(claim);
+    this.#reservedBytes -= claim.bytes;
+    if (this.hasWaiters) this.#clock.endOfTurn(this.#advance);
+  }
+
+  readonly #poll = (): void => {
+    this.#advance();
+    this.#timer = this.hasWaiters ? this.#clock.setTimeout(this.#poll, POLL_MS) : undefined;
+  };
+
+  readonly #advance = (): void => {
+    const nowMs = this.#clock.monotonicMs();
+    for (const claim of this.#waiting) {
+      if (!this.#fits(claim)) {
+        if (nowMs - this.#sinceMs < this.#terms.patienceMs) return;
+        if (this.#terms.lapses) for (const earlier of this.#granted) this.#release(earlier);
+      }
+      this.#sinceMs = nowMs;
+      this.#waiting.delete(claim);
+      this.#grant(claim);
+      claim.granted();
+    }
+  };
+}

@@ -1,0 +1,122 @@
+/** The Redis port on a virtual clock, in front of a node whose replies the test gives. */
+import * as assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
+import { bytesOfString, showKey } from '../../src/core/base/ids.ts';
+import { Listing } from '../../src/core/datatypes/listing.ts';
+import { accessBy } from '../../src/node/client-api/client-access.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
+import { Turns } from '../../src/node/turns/turns.ts';
+import { RedisPort } from '../../src/redis/redis-port.ts';
+import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
+import { encoded, replyParser } from './resp-client.ts';
+
+/** `asked` lists the requests that reached the node, each with ways to answer it. */
+export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...config } = {}) => {
+  const time = new WorldClock();
+  const clock = new LifeClock(time);
+  const asked = [];
+  const settled =
+    (act) =>
+    (...args) => {
+      act(...args);
+      time.advance(1);
+    };
+  const handle = ({ key = '', commands = [] }, reply, { leftMs }) =>
+    asked.push({
+      leftMs,
+      reply,
+      text: `${showKey(key)}: ${commands.map(({ name }) => name).join(' ')}`,
+      answer: settled((...results) => reply({ type: 'operated', results })),
+      fail: settled((code, outcome) =>
+        reply({ type: 'failed', code, message: 'why', details: { outcome } }),
+      ),
+    });
+  const whole = { ...DEFAULT_CONFIG, ...config, links: { ...DEFAULT_CONFIG.links, ...links } };
+  const budget = new MemoryBudget(clock, whole);
+  const turns = new Turns(clock, whole);
+  const stalledAt = [];
+  const stalls = {
+    nowMs: () => time.nowMs,
+    stalls: () => stalledAt.length,
+    isCatchingUp: () => time.nowMs < stalledAt.at(-1) + 100,
+  };
+  const port = new RedisPort({
+    handler: { handle: intercept?.(handle) ?? handle },
+    node: {
+      budget,
+      turns,
+      stalls,
+      hasFeature: () => true,
+      hasDefaultTtl: () => false,
+      partitions: () => partitions,
+      nowMs: () => clock.wallMs(),
+    },
+    config: whole,
+    clock,
+    trace: { log: (level, event) => logged?.push(event) ?? assert.notEqual(level, 'error', event) },
+    admit: tokens && accessBy(() => tokens, { clock, digest: nodeDigest }),
+    engine: luaEngine(),
+    sha1: (bytes) => hash('sha1', bytes),
+  });
+  /** A client that `isSlow` takes only the bytes that it is told to `read`. */
+  const connect = ({ isSlow = false } = {}) => {
+    const replies = [];
+    const client = {
+      state: 'open',
+      isRead: true,
+      unreadBytes: 0,
+      readBytes: 0,
+      read: (bytesMax) => {
+        const bytes = Math.min(bytesMax, client.unreadBytes);
+        client.readBytes += bytes;
+        client.unreadBytes -= bytes;
+        // Node.js joins all waiting writes, and tells only when the last has finished.
+        if (bytes > 0 && client.unreadBytes === 0) client.events.sent();
+      },
+      write: settled((text) => client.events.received(bytesOfString(text))),
+      send: (...commands) => client.write(commands.map(encoded).join('')),
+      /** The replies since the last call, with errors cut to their prefixes. */
+      heard: () => replies.splice(0).map(prefixOnly),
+    };
+    client.events = port.accept({
+      remote: 'client:1',
+      write: isSlow
+        ? ({ length }) => (client.unreadBytes += length)
+        : replyParser((reply) => replies.push(reply)),
+      sentBytes: () => client.readBytes,
+      bufferedBytes: () => client.unreadBytes,
+      setReading: (isRead) => (client.isRead = isRead),
+      end: () => (client.state = 'ended'),
+      terminate: () => (client.state = 'cut'),
+    });
+    return client;
+  };
+  return {
+    port,
+    budget,
+    turns,
+    time,
+    asked,
+    connect,
+    client: connect(),
+    stall: () => stalledAt.push(time.nowMs),
+    texts: () => asked.map(({ text }) => text),
+  };
+};
+
+const prefixOnly = (reply) =>
+  Array.isArray(reply) ? reply.map(prefixOnly) : reply.replace(/^(-\w+) .*/, '$1');
+export const times = (count, item) => Array(count).fill(item);
+
+/** A long list, and how many of its items have been decoded. */
+export const listingOf = (count, nameOf = (at) => `member ${at}`) => {
+  const decoded = { count: 0 };
+  function* each() {
+    for (let at = 0; at < count; at++, decoded.count++) yield bytesOfString(nameOf(at));
+  }
+  const bytes = 30 * count;
+  return { decoded, result: new Listing({ type: 'set', count, bytes, heldBytes: bytes, each }) };
+};
