@@ -38,7 +38,7 @@ type Ranked = { readonly holder: Holder; readonly bytes: number; readonly unread
 /** From this part of the total on, memory is short. */
 const SHORT_FROM = 1 / 2;
 /** A connection may have more than its own share until this part is held or reserved. */
-const BORROW_UNTIL = 1 / 4;
+const BORROW_UNTIL = knob('flow.borrowUntil', 1 / 4, [0]);
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
 const CUT_UNTIL = 127 / 128;
 /** While memory is short, the clients that have read nothing for two heartbeats may keep this part. */
@@ -91,7 +91,7 @@ export class MemoryBudget {
 
   /** The bytes that anybody may take without a reservation. */
   get spareBytes(): number {
-    return BORROW_UNTIL * this.bytesMax - this.heldBytes;
+    return BORROW_UNTIL.value * this.bytesMax - this.heldBytes;
   }
 
   /** The pool has to call `enforce` when it has grown. */
@@ -111,7 +111,7 @@ export class MemoryBudget {
   allowanceOf(own: Usage, shareBytes: number, limit: 'own share' | 'may borrow'): number {
     const others = this.heldBytes + this.#reserved - own.held - own.reserved;
     const share = Math.min(shareBytes, this.bytesMax - others);
-    return limit === 'own share' ? share : Math.max(share, BORROW_UNTIL * this.bytesMax - others);
+    return limit === 'own share' ? share : Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
   }
 
   /** Whether memory is short, and would be if all holders had `heldBytes`. */

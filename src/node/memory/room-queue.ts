@@ -1,4 +1,5 @@
 /** Lets large requests or replies into the memory for clients a few at a time, oldest first (RULES A20). */
+import { knob } from '../../core/base/knobs.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 
 /** Memory that is reserved for one request or reply, or that it waits for. */
@@ -20,6 +21,8 @@ type Claim = { isGranted: boolean; readonly bytes: number; readonly granted: () 
 const POLL_MS = 10;
 /** A waiter needs at most this part of the total to be free, so that the largest gets room too. */
 const NEEDED_MAX = 1 / 8;
+/** Simulated clients hold little, so their queues see a smaller total. */
+const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
 
 export class RoomQueue {
   /** How many have had to wait so far. */
@@ -52,9 +55,9 @@ export class RoomQueue {
   }
 
   #fits({ bytes }: Claim): boolean {
-    const { bytesMax, heldBytes } = this.#total;
+    const bytesMax = TOTAL_SCALE.value * this.#total.bytesMax;
     const needed = Math.min(bytes, NEEDED_MAX * bytesMax);
-    return heldBytes + this.#reservedBytes + needed <= this.#terms.share * bytesMax;
+    return this.#total.heldBytes + this.#reservedBytes + needed <= this.#terms.share * bytesMax;
   }
 
   #wait(claim: Claim): void {
