@@ -8,7 +8,9 @@ import { launch } from '../launch.ts';
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** The commits that count as released. Each has a folder beside this file's source. */
-export const RELEASES = ['f69e112', '515f42c3', '4064d1e8'];
+export const RELEASES = ['f69e112', '515f42c3', '4064d1e8', '055cc55b'];
+
+export const releasesFrom = (first) => RELEASES.slice(RELEASES.indexOf(first));
 
 /** Commits that raised the data format and are no release. Only data directories are kept of them. */
 export const FORMAT_COMMITS = ['3fd167ed'];

@@ -6,33 +6,19 @@ import { gunzipSync } from 'node:zlib';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { suite } from '../suite.ts';
-import { keptOf } from './build.ts';
+import { keptOf, releasesFrom } from './build.ts';
 import { STRONG, checkCollections } from './sample-collections.ts';
 import { inScratch, run } from './scratch.ts';
 
 const collections = suite('stored collections');
 
-const kept = keptOf('4064d1e8');
 const readJson = (...path) => JSON.parse(readFileSync(join(...path), 'utf8'));
 
-const unpackInto = (dataDir) =>
+const unpackInto = (dataDir, kept = keptOf('4064d1e8')) =>
   writeFileSync(
     join(dataDir, 'coterie.mdb'),
     gunzipSync(readFileSync(join(kept, 'collections.mdb.gz'))),
   );
-
-collections('a data directory is verified, compacted, and opens whole', () =>
-  inScratch(async (dataDir, start) => {
-    unpackInto(dataDir);
-    const { findings, records } = await verifyDataDirectory(dataDir);
-    const { found } = readJson(kept, 'facts.json').collections;
-    assert.deepEqual([findings, records], [[], found.records]);
-    await run('compact', dataDir);
-    const db = (await start({ dataDir, recoverStrong: true })).client();
-    await checkCollections(db);
-    assert.ok((await db.get({ database: 15, name: `${STRONG}a` })).version > 0);
-  }),
-);
 
 collections('verify names the key of a missing segment', () =>
   inScratch(async (dataDir) => {
@@ -48,7 +34,7 @@ collections('verify names the key of a missing segment', () =>
 
 collections('compact drops the segments that no record names', () =>
   inScratch(async (dataDir) => {
-    unpackInto(dataDir, 'collections');
+    unpackInto(dataDir);
     const storage = openStorage(dataDir);
     const [{ key }] = storage.range('segments', { limit: 1 });
     const value = Buffer.from('a field of a row that has vanished');
@@ -62,37 +48,56 @@ collections('compact drops the segments that no record names', () =>
   }),
 );
 
-collections('a backup is restored and taken again, and also fits a strong prefix', () =>
-  inScratch(async (dir, start) => {
-    const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: [STRONG] });
-    await run('restore', join(kept, 'collections-backup'), '--url', node.url);
-    await checkCollections(node.client());
-    // This one takes several pieces in each direction.
-    const value = new Uint8Array(700_000).fill(7);
-    for (const name of 'abcd') await node.client().operate('heavy', [['hset', name, value]]);
-    const backup = join(dir, 'backup');
-    await run('backup', backup, '--url', node.url);
-    await run('verify', backup);
-    for (const folder of [backup, join(kept, 'collections-backup')]) {
-      const { format, features } = readJson(folder, 'manifest.json');
-      assert.equal(format, 2);
-      assert.deepEqual(features, ['collections', 'databases', 'datatypes', 'groups', 'strong']);
-    }
+for (const release of releasesFrom('4064d1e8')) {
+  const kept = keptOf(release);
 
-    await node.stop();
-    const other = await start({
-      dataDir: join(dir, 'other'),
-      partitions: 1,
-      strong: ['large:', 'small:', STRONG],
-    });
-    await run('restore', backup, '--url', other.url);
-    await checkCollections(other.client());
-    const { results } = await other.client().operate('heavy', [['hvals']]);
-    assert.deepEqual(
-      results[0].items.map((it) => Buffer.compare(it, value)),
-      [0, 0, 0, 0],
-    );
-  }),
-);
+  collections(`${release}: a data directory is verified, compacted, and opens whole`, () =>
+    inScratch(async (dataDir, start) => {
+      unpackInto(dataDir, kept);
+      const { findings, records } = await verifyDataDirectory(dataDir);
+      const { found } = readJson(kept, 'facts.json').collections;
+      assert.deepEqual([findings, records], [[], found.records]);
+      await run('compact', dataDir);
+      const db = (await start({ dataDir, recoverStrong: true })).client();
+      await checkCollections(db);
+      assert.ok((await db.get({ database: 15, name: `${STRONG}a` })).version > 0);
+    }),
+  );
+
+  collections(
+    `${release}: a backup is restored and taken again, and also fits a strong prefix`,
+    () =>
+      inScratch(async (dir, start) => {
+        const node = await start({ dataDir: join(dir, 'data'), partitions: 2, strong: [STRONG] });
+        await run('restore', join(kept, 'collections-backup'), '--url', node.url);
+        await checkCollections(node.client());
+        // This one takes several pieces in each direction.
+        const value = new Uint8Array(700_000).fill(7);
+        for (const name of 'abcd') await node.client().operate('heavy', [['hset', name, value]]);
+        const backup = join(dir, 'backup');
+        await run('backup', backup, '--url', node.url);
+        await run('verify', backup);
+        for (const folder of [backup, join(kept, 'collections-backup')]) {
+          const { format, features } = readJson(folder, 'manifest.json');
+          assert.equal(format, 2);
+          assert.deepEqual(features, ['collections', 'databases', 'datatypes', 'groups', 'strong']);
+        }
+
+        await node.stop();
+        const other = await start({
+          dataDir: join(dir, 'other'),
+          partitions: 1,
+          strong: ['large:', 'small:', STRONG],
+        });
+        await run('restore', backup, '--url', other.url);
+        await checkCollections(other.client());
+        const { results } = await other.client().operate('heavy', [['hvals']]);
+        assert.deepEqual(
+          results[0].items.map((it) => Buffer.compare(it, value)),
+          [0, 0, 0, 0],
+        );
+      }),
+  );
+}
 
 collections.run();

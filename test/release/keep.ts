@@ -10,10 +10,12 @@ import * as assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
+import { newIssuer } from '../issuer.ts';
 import { buildAt, isSettled, keptOf } from './build.ts';
 import { STRONG, writeCollections } from './sample-collections.ts';
 import { textsIn, writeRows } from './sample-rows.ts';
@@ -27,6 +29,7 @@ const build = buildAt(root);
 const library = await build.load('./client');
 const kept = keptOf(release);
 const scratch = mkdtempSync(join(tmpdir(), 'coterie-keep-'));
+const ALONE = ['--id=n1', '--listen=127.0.0.1:0', '--partitions=4'];
 
 const run = async (...args) => {
   const { code, stdout, stderr } = await build.cli(args);
@@ -48,8 +51,7 @@ const featuresAreEnabled = (db) =>
 
 const keepStopped = async () => {
   const dir = join(scratch, 'stopped');
-  const flags = ['--id', 'n1', '--data', dir, '--listen', '127.0.0.1:0', '--partitions', '4'];
-  const node = await build.start(flags);
+  const node = await build.start([...ALONE, '--data', dir]);
   const db = library.connect(node.url);
   await featuresAreEnabled(db);
   await writeSample(db, library);
@@ -204,17 +206,68 @@ const keepTokens = async () => {
   };
 };
 
+/**
+ * Adds an issuer to the tokens file, and keeps a node at which the holder of a signed token has read
+ * two siblings. The token lasts a century, so the private key need not be kept.
+ */
+const keepSigned = async () => {
+  const [dir, key, file] = [
+    join(scratch, 'signed'),
+    join(scratch, 'key'),
+    join(kept, 'tokens.json'),
+  ];
+  const add =
+    'issuer add --name app --role write:user: --role read:room: --origin https://app.example';
+  const { entry, signed } = newIssuer({ name: 'app' });
+  writeFileSync(key, entry.key);
+  await run(
+    ...add.split(' '),
+    '--audience=kept',
+    '--lifetime=40000d',
+    '--public-key',
+    key,
+    '--file',
+    file,
+  );
+  const roles = ['write:user:42:', 'read:room:7:'];
+  const token = signed({ aud: 'kept', sub: '42', exp: Date.UTC(2126, 0) / 1000, roles });
+  const node = await build.start([...ALONE, '--data', dir, '--tokens-file', file]);
+  const db = library.connect(node.url, { token });
+  for (const value of ['milk', 'eggs']) await db.put('user:42:cart', value);
+  const context = Buffer.from((await db.get('user:42:cart')).context).toString('base64');
+  await db.close();
+  await node.end();
+  return { ...(await keepDirectory(dir, 'signed')), token, context };
+};
+
+/** A stopped node whose index of due leaves names a few values that have expired since. */
+const keepDue = async () => {
+  const [dir, expired, ttlMs] = [join(scratch, 'due'), 5, 10_000];
+  const node = await build.start([...ALONE, '--data', dir]);
+  const db = library.connect(node.url);
+  await featuresAreEnabled(db);
+  for (let at = 0; at < 100; at++) await db.put(`lasting:${at}`, 'v');
+  for (let at = 0; at < expired; at++) await db.set(`brief:${at}`, 'v'.repeat(5000), { ttlMs });
+  await db.close();
+  await node.end();
+  await setTimeout(ttlMs);
+  return { ...(await keepDirectory(dir, 'due')), expired };
+};
+
 rmSync(kept, { recursive: true, force: true });
 mkdirSync(kept);
 const facts = { stopped: await keepStopped() };
 // Streams came with format 3.
 if (facts.stopped.format >= 3) facts.streaming = await keepStreaming();
 if (!isDataOnly) {
-  writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
   facts.crashed = await keepCrashed();
   facts.sites = await keepSites();
   facts.collections = await keepCollections();
   facts.tokens = await keepTokens();
+  facts.signed = await keepSigned();
+  facts.due = await keepDue();
+  // This comes last: it loads the release's lmdb, which breaks ours if both share one native addon.
+  writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
 }
 writeFileSync(join(kept, 'facts.json'), `${JSON.stringify(facts, null, 2)}\n`);
 rmSync(scratch, { recursive: true });

@@ -8,13 +8,24 @@ import { open } from 'lmdb';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import * as library from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { DATA_FORMAT } from '../../src/node/storage/book-store.ts';
+import { DueIndex } from '../../src/node/storage/due-index.ts';
+import { Forest } from '../../src/node/storage/forest.ts';
 import { META } from '../../src/node/storage/meta-rows.ts';
 import { decodeCursors } from '../../src/node/streaming/cursors.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
-import { FORMAT_COMMITS, RELEASES, ROOT, buildAt, isSettled, keptOf } from './build.ts';
+import {
+  FORMAT_COMMITS,
+  RELEASES,
+  ROOT,
+  buildAt,
+  isSettled,
+  keptOf,
+  releasesFrom,
+} from './build.ts';
 import { checkCollections } from './sample-collections.ts';
 import { checkRows, textsIn } from './sample-rows.ts';
 import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
@@ -225,6 +236,52 @@ for (const release of RELEASES) {
       await checkKeys(db);
       assert.equal((await db.get('crossing')).text(), '11');
       assert.ok((await nextToken(db)) > token);
+    }),
+  );
+}
+
+/** Counts the leaves in which the stored index expects an expired value by now. */
+const dueLeavesIn = async (dir) => {
+  const storage = openStorage(dir);
+  const [forest, { pruneAtLeast }] = [new Forest(storage), DEFAULT_CONFIG.reap];
+  const index = new DueIndex({ storage, digest: nodeDigest, forest, pruneAtLeast });
+  let count = 0;
+  for (const partition of forest.partitions()) {
+    const next = (from) => index.nextDue(['expiry'], partition, from, Date.now());
+    for (let leaf = next(0); leaf !== undefined; leaf = next(leaf + 1)) count += 1;
+  }
+  await new Promise((resolve) => storage.close(resolve));
+  return count;
+};
+
+for (const release of releasesFrom('055cc55b')) {
+  const { kept, facts, unpack } = keptBy(release);
+
+  promises(`${release}: a signed token grants what it granted, and its context is valid`, () =>
+    inScratch(async (dir, start) => {
+      unpack('signed', join(dir, 'n1'));
+      const node = await start('n1', { security: { tokensFile: join(kept, 'tokens.json') } });
+      await using db = library.connect(node.url, { token: facts.signed.token });
+      assert.equal((await db.get('user:42:cart')).values.length, 2);
+      await db.put('user:42:cart', 'both', {
+        context: Buffer.from(facts.signed.context, 'base64'),
+      });
+      assert.equal((await db.get('user:42:cart')).text(), 'both');
+      assert.deepEqual((await db.get('room:7:a')).values, []);
+      await assert.rejects(db.put('room:7:a', 'v'), { code: 'FORBIDDEN' });
+      await assert.rejects(db.get('user:4:cart'), { code: 'FORBIDDEN' });
+    }),
+  );
+
+  promises(`${release}: its index of due leaves is used, and leads to what has expired`, () =>
+    inScratch(async (dir, start) => {
+      const { expired, found } = facts.due;
+      assert.deepEqual(await countsIn(unpack('due', join(dir, 'v'))), found);
+      // An index that could not be read would make every leaf with a record due.
+      assert.equal(await dueLeavesIn(unpack('due', join(dir, 'n1'))), expired);
+      const node = await start('n1', { config: { reap: { intervalMs: 1000 } } });
+      await eventually('they are swept', () => node.status().reaping.expired === expired);
+      assert.equal((await node.client().get('lasting:0')).text(), 'v');
     }),
   );
 }

@@ -21,7 +21,11 @@ export const buildRelease = (commit) => {
 };
 
 /** Runs `body` with a cluster of `build`, and kills whatever still runs after it. */
-export const withCluster = async (build, body, { bootstrap = 'n1,n2,n3', settings = [] } = {}) => {
+export const withCluster = async (
+  build,
+  body,
+  { bootstrap = 'n1,n2,n3', settings = [], token } = {},
+) => {
   const founders = [...bootstrap.split(',').keys()];
   const dir = mkdtempSync(join(scratch, 'cluster-'));
   const urls = (await freePorts(5)).map((port) => `ws://127.0.0.1:${port}`);
@@ -41,7 +45,7 @@ export const withCluster = async (build, body, { bootstrap = 'n1,n2,n3', setting
   /** Waits until the status of each of the first `count` nodes satisfies `met`. */
   const settled = async (met = isSettled, count = founders.length) => {
     for (const url of urls.slice(0, count)) {
-      const db = connect(url, { addresses: 'given', timeoutMs: 30_000 });
+      const db = connect(url, { token, addresses: 'given', timeoutMs: 30_000 });
       await eventually(`${url} is settled`, async () => met(await db.status())).finally(() =>
         db.close(),
       );

@@ -37,9 +37,9 @@ const score = (db, key) => ({
     assert.equal(await reader.sortedSetOf(key).score('member'), steps),
 });
 
-export const keyWorkloads = (db, name) => [
+export const keyWorkloads = (db, name, database = 1) => [
   string(db, `${name}:string`),
-  list(db, { database: 1, name: `${name}:list` }),
+  list(db, { database, name: `${name}:list` }),
   score(db, `${name}:scores`),
 ];
 
