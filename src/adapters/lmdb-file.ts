@@ -5,17 +5,7 @@
  *     meta page ──▶ root ──▶ branch pages ──▶ leaves ──▶ large values
  *     └──────────── checked: all are in the file ─┘      not checked: their checksums tell
  */
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readFileSync,
-  readSync,
-  statSync,
-  statfsSync,
-  truncateSync,
-} from 'node:fs';
-import { dirname } from 'node:path';
+import { closeSync, existsSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
 import { DataDirectoryError } from './data-lock.ts';
 
 // Where things are in LMDB's format 2 (mdb.c: MDB_page_header, MDB_meta, MDB_db, MDB_node).
@@ -143,19 +133,3 @@ const nodesOf = (page: Buffer): readonly number[] =>
   );
 
 const numberAt = (page: Buffer, at: number): number => Number(page.readBigUInt64LE(at));
-
-/** Other processors may have as little as 512 GiB of address space, for all stores of a process. */
-const MAP_BYTES = process.arch === 'x64' ? 2 ** 38 : 2 ** 35;
-
-/**
- * Address space for all that the file may become. LMDB would map it anew at each growth and keep
- * the old maps, whose pages then count twice. Where address space may be scarce, it is left to that.
- */
-export const mapSizeFor = (path: string): { readonly mapSize?: number } => {
-  if (process.platform !== 'linux' || !process.arch.endsWith('64')) return {};
-  const limits = existsSync('/proc/self/limits') ? readFileSync('/proc/self/limits', 'utf8') : '';
-  if (!/^Max address space +unlimited/m.test(limits)) return {};
-  const { blocks, bsize } = statfsSync(dirname(path));
-  const fileBytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  return { mapSize: Math.max(Math.min(blocks * bsize, MAP_BYTES), 4 * fileBytes) };
-};

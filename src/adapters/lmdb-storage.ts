@@ -8,6 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
 import type { Database, RootDatabase } from 'lmdb';
+import { bytesText } from '../core/base/bytes-text.ts';
 import { kept, plainView } from '../core/base/bytes.ts';
 import {
   LOG_TABLE,
@@ -18,7 +19,9 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
-import { fillUp, mapSizeFor, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
+import { openMapped } from './lmdb-map.ts';
+import type { MapPurpose } from './lmdb-map.ts';
 import { Prefetcher } from './lmdb-prefetch.ts';
 import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { once } from './once.ts';
@@ -33,13 +36,22 @@ const TABLES = [...STORAGE_TABLES, LOG_TABLE] as const;
 const COMMIT_DEADLINE_MS = 10_000;
 /** A failed environment may never finish closing; the process is about to exit anyway. */
 const CLOSE_TIMEOUT_MS = 2000;
+/**
+ * A commit also writes pages of the trees, which cannot be counted before. So the values of a commit
+ * must stay one margin short of the end of the map, and the free space ends a second margin earlier.
+ */
+const MAP_MARGIN_BYTES = 16 * 2 ** 20;
 
 const prefetcher = new Prefetcher();
 
 type Table = Database<Uint8Array, Uint8Array>;
 
 /** Without `readAhead`, a read that misses the page cache fetches only the pages that it needs. */
-export type LmdbOptions = { readonly commitDeadlineMs?: number; readonly readAhead?: boolean };
+export type LmdbOptions = {
+  readonly commitDeadlineMs?: number;
+  readonly readAhead?: boolean;
+  readonly purpose?: MapPurpose;
+};
 
 /**
  * Opens or creates the store in `dataDir`, which the caller has locked. Throws DataDirectoryError
@@ -47,11 +59,12 @@ export type LmdbOptions = { readonly commitDeadlineMs?: number; readonly readAhe
  */
 export const openLmdbStorage = (
   dataDir: string,
-  { commitDeadlineMs = COMMIT_DEADLINE_MS, readAhead = true }: LmdbOptions = {},
+  { commitDeadlineMs = COMMIT_DEADLINE_MS, readAhead = true, purpose = 'serve' }: LmdbOptions = {},
 ): Storage => {
   // Whole, since the program around us may change its working directory.
   const path = resolve(dataDir, FILE);
-  const { root, tables } = openIntact(path, readAhead);
+  const environment = openIntact(path, readAhead, purpose);
+  const { root, tables, bytesMax } = environment;
   let [isOpen, isClosing] = [true, false];
   const prefetched = new Map(
     TABLES.map((name): [StorageTable, PrefetchedTable] => [
@@ -64,6 +77,7 @@ export const openLmdbStorage = (
   );
   const write = async (together: readonly Ops[]): Promise<void> => {
     if (!isOpen) throw new Error('the storage was closed');
+    if (bytesMax < Infinity) refuseFullMap(path, bytesMax, together);
     const committed = root.batch(() => together.forEach((ops) => applyAll(tables, ops)));
     // LMDB would begin in the next turn of the event loop, after this turn's socket writes. A second
     // batch, though empty, makes it check `txnStartThreshold` and begin now.
@@ -133,14 +147,18 @@ export const openLmdbStorage = (
     birthmark: () => birthmarkOf(path),
     usage: () => {
       const { bavail, bsize } = statfsSync(path);
-      return { fileBytes: statSync(path).size, freeBytes: bavail * bsize };
+      const fileBytes = statSync(path).size;
+      const mapRoomBytes = Math.max(0, bytesMax - 2 * MAP_MARGIN_BYTES - fileBytes);
+      return mapRoomBytes < bavail * bsize
+        ? { fileBytes, freeBytes: mapRoomBytes, limitedBy: 'address space' }
+        : { fileBytes, freeBytes: bavail * bsize };
     },
     reusableBytes: () => {
-      const { freePages, pageSize } = countPages({ root, tables });
+      const { freePages, pageSize } = countPages(environment);
       return freePages * pageSize;
     },
     pages: () => {
-      const { counted, freePages } = countPages({ root, tables });
+      const { counted, freePages } = countPages(environment);
       return [...counted, { table: 'free', pages: freePages }];
     },
     close: (done) => {
@@ -203,7 +221,9 @@ export const compactLmdbFile = async (
   const [path, copy] = [join(dataDir, FILE), join(draft, FILE)];
   const bytesBefore = statSync(path).size;
   mkdirSync(draft);
-  await withStorage(dataDir, (original) => withStorage(draft, (empty) => fill(original, empty)));
+  await withStorage(dataDir, 'read', (original) =>
+    withStorage(draft, 'fill', (empty) => fill(original, empty)),
+  );
   syncFile(copy);
   const bytesAfter = statSync(copy).size;
   replaceFile(copy, path);
@@ -213,9 +233,10 @@ export const compactLmdbFile = async (
 
 const withStorage = async (
   dataDir: string,
+  purpose: MapPurpose,
   task: (storage: Storage) => Promise<void>,
 ): Promise<void> => {
-  const storage = openLmdbStorage(dataDir);
+  const storage = openLmdbStorage(dataDir, { purpose });
   try {
     await task(storage);
   } finally {
@@ -232,9 +253,10 @@ const birthmarkOf = (path: string): string | undefined => {
 type Environment = {
   readonly root: RootDatabase;
   readonly tables: Readonly<Record<StorageTable, Table>>;
+  readonly bytesMax: number;
 };
 
-const openIntact = (path: string, readAhead: boolean): Environment => {
+const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Environment => {
   const lock = `${path}-lock`;
   try {
     refuseDamagedFile(path);
@@ -242,7 +264,7 @@ const openIntact = (path: string, readAhead: boolean): Environment => {
     // LMDB kills the process if it may not write to its lock file.
     if (hadLock) accessSync(lock, constants.R_OK | constants.W_OK);
     if (!hadLock || !existsSync(path) || statSync(path).size === 0) refuseFullDisk(path);
-    const environment = openEnvironment(path, readAhead);
+    const environment = openEnvironment(path, readAhead, purpose);
     // Root may inspect the files of a node that runs as another user.
     if (!hadLock && process.getuid?.() === 0) keepOwner(lock, statSync(path));
     // A process killed between write and sync of a commit leaves it readable in the page cache.
@@ -264,6 +286,16 @@ const refuseFullDisk = (path: string): void => {
   throw new DataDirectoryError({ type: 'unusable', path, reason });
 };
 
+/** LMDB would abort the process in a commit that outgrows the map. */
+const refuseFullMap = (path: string, bytesMax: number, together: readonly Ops[]): void => {
+  let bytes = statSync(path).size + MAP_MARGIN_BYTES;
+  for (const op of together.flat()) if (op.type === 'put') bytes += op.value.length;
+  if (bytes <= bytesMax) return;
+  throw new Error(
+    `the file has filled its ${bytesText(bytesMax)} of address space (see ulimit -v)`,
+  );
+};
+
 /** Copies each value of a range out of LMDB's own buffer. LMDB's copy would get an array buffer each. */
 const COPYING = {
   encoder: {
@@ -272,21 +304,23 @@ const COPYING = {
   },
 };
 
-const openEnvironment = (path: string, readAhead: boolean): Environment => {
+const openEnvironment = (path: string, readAhead: boolean, purpose: MapPurpose): Environment => {
   const binary = { keyEncoding: 'binary', encoding: 'binary' } as const;
   // LMDB documents these options, but its types lack them.
   const undeclared = { txnStartThreshold: 1, noReadAhead: !readAhead };
-  const root = open({
+  const options = {
     path,
     noSubdir: true,
     maxDbs: TABLES.length + 1,
     overlappingSync: false,
     // Batches by turn have promises that nobody can catch: one that fails would end the process.
     eventTurnBatching: false,
-    ...mapSizeFor(path),
     ...undeclared,
     ...binary,
-  });
+  };
+  const { opened: root, bytesMax } = openMapped(path, purpose, (map) =>
+    open({ ...options, ...map }),
+  );
   if (hasOtherReaders(root)) {
     void root.close().catch(() => undefined);
     throw new DataDirectoryError({ type: 'locked', path, pid: undefined });
@@ -296,7 +330,7 @@ const openEnvironment = (path: string, readAhead: boolean): Environment => {
   const tables = Object.fromEntries(
     TABLES.map((name) => [name, root.openDB({ name, ...binary, ...COPYING })]),
   ) as Record<StorageTable, Table>;
-  return { root, tables };
+  return { root, tables, bytesMax };
 };
 
 /**

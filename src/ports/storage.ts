@@ -115,8 +115,12 @@ export type Storage = {
    * not say.
    */
   birthmark(): string | undefined;
-  /** The size of the file and the free space on its disk, bytes. */
-  usage(): { readonly fileBytes: number; readonly freeBytes: number };
+  /** The size of the file and the room for it to grow, which is its disk's unless `limitedBy` is set. */
+  usage(): {
+    readonly fileBytes: number;
+    readonly freeBytes: number;
+    readonly limitedBy?: 'address space';
+  };
   /** Bytes of the file that are free for later commits; absent where a file has no such bytes. */
   reusableBytes?(): number;
   /** The size of the records that are kept in memory until they move from the log to their places. */

@@ -3,7 +3,7 @@ import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DataDirectoryError, lockDataDirectory } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
-import { compactLmdbFile } from '../adapters/lmdb-storage.ts';
+import { compactLmdbFile, openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
 import { carryMarks } from '../node/replica/completeness.ts';
 import { liveRows } from '../node/storage/live-rows.ts';
@@ -12,7 +12,7 @@ import { verifyStorage } from '../node/scrub/verify-storage.ts';
 import type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
 import { LOG_TABLE } from '../ports/storage.ts';
 import type { CommitResult, Storage } from '../ports/storage.ts';
-import { openStorage, underLog } from './storage.ts';
+import { underLog } from './storage.ts';
 
 export type { PartitionSeen, StorageReport } from '../node/scrub/verify-storage.ts';
 
@@ -25,7 +25,7 @@ export const verifyDataDirectory = async (
   seen?: PartitionSeen,
 ): Promise<StorageReport> =>
   withLock(dataDir, async () => {
-    const storage = openStorage(dataDir);
+    const storage = underLog(dataDir, openLmdbStorage(dataDir, { purpose: 'read' }));
     try {
       return verifyStorage(storage, nodeDigest, seen);
     } finally {

@@ -13,6 +13,7 @@ const LONG: readonly string[] = [
   'bench/paper',
   'contributing',
   'endurance/',
+  'live/address-space',
   'live/always-writable',
   'live/backup',
   'live/clocks',

@@ -83,6 +83,8 @@ export type Usage = {
   /** The size of the data file, and the free space on its disk. */
   readonly fileBytes: number;
   readonly freeBytes: number;
+  /** Is set if `freeBytes` is the room in the file's map, because the disk has more. */
+  readonly limitedBy?: 'address space';
   /** Stored keys, including deleted ones that have not been reaped. */
   readonly keys: number;
 };

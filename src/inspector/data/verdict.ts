@@ -48,7 +48,7 @@ const findingsIn = (
   up: ReadonlySet<string>,
 ): readonly string[] => {
   const { node, nodes, notes } = status;
-  const { freeBytes = Infinity } = usage ?? {};
+  const { freeBytes = Infinity, limitedBy = 'disk' } = usage ?? {};
   return [
     ...nodes
       .filter(({ id, health }) => health !== 'healthy' && up.has(id))
@@ -63,7 +63,7 @@ const findingsIn = (
           `${target} has yet to take writes that are over ${ageText(HINT_AGE_MS_MAX)} old: check its disk`,
       ),
     ...(freeBytes < FREE_BYTES_MIN
-      ? [`the disk of ${node} has ${bytesText(freeBytes)} free: make room, or add a node`]
+      ? [`the ${limitedBy} of ${node} has ${bytesText(freeBytes)} free: make room, or add a node`]
       : []),
     ...notes,
   ];

@@ -6,11 +6,16 @@
  *   low         only writes that add no value, such as deletes
  *   ─ reserve ─ the disk's free space alone
  *   exhausted   none
+ *
+ * Where the file has less address space left than disk space, that counts as the disk's free space.
  */
 import type { Storage } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 
 export type SpaceLevel = 'enough' | 'low' | 'exhausted';
+
+/** Names what the data file runs out of first. */
+export type SpaceLimit = 'disk' | 'address space';
 
 /** A delete needs new pages before it frees old ones. This covers a commit of some thousand. */
 const RESERVE_BYTES_MAX = 16 * 2 ** 20;
@@ -32,6 +37,7 @@ export class FreeSpace {
   #diskBytes = 0;
   #reusableBytes = 0;
   #level: SpaceLevel = 'enough';
+  #limitedBy: SpaceLimit = 'disk';
 
   constructor(storage: Storage, trace: Trace, floorBytes: number) {
     this.#storage = storage;
@@ -43,6 +49,10 @@ export class FreeSpace {
   /** The room above the floor, as last measured. */
   get roomBytes(): number {
     return this.#level === 'enough' ? this.#diskBytes + this.#reusableBytes - this.#floorBytes : 0;
+  }
+
+  get limitedBy(): SpaceLimit {
+    return this.#limitedBy;
   }
 
   /** The level once `bufferedBytes` more are written. It asks the disk only if space is short. */
@@ -57,6 +67,7 @@ export class FreeSpace {
   measure(bufferedBytes: number): void {
     const usage = this.#storage.usage();
     this.#diskBytes = usage.freeBytes;
+    this.#limitedBy = usage.limitedBy ?? 'disk';
     const isShort = usage.freeBytes - bufferedBytes < this.#floorBytes;
     this.#reusableBytes = isShort ? (this.#storage.reusableBytes?.() ?? 0) : 0;
     const level = this.#levelAfter(bufferedBytes);
@@ -96,17 +107,21 @@ export type DiskRefusal = {
   readonly message: string;
 };
 
-export const DISK_REFUSALS = {
-  low: {
-    code: 'INSUFFICIENT_STORAGE',
-    message:
-      'the disk of this node is almost full (replica.freeBytesMin): delete keys, or make room on the disk',
-  },
-  exhausted: {
-    code: 'INSUFFICIENT_STORAGE',
-    message:
-      'the disk of this node is full (below its hard reserve), so even deletes are refused: remove other ' +
-      'files from the disk or enlarge it, then delete keys',
-  },
-  behind: { code: 'OVERLOADED', message: 'the disk of this node cannot keep up with the writes' },
-} as const satisfies Record<string, DiskRefusal>;
+/** Says how an operator gives the data file more room. */
+export const SPACE_REMEDIES: Readonly<Record<SpaceLimit, string>> = {
+  disk: 'remove other files from the disk or enlarge it',
+  'address space': 'restart the node with more address space (see ulimit -v)',
+};
+
+export const spaceRefusal = (level: 'low' | 'exhausted', limit: SpaceLimit): DiskRefusal => ({
+  code: 'INSUFFICIENT_STORAGE',
+  message:
+    level === 'low'
+      ? `the ${limit} of this node is almost full (replica.freeBytesMin): delete keys, or ${SPACE_REMEDIES[limit]}`
+      : `the ${limit} of this node is full (below its hard reserve), so even deletes are refused: ${SPACE_REMEDIES[limit]}, then delete keys`,
+});
+
+export const DISK_BEHIND: DiskRefusal = {
+  code: 'OVERLOADED',
+  message: 'the disk of this node cannot keep up with the writes',
+};

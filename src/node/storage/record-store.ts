@@ -23,7 +23,7 @@ import type { Due } from './due-index.ts';
 import { DueRows } from './due-rows.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { Forest, leafHash } from './forest.ts';
-import { DISK_REFUSALS, FreeSpace } from './free-space.ts';
+import { DISK_BEHIND, FreeSpace, spaceRefusal } from './free-space.ts';
 import type { DiskRefusal } from './free-space.ts';
 import { HintStore } from './hint-store.ts';
 import { rowsOfLeaves, rowsOfSpan } from './leaf-rows.ts';
@@ -181,8 +181,9 @@ export class RecordStore {
   refusalOf(write: 'put' | 'delete'): DiskRefusal | undefined {
     const { bytes } = this.#memtable;
     const level = this.#space.level(bytes);
-    if (level === 'exhausted' || (level === 'low' && write === 'put')) return DISK_REFUSALS[level];
-    return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_REFUSALS.behind : undefined;
+    if (level === 'exhausted' || (level === 'low' && write === 'put'))
+      return spaceRefusal(level, this.#space.limitedBy);
+    return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_BEHIND : undefined;
   }
 
   /** At least this much can be written before puts are refused, as last measured. */

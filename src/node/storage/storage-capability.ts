@@ -5,6 +5,7 @@ import type { Storage } from '../../ports/storage.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { counter, gauge, one, total } from '../telemetry/metric-kinds.ts';
 import { Committer } from './committer.ts';
+import { SPACE_REMEDIES } from './free-space.ts';
 import type { PrefetchGate } from './prefetch-gate.ts';
 import type { RecordStore } from './record-store.ts';
 
@@ -19,12 +20,16 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 't
 const SLOW_COMMIT_MS = 1000;
 
 export const localStorage = (dependencies: Dependencies): Capability => {
-  const { self, config, gate, store } = dependencies;
+  const { self, config, gate, storage, store } = dependencies;
   const committer = new Committer(dependencies);
-  const remedy = (): string =>
-    store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
-      ? 'it is too full even for deletes: remove other files from the disk or enlarge it'
-      : 'deletes go on, and make room';
+  const fullNote = (): string => {
+    const limit = storage.usage().limitedBy ?? 'disk';
+    const remedy =
+      store.refusalOf('delete')?.code === 'INSUFFICIENT_STORAGE'
+        ? `it is too full even for deletes: ${SPACE_REMEDIES[limit]}`
+        : 'deletes go on, and make room';
+    return `the ${limit} of ${self} is full: it takes no writes until there is room, only nodes with room do; ${remedy}`;
+  };
   return {
     actors: { writeBuffer: { groupCommitMs: config.groupCommitMs, ports: committer } },
     on: { stopping: () => gate.releaseAll() },
@@ -34,8 +39,7 @@ export const localStorage = (dependencies: Dependencies): Capability => {
       rowCache: store.rowCache,
     }),
     notes: () => [
-      store.refusal === 'INSUFFICIENT_STORAGE' &&
-        `the disk of ${self} is full: it takes no writes until there is room, only nodes with room do; ${remedy()}`,
+      store.refusal === 'INSUFFICIENT_STORAGE' && fullNote(),
       committer.waitsForMs >= SLOW_COMMIT_MS &&
         `the disk of ${self} has not answered for ${ageText(committer.waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
     ],
@@ -73,7 +77,11 @@ const metricsOf = ({ gate, storage, store }: Dependencies): readonly Metric[] =>
       store.corruptFound,
     ),
     one('coterie_storage_file_bytes', 'Size of the data file.', fileBytes),
-    one('coterie_storage_free_bytes', 'Free space on the disk of the data file.', freeBytes),
+    one(
+      'coterie_storage_free_bytes',
+      'Free space on the disk of the data file, or in its address space if that is less.',
+      freeBytes,
+    ),
     gauge(
       'coterie_storage_pages',
       'Pages of the data file, by table; `free` pages can be reused.',

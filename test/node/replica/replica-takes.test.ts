@@ -4,7 +4,7 @@ import { nodeDigest } from '../../../src/adapters/node-digest.ts';
 import { actorId, keyOfText, nodeId, putId, startId } from '../../../src/core/base/ids.ts';
 import { encodeRecord } from '../../../src/core/record/record-bytes.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
-import { DISK_REFUSALS } from '../../../src/node/storage/free-space.ts';
+import { spaceRefusal } from '../../../src/node/storage/free-space.ts';
 import { Replica } from '../../../src/node/replica/replica.ts';
 import type { ReplicaParts } from '../../../src/node/replica/replica.ts';
 import { LifeClock } from '../../../src/sim/runtime/clock.ts';
@@ -164,7 +164,10 @@ replicas('mints nothing that it has no room for: for other owners, or on its dis
   assert.deepEqual(answers.slice(99), ['minted', 'OVERLOADED']);
   assert.equal(store.open(keyOfText('k100')).held, 'nothing');
 
-  const full = { refusalOf: () => DISK_REFUSALS.low, open: store.open.bind(store) } as never;
+  const full = {
+    refusalOf: () => spaceRefusal('low', 'disk'),
+    open: store.open.bind(store),
+  } as never;
   assert.equal(mintAt(101, replicaOf({ store: full, ring } as StoreBench)), 'INSUFFICIENT_STORAGE');
 });
 
