@@ -11,6 +11,7 @@
  * is certain that it was not applied.
  */
 import { assign, setup } from 'xstate';
+import type { Deadline } from '../src/core/base/deadline.ts';
 import { marksOf } from '../src/core/base/errors.ts';
 import type { ErrorCode } from '../src/core/base/errors.ts';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
@@ -64,10 +65,8 @@ export type OperationInput = {
   readonly operation: OperationCommand;
   /** Undefined if it is to be held. */
   readonly route: Route | undefined;
-  /** The timeout, on the monotonic clock. */
-  readonly dueMs: number;
-  /** From this time on, this node neither applies the operation nor sends it on. */
-  readonly beginByMs: number;
+  readonly deadline: Deadline;
+  readonly timeoutMs: number;
   readonly ports: OperationPorts;
 };
 
@@ -159,7 +158,7 @@ export const operationMachine = setup({
     events: {} as OperationEvent,
   },
   delays: {
-    timeout: ({ context }) => context.input.operation.timeoutMs,
+    timeout: ({ context }) => context.input.timeoutMs,
     lapse: ({ context }) => context.lapseMs,
   },
   guards: {
@@ -175,7 +174,7 @@ export const operationMachine = setup({
     submit: ({ context: { input, route, windowMs } }) =>
       input.ports.submit(input, route!.node, windowMs, route!.stamp),
     widenWindow: assign(({ context: { input, windowMs } }) => ({
-      windowMs: Math.min(WINDOW_GROWTH * windowMs, input.operation.timeoutMs),
+      windowMs: Math.min(WINDOW_GROWTH * windowMs, input.timeoutMs),
     })),
     recordAttempt: assign(({ context, event }) => ({ attempts: attemptsAfter(context, event)! })),
     recordLapse: assign(({ event }) => ('lapseMs' in event ? { lapseMs: event.lapseMs } : {})),

@@ -13,6 +13,7 @@
  * A write that may have been taken goes on as a retry, which the key recognises by its id.
  */
 import { assign, setup } from 'xstate';
+import type { Deadline } from '../src/core/base/deadline.ts';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
 import type { Objection } from '../src/core/strong/acceptor.ts';
 import type { FailedReply, RequestId } from '../src/wire/peer-messages.ts';
@@ -53,10 +54,7 @@ export type StrongRequestInput = {
   /** How many nodes it has passed through. Only the first one tries again. */
   readonly hops: number;
   readonly passed: readonly NodeId[];
-  /** On the monotonic clock. */
-  readonly dueMs: number;
-  /** From this time on a write is not proposed any more (RULES A17). A read has none. */
-  readonly beginByMs: number | undefined;
+  readonly deadline: Deadline;
   readonly timeoutMs: number;
   readonly readTimeoutMs: number;
   readonly patienceMs: number;

@@ -274,12 +274,14 @@ export const startNode = async (
 /** A client in this process has no other node to ask, so once this one stops it need not retry. */
 const handlerOf = (node: Node): Node['handler'] => ({
   ...node.handler,
-  handle: (request, reply) =>
-    node.handler.handle(request, (answer) => {
+  handle: (request, reply, deadline) => {
+    const hear: typeof reply = (answer) => {
       const isLast = node.state === 'draining' || node.state === 'stopped';
       if (answer.type !== 'failed' || !isLast) return reply(answer);
       reply({ ...answer, details: { ...answer.details, retryable: false } });
-    }),
+    };
+    node.handler.handle(request, hear, deadline);
+  },
 });
 
 /** As clients with a connection do, those in this process date their writes by the nodes' time. */

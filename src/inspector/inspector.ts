@@ -60,9 +60,9 @@ const isLookup = (request: HandledRequest): boolean =>
 /** One search makes hundreds of them, which would push all other requests out of the page. */
 const withUnsampledLookups = (handler: ClientHandler, recorder: Recorder): ClientHandler => ({
   welcome: () => handler.welcome(),
-  handle: (request, reply) => {
-    if (isLookup(request)) recorder.unsampled(() => handler.handle(request, reply));
-    else handler.handle(request, reply);
+  handle: (request, reply, deadline) => {
+    if (isLookup(request)) recorder.unsampled(() => handler.handle(request, reply, deadline));
+    else handler.handle(request, reply, deadline);
   },
 });
 

@@ -1,13 +1,14 @@
 /** Wires what clients talk to: the handler of their requests, metering around it, and the port. */
+import { Deadline } from '../core/base/deadline.ts';
 import { KEY_BYTES_MAX } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { causeOf } from '../ports/watch.ts';
 import { MANY_MAX } from '../wire/client-messages.ts';
-import type { ClientHandler } from '../wire/client-messages.ts';
+import type { ClientHandler, HandledRequest } from '../wire/client-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { ServedRequest } from './capability/client-requests.ts';
-import { anyRequest } from './client-api/client-handler.ts';
+import { anyRequest, timeoutMsOf } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
 import { SignedClients } from './client-api/signed-clients.ts';
@@ -34,7 +35,12 @@ export const composeClients = (
   const { nursery, meters, strongKeys, stalls, turns, budget, clocks, prefixDefaults } = components;
   const isStrong = (key: Key): boolean => strongKeys.shardOf(key) !== undefined;
   const { needs, handle } = anyRequest({ ...components, watch }, capabilities);
-  const inner = { welcome: () => welcomeOf(parts, components), handle };
+  const deadlineOf = (request: HandledRequest): Deadline =>
+    new Deadline(stalls, timeoutMsOf(request, config.requestTimeoutMs));
+  const inner: ClientHandler = {
+    welcome: () => welcomeOf(parts, components),
+    handle: (request, reply, deadline = deadlineOf(request)) => handle(request, reply, deadline),
+  };
   const handler: ClientHandler = {
     ...metered(inner, {
       ...{ meters, clock, digest, trace, keys: logKeys },

@@ -117,7 +117,7 @@ export type GetRequest = {
   readonly traceparent?: string | undefined;
 };
 /** A delete is a put of a tombstone. Absent fields take the defaults of the key's prefix. */
-export type PutRequest = Omit<PutCommand, 'mode' | 'expiresAt'> & {
+export type PutRequest = Omit<PutCommand, 'mode' | 'expiresAt' | 'deadline'> & {
   readonly type: 'put';
   readonly mode?: PutCommand['mode'] | undefined;
   readonly expiresAt?: number | 'never' | undefined;

@@ -84,7 +84,7 @@ const detail: Form<ErrorDetails[string]> = {
   },
 };
 
-const put = object<Omit<PutCommand, 'scope' | 'beginByMs'>>({
+const put = object<Omit<PutCommand, 'scope' | 'deadline'>>({
   key,
   value,
   contexts: list(bytes),

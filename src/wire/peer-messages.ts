@@ -2,6 +2,7 @@
  * The messages between nodes. Every protocol here survives loss, duplication and reordering:
  * answers name their request, and everything is idempotent.
  */
+import type { Deadline } from '../core/base/deadline.ts';
 import type { StrongMessage } from './strong-messages.ts';
 import type { OperationMessage } from './operation-messages.ts';
 import type { Announced, ReadinessMessage } from './readiness-messages.ts';
@@ -140,8 +141,8 @@ export type PutCommand = {
   /** Absent: `site`. */
   readonly scope?: Scope | undefined;
   readonly timeoutMs: number;
-  /** From this time on, by the coordinator's clock, the put gets no dot (A17). */
-  readonly beginByMs?: number | undefined;
+  /** Within a node this counts in place of `timeoutMs` (A17). It is never sent. */
+  readonly deadline?: Deadline;
 };
 
 export type PutReply =

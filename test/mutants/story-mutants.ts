@@ -250,7 +250,11 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a write that gets its whole time after a prefetch (A22)',
     changes: [
-      ['src/node/client-api/client-handler', 'request, deadlines.nowMs() - sinceMs', 'request, 0'],
+      [
+        'src/node/client-api/client-handler',
+        'try { resume(request, answer, deadline',
+        'try { resume(request, answer, deadline.step(request.timeoutMs)',
+      ],
     ],
     story: ['test/sim/cold-stories', 'whose time passes'],
   },

@@ -15,12 +15,14 @@ export type DeadlineClock = {
 /** A write begins only while it has this share of its timeout left, or else this many ms. */
 const [RESERVE_SHARE, RESERVE_MS_MAX] = [1 / 10, 250];
 
+type Timed = { readonly timeoutMs: number; readonly beginByMs?: number | undefined };
+
 export class Deadline {
   /** The time of its clock at which it passes. */
   readonly atMs: number;
   readonly #clock: DeadlineClock;
-  readonly #reserveMs: number;
   readonly #stalls: number;
+  #beginByMs: number;
 
   /** By default, both time and stalls count from now on. */
   constructor(
@@ -31,8 +33,20 @@ export class Deadline {
   ) {
     this.atMs = fromMs + timeoutMs;
     this.#clock = clock;
-    this.#reserveMs = Math.min(RESERVE_SHARE * timeoutMs, RESERVE_MS_MAX);
+    this.#beginByMs = this.atMs - Math.min(RESERVE_SHARE * timeoutMs, RESERVE_MS_MAX);
     this.#stalls = stalls;
+  }
+
+  /** Returns the deadline of a request that another node has sent here. */
+  static ofMessage(clock: DeadlineClock, { timeoutMs, beginByMs = Infinity }: Timed): Deadline {
+    const deadline = new Deadline(clock, timeoutMs);
+    deadline.#beginByMs = Math.min(deadline.#beginByMs, beginByMs);
+    return deadline;
+  }
+
+  /** Returns the deadline of a step of the request, which gets `timeoutMs` of the time left. */
+  step(timeoutMs: number): Deadline {
+    return new Deadline(this.#clock, timeoutMs, this.#stalls);
   }
 
   /** The time for a timer or a message: whole milliseconds, and at least one. */
@@ -44,16 +58,33 @@ export class Deadline {
     return this.#clock.nowMs() >= this.atMs;
   }
 
-  /** Whether so little time is left that a write which began now would probably end as unknown. */
+  /** For how much longer a write may begin. */
+  get beginWithinMs(): number {
+    return this.#beginByMs - this.#clock.nowMs();
+  }
+
+  /** Whether a write has missed its begin-by time, or would probably end as unknown. */
   get isNear(): boolean {
-    return this.#clock.nowMs() >= this.atMs - this.#reserveMs;
+    return this.beginWithinMs <= 0;
   }
 
   /** Whether the request may have waited through a stall, so that its client may have given it up. */
   get hasStalled(): boolean {
     return this.#clock.stalls() > this.#stalls;
   }
+
+  get mayBegin(): boolean {
+    return !this.isNear && !this.hasStalled;
+  }
 }
+
+type Requests = readonly { readonly deadline: Deadline }[];
+
+export const earliestOf = (requests: Requests): Deadline =>
+  requests.reduce((a, b) => (b.deadline.atMs < a.deadline.atMs ? b : a)).deadline;
+
+export const latestOf = (requests: Requests): Deadline =>
+  requests.reduce((a, b) => (b.deadline.atMs > a.deadline.atMs ? b : a)).deadline;
 
 /** The moment at which input was read from a socket. Its requests get their deadlines from it. */
 export class Arrival {

@@ -38,7 +38,8 @@ export const admin = (dependencies: Dependencies): Capability => {
       },
       admin: {
         needs: () => roleOn('admin'),
-        handle: (request, answer) => runAdminCommand(commands(), request, answer),
+        handle: (request, answer, { leftMs }) =>
+          runAdminCommand(commands(), { ...request, timeoutMs: leftMs }, answer),
       },
     },
     commands: {

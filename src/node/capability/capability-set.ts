@@ -1,5 +1,6 @@
 /** Joins what the capabilities of one node export. */
 import type { ActorInputs } from '../../../actors/long-lived.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';
@@ -74,9 +75,8 @@ export class CapabilitySet {
     return served;
   }
 
-  intercept(request: HandledRequest, answer: Answer): boolean {
-    for (const intercept of this.#interceptors) if (intercept(request, answer)) return true;
-    return false;
+  intercept(request: HandledRequest, answer: Answer, deadline: Deadline): boolean {
+    return this.#interceptors.some((intercept) => intercept(request, answer, deadline));
   }
 
   mayLeave(): boolean {

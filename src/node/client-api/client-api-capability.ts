@@ -2,7 +2,7 @@
 import type { ManyRequest, PartReply } from '../../wire/client-messages.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { anyToken } from '../capability/client-requests.ts';
-import type { ServedRequest } from '../capability/client-requests.ts';
+import type { Answer, ServedRequest } from '../capability/client-requests.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import type { ClusterMap } from '../membership/cluster-map.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -23,14 +23,15 @@ type Dependencies = Pick<NodeBasics, 'config' | 'meters'> & {
 /** Starts all parts of a request at once, and passes on each answer when it comes. */
 const many = (part: ServedRequest): ServedRequest<ManyRequest> => ({
   needs: ({ requests }) => requests.flatMap(part.needs),
-  handle: ({ requests }, answer) => {
+  handle: ({ requests }, answer, deadline) => {
     let left = requests.length;
-    requests.forEach((request, index) =>
-      part.handle(request, (reply) => {
+    requests.forEach((request, index) => {
+      const hear: Answer = (reply) => {
         answer({ type: 'part', index, answer: reply as PartReply['answer'] });
         if (--left === 0) answer({ type: 'done' });
-      }),
-    );
+      };
+      part.handle(request, hear, deadline);
+    });
   },
 });
 

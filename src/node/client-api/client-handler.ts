@@ -5,27 +5,27 @@ import { failedReply } from '../../wire/reply-codec.ts';
 import type { Watch } from '../../ports/watch.ts';
 import type { CapabilitySet } from '../capability/capability-set.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import type { Answer, ServedRequest } from '../capability/client-requests.ts';
+import type { ServedRequest } from '../capability/client-requests.ts';
 import {
   ALWAYS_ANSWERED,
-  TOO_LATE,
   crashed,
+  deadlineRefusal,
   siteRefusal,
   stateRefusal,
 } from '../coordinator/refusals.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
 import { featureAwaitedByKeys } from '../membership/message-features.ts';
-import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { PrefetchGate } from '../storage/prefetch-gate.ts';
 
-type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
-  readonly deadlines: Pick<Deadlines, 'nowMs'>;
+type Dependencies = Pick<NodeBasics, 'state'> & {
   readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'areAllEnabled' | 'whenEnabled'>;
   readonly watch?: Pick<Watch, 'traced'> | undefined;
 };
+
+type Handle = ServedRequest['handle'];
 
 /** `request` with what is left of its time, so that no write begins after its timeout (RULES A17). */
 const shortened = (request: HandledRequest, waitedMs: number): HandledRequest => {
@@ -48,51 +48,46 @@ export const afterWait = (request: HandledRequest, ms: number): HandledRequest |
 
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { config, state, deadlines, gate, ring, features, watch }: Dependencies,
+  { state, gate, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
-  /** If `feature` is not enabled, the request starts over once it is, or is refused (RULES B6). */
-  const waitsFor = (
-    feature: string | undefined,
-    request: HandledRequest,
-    answer: Answer,
-  ): boolean => {
-    if (feature === undefined || features.enabled.includes(feature)) return false;
-    const timeoutMs = timeoutMsOf(request, config.requestTimeoutMs);
-    const sinceMs = deadlines.nowMs();
-    features.whenEnabled(feature, timeoutMs, (error) => {
-      const waitedMs = Math.ceil(deadlines.nowMs() - sinceMs);
-      if (error !== undefined) answer(failedReply(error));
-      else if (waitedMs >= timeoutMs) answer(TOO_LATE);
-      else handle(shortened(request, waitedMs), answer);
-    });
-    return true;
+  /** A request that has waited starts over, unless it is too late for that (RULES A17). */
+  const resume: Handle = (request, answer, deadline) => {
+    const refusal = deadlineRefusal(request, deadline);
+    if (refusal === undefined) handle(request, answer, deadline);
+    else answer(refusal);
   };
-  const serve = (request: HandledRequest, answer: Answer): void => {
+  const lacks = (feature: string | undefined): feature is string =>
+    feature !== undefined && !features.enabled.includes(feature);
+  /** The request goes on once `feature` is enabled, or is refused (RULES B6). */
+  const waitFor = (feature: string, ...[request, answer, deadline]: Parameters<Handle>): void =>
+    features.whenEnabled(feature, deadline.leftMs, (error) =>
+      error === undefined ? resume(request, answer, deadline) : answer(failedReply(error)),
+    );
+  const serve: Handle = (request, answer, deadline) => {
     const served = capabilities.served(request.type);
-    if (!features.areAllEnabled && waitsFor(served.feature?.(request), request, answer)) return;
-    if (!capabilities.intercept(request, answer)) served.handle(request, answer);
+    const feature = features.areAllEnabled ? undefined : served.feature?.(request);
+    if (lacks(feature)) return waitFor(feature, request, answer, deadline);
+    if (!capabilities.intercept(request, answer, deadline))
+      served.handle(request, answer, deadline);
   };
-  const handle = (request: HandledRequest, answer: Answer): void => {
+  const handle: Handle = (request, answer, deadline) => {
     // Not by a stopped node: a program that follows its status would never end.
     const isAlways = state() !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
     const refusal = isAlways ? undefined : (stateRefusal(state()) ?? siteRefusal(ring));
     if (refusal !== undefined) return answer(refusal);
-    if (waitsFor(featureAwaitedByKeys(request, features.enabled), request, answer)) return;
+    const feature = featureAwaitedByKeys(request, features.enabled);
+    if (lacks(feature)) return waitFor(feature, request, answer, deadline);
     const traceparent = 'traceparent' in request ? request.traceparent : undefined;
-    if (traceparent === undefined || watch === undefined) serve(request, answer);
-    else watch.traced(traceparent, () => serve(request, answer));
+    if (traceparent === undefined || watch === undefined) serve(request, answer, deadline);
+    else watch.traced(traceparent, () => serve(request, answer, deadline));
   };
-  /** A request that has waited for the disk begins only with the time that is left (A17, A22). */
-  const afterPrefetch = (request: HandledRequest, answer: Answer): void => {
+  const afterPrefetch: Handle = (request, answer, deadline) => {
     const key = 'key' in request ? request.key : undefined;
-    if (key === undefined || !gate.holds(key)) return handle(request, answer);
-    const sinceMs = deadlines.nowMs();
+    if (key === undefined || !gate.holds(key)) return handle(request, answer, deadline);
     const run = (): void => {
-      const inTime = afterWait(request, deadlines.nowMs() - sinceMs);
-      if (inTime === undefined) return answer(TOO_LATE);
       try {
-        handle(inTime, answer);
+        resume(request, answer, deadline);
       } catch (error) {
         answer(crashed('unknown'));
         throw error;

@@ -38,7 +38,8 @@ export class Stalls implements StallCheck {
     const ms = nowMs - this.#lookedAtMs;
     this.#lookedAtMs = nowMs;
     if (ms < config.detectorTickMs + config.suspicion.downAfterMs) return;
-    trace.log('warn', 'node.stalled', { ms: Math.round(ms) });
+    // Nobody calls this regularly once the node has stopped.
+    if (!this.#isClosed) trace.log('warn', 'node.stalled', { ms: Math.round(ms) });
     this.#count += 1;
     this.#turnsLeft = CATCH_UP.turns;
     if (this.#timer === undefined && !this.#isClosed) this.#awaitTurn();

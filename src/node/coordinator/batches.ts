@@ -11,6 +11,8 @@ import { batchedGetMachine, batchedPutMachine } from '../../../actors/batched.ts
 import type { BatchedInput, BatchedPorts } from '../../../actors/batched.ts';
 import type { GetInput, GetReply } from '../../../actors/get.ts';
 import type { MintedWrite } from '../../../actors/put.ts';
+import { earliestOf } from '../../core/base/deadline.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { RoundRead } from '../../core/quorum/read-tally.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -23,21 +25,26 @@ import { KeyQueue } from './key-queue.ts';
 import type { Group } from './key-queue.ts';
 import type { Nursery } from './nursery.ts';
 import type { ResolvedPut } from './prefix-defaults.ts';
-import { crashed, failed, overloaded } from './refusals.ts';
+import { TOO_LATE, crashed, failed, overloaded } from './refusals.ts';
 
 /** The read of a `round` hears R owners, or else all that are in reach (RULES T1). */
-export type GetCommand = Omit<GetRequest, 'type'> &
+export type GetCommand = Omit<GetRequest, 'type' | 'timeoutMs'> &
   Pick<GetInput, 'isPartial'> & { readonly round?: RoundRead };
 
 /** The requests that a shared coordinator works for. */
 export type Members = readonly RequestId[];
 
 /** A write that this node's replica holds, with the quorums and the time for the others. */
-export type Replication = MintedWrite & Pick<ResolvedPut, 'w' | 'dw' | 'timeoutMs'>;
+export type Replication = MintedWrite & Pick<ResolvedPut, 'w' | 'dw' | 'deadline'>;
 
 /** Starts the shared coordinators; the nursery must have room for one. */
 export type SharedCoordinators = {
-  readonly read: (get: GetCommand, members: Members, reply: (reply: GetReply) => void) => void;
+  readonly read: (
+    get: GetCommand,
+    deadline: Deadline,
+    members: Members,
+    reply: (reply: GetReply) => void,
+  ) => void;
   /** Calls `then` with what a put like this one must know of its key; at once if that is nothing. */
   readonly readAhead: (
     put: ResolvedPut,
@@ -61,16 +68,15 @@ export type BatchesDependencies = {
 
 export type BatchCounts = { readonly batches: number; readonly requests: number };
 
-/** `dueMs` is the request's deadline on the monotonic clock. */
 type Queued<Command> = {
   readonly request: RequestId;
   readonly command: Command;
-  readonly dueMs: number;
+  readonly deadline: Deadline;
 };
 
-type AnyQueued = Queued<{ readonly timeoutMs: number }>;
+type AnyQueued = Queued<unknown>;
 
-/** A batch ends at its earliest deadline, so timeouts may differ from the first by only this share. */
+/** A batch ends at its earliest deadline, so deadlines may differ by only this share of the time left. */
 const TIMEOUT_TOLERANCE = 0.05;
 
 export class Batches {
@@ -90,12 +96,12 @@ export class Batches {
     this.#getPorts = { reply: (request, it: GetReply) => ports.getReplies.answer(request, it) };
     this.#puts = new KeyQueue({
       clock,
-      mayJoin: (first, { command }) => arePutsAlike(first.command, command),
+      mayJoin: (first, next) => arePutsAlike(first.command, next.command) && endAlike(first, next),
       start: (group) => this.#attempt(group, 'refused', () => this.#readAhead(group)),
     });
     this.#gets = new KeyQueue({
       clock,
-      mayJoin: (first, { command }) => areGetsAlike(first.command, command),
+      mayJoin: (first, next) => areGetsAlike(first.command, next.command) && endAlike(first, next),
       start: (group) => this.#attempt(group, 'refused', () => this.#read(group)),
     });
   }
@@ -107,26 +113,18 @@ export class Batches {
 
   /** Queues a put that `mayShare`. */
   put(put: ResolvedPut, hear: (reply: PutReply) => void): void {
-    const { clock, ports } = this.#dependencies;
+    const { ports } = this.#dependencies;
     const inputOf = (request: RequestId): BatchedInput => {
-      this.#puts.add(put.key, {
-        request,
-        command: put,
-        dueMs: clock.monotonicMs() + put.timeoutMs,
-      });
+      this.#puts.add(put.key, { request, command: put, deadline: put.deadline });
       return { request, key: put.key, put, ports: this.#putPorts };
     };
     ports.putReplies.start({ logic: batchedPutMachine, inputOf, hear, outcome: 'unknown' });
   }
 
-  get(get: GetCommand, hear: (reply: GetReply) => void): void {
-    const { clock, ports } = this.#dependencies;
+  get(get: GetCommand, deadline: Deadline, hear: (reply: GetReply) => void): void {
+    const { ports } = this.#dependencies;
     const inputOf = (request: RequestId): BatchedInput => {
-      this.#gets.add(get.key, {
-        request,
-        command: get,
-        dueMs: clock.monotonicMs() + get.timeoutMs,
-      });
+      this.#gets.add(get.key, { request, command: get, deadline });
       return { request, key: get.key, put: undefined, ports: this.#getPorts };
     };
     ports.getReplies.start({ logic: batchedGetMachine, inputOf, hear, outcome: 'refused' });
@@ -134,14 +132,14 @@ export class Batches {
 
   /** The group is closed before the read is sent, so no get is answered from an earlier read. */
   #read(group: Group<Queued<GetCommand>>): void {
-    const get = { ...group[0].command, timeoutMs: this.#leftMs(group) };
+    const [get, deadline] = [group[0].command, earliestOf(group)];
+    if (deadline.hasPassed) return this.#answerAll(group, TOO_LATE);
     this.#count(group);
-    this.#shared.read(get, membersOf(group), (reply) => this.#answerAll(group, reply));
+    this.#shared.read(get, deadline, membersOf(group), (reply) => this.#answerAll(group, reply));
   }
 
   #readAhead(group: Group<Queued<ResolvedPut>>): void {
-    const put = { ...group[0].command, timeoutMs: this.#leftMs(group) };
-    this.#shared.readAhead(put, membersOf(group), (known) => {
+    this.#shared.readAhead(group[0].command, membersOf(group), (known) => {
       let rest: readonly Queued<ResolvedPut>[] = group;
       while (rest.length > 0) {
         const waiting = rest;
@@ -161,16 +159,16 @@ export class Batches {
     const written: (Queued<ResolvedPut> & { readonly context: Uint8Array })[] = [];
     const refused: (readonly [RequestId, PutReply])[] = [];
     outcomes.forEach((outcome, index) => {
-      const { request, command, dueMs } = waiting[index]!;
+      const { request, command, deadline } = waiting[index]!;
       if (outcome instanceof Uint8Array) {
-        written.push({ request, command, dueMs, context: outcome });
+        written.push({ request, command, deadline, context: outcome });
       } else {
         const { code, message, details } = outcome.error;
         refused.push([request, failed(code, message, details)]);
       }
     });
     if (minted !== undefined) {
-      const put = { ...written.at(-1)!.command, minted, timeoutMs: this.#leftMs(written) };
+      const put = { ...written.at(-1)!.command, minted, deadline: earliestOf(written) };
       this.#count(written);
       this.#shared.replicate(put, membersOf(written), (reply) => {
         if (reply.type === 'failed') return this.#answerAll(written, reply);
@@ -207,12 +205,6 @@ export class Batches {
     this.#counts.requests += batch.length;
   }
 
-  /** In whole milliseconds, since equal delays share a timer. */
-  #leftMs(group: readonly AnyQueued[]): number {
-    const dueMs = group.reduce((earliest, each) => Math.min(earliest, each.dueMs), Infinity);
-    return Math.max(1, Math.floor(dueMs - this.#dependencies.clock.monotonicMs()));
-  }
-
   #answerAll(group: readonly AnyQueued[], reply: PutReply | GetReply): void {
     for (const { request } of group) this.#answer(request, reply);
   }
@@ -234,15 +226,10 @@ const arePutsAlike = (a: ResolvedPut, b: ResolvedPut): boolean =>
   a.strict === b.strict &&
   a.mode === b.mode &&
   // A replica with a full disk takes deletes, and would refuse them beside a new value (A14).
-  (a.value === 'tombstone') === (b.value === 'tombstone') &&
-  areTimeoutsAlike(a.timeoutMs, b.timeoutMs);
+  (a.value === 'tombstone') === (b.value === 'tombstone');
 
 const areGetsAlike = (a: GetCommand, b: GetCommand): boolean =>
-  a.r === b.r &&
-  a.strict === b.strict &&
-  a.degraded === b.degraded &&
-  a.isPartial === b.isPartial &&
-  areTimeoutsAlike(a.timeoutMs, b.timeoutMs);
+  a.r === b.r && a.strict === b.strict && a.degraded === b.degraded && a.isPartial === b.isPartial;
 
-const areTimeoutsAlike = (firstMs: number, otherMs: number): boolean =>
-  Math.abs(firstMs - otherMs) <= firstMs * TIMEOUT_TOLERANCE;
+const endAlike = ({ deadline: a }: AnyQueued, { deadline: b }: AnyQueued): boolean =>
+  a.atMs === b.atMs || Math.abs(a.atMs - b.atMs) <= a.leftMs * TIMEOUT_TOLERANCE;

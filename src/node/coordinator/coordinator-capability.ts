@@ -1,4 +1,6 @@
 /** Runs one coordinator for each request. Replies to gets and puts come straight from the dispatcher. */
+import { Deadline } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { roleOn } from '../capability/client-requests.ts';
@@ -16,10 +18,11 @@ type Dependencies = Pick<NodeBasics, 'state' | 'takesPart'> &
   Omit<ScansParts, 'readingModeOf'> & {
     readonly coordinators: CoordinatorPorts;
     readonly readRepairs: ReadRepairs;
+    readonly stalls: DeadlineClock;
   };
 
 export const coordinator = (dependencies: Dependencies): Capability => {
-  const { state, takesPart, ring, router, nursery, coordinators, readRepairs, ranges } =
+  const { state, takesPart, ring, router, nursery, coordinators, readRepairs, ranges, stalls } =
     dependencies;
   const scans = new Scans({ ...dependencies, readingModeOf: (key) => router.readingModeOf(key) });
   return {
@@ -28,14 +31,15 @@ export const coordinator = (dependencies: Dependencies): Capability => {
       scan: {
         needs: () => roleOn('read'),
         feature: featureOfScan,
-        handle: (scan, answer) => scans.scan(scan, answer),
+        handle: (scan, answer, { leftMs }) => scans.scan(scan, leftMs, answer),
       },
     },
     messages: {
       forward: (_, { request, put, scope, beginByMs }, reply) => {
         const refusal = stateRefusal(state()) ?? siteRefusal(ring);
         if (refusal !== undefined) return reply({ type: 'forwarded', request, reply: refusal });
-        router.forwarded({ ...put, scope, beginByMs }, (result) =>
+        const deadline = Deadline.ofMessage(stalls, { timeoutMs: put.timeoutMs, beginByMs });
+        router.forwarded({ scope, ...put }, deadline, (result) =>
           reply({ type: 'forwarded', request, reply: result }),
         );
       },

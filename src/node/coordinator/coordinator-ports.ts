@@ -21,6 +21,7 @@ import type {
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { ReadAnswer, Replica } from '../replica/replica.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { Nursery } from './nursery.ts';
 import type { ReadRepairs } from './read-repairs.ts';
 import { failed } from './refusals.ts';
@@ -30,6 +31,7 @@ export type CoordinatorPortsParts = {
   readonly self: NodeId;
   readonly replica: Replica;
   readonly store: RecordStore;
+  readonly deadlines: Pick<Deadlines, 'onClockOf'>;
   readonly nursery: Nursery;
   readonly rounds: ReapRounds;
   readonly readRepairs: ReadRepairs;
@@ -117,14 +119,14 @@ export class CoordinatorPorts {
   }
 
   readonly forward: ForwardPorts = {
-    forward: (request, put, to) =>
-      this.#parts.send(to, {
-        type: 'forward',
-        request,
-        put,
-        scope: put.scope,
-        beginByMs: put.beginByMs,
-      }),
+    forward: (request, put, to) => {
+      const { deadlines, send } = this.#parts;
+      const { deadline, scope } = put;
+      if (deadline!.hasPassed) return;
+      const timeoutMs = deadline!.leftMs;
+      const beginByMs = deadlines.onClockOf(to, timeoutMs);
+      send(to, { type: 'forward', request, put: { ...put, timeoutMs }, scope, beginByMs });
+    },
     reply: (request, reply) => this.putReplies.answer(request, reply),
   };
 

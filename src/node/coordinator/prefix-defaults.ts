@@ -4,6 +4,7 @@
  *
  *   session:=lww+ttl:30m     cart:=r:2+w:2+dw:1
  */
+import type { Deadline } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { keyOfText } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -25,13 +26,10 @@ export type KeyDefaults = {
 export type ClientPut = Omit<PutRequest, 'type'>;
 
 /** A put with all that it left out. */
-export type ResolvedPut = PutCommand & { readonly w: number; readonly dw: number };
+export type ResolvedPut = PutCommand & Quorums & { readonly deadline: Deadline };
 
 /** What the replication of any write depends on. Absent quorums take the defaults. */
-export type WriteTerms = Pick<
-  PutCommand,
-  'key' | 'putId' | 'w' | 'dw' | 'strict' | 'scope' | 'timeoutMs'
->;
+export type WriteTerms = Pick<PutCommand, 'key' | 'putId' | 'w' | 'dw' | 'strict' | 'scope'>;
 
 export type PrefixDefaults = readonly (KeyDefaults & { readonly prefix: Key })[];
 
@@ -44,7 +42,7 @@ const MOST = { r: 16, w: 16, dw: 16, ttl: TTL_MS_MAX } as const;
 export const defaultsOf = (defaults: PrefixDefaults, key: Key): KeyDefaults =>
   defaults.find(({ prefix }) => key.startsWith(prefix)) ?? NONE;
 
-type Quorums = Pick<ResolvedPut, 'w' | 'dw'>;
+type Quorums = { readonly w: number; readonly dw: number };
 
 /**
  * Default quorums are at most `n`, the number of owners; a strict put needs as many disks as acks,
@@ -60,12 +58,12 @@ export const resolved = (
   put: ClientPut,
   defaults: KeyDefaults & Quorums,
   n: number,
-  beginByMs?: number,
+  deadline: Deadline,
 ): ResolvedPut => {
   const { ttlMs } = defaults;
   const { w, dw } = writeQuorums(put, defaults, n);
   // Counted from the first try, so that a retry is the same put.
-  const dueMs = ttlMs === undefined ? undefined : put.writtenAt + ttlMs;
+  const usualExpiry = ttlMs === undefined ? undefined : put.writtenAt + ttlMs;
   // Field by field: an object made by a spread has its own hidden class, and is slow to read.
   return {
     key: put.key,
@@ -77,13 +75,13 @@ export const resolved = (
     // `ifContext` is about what its client has seen: nothing else may be replaced.
     mode: put.mode ?? (put.onlyIf === 'seen' ? 'causal' : (defaults.mode ?? 'causal')),
     onlyIf: put.onlyIf,
-    expiresAt: put.expiresAt === 'never' ? undefined : (put.expiresAt ?? dueMs),
+    expiresAt: put.expiresAt === 'never' ? undefined : (put.expiresAt ?? usualExpiry),
     w,
     dw,
     strict: put.strict,
     scope: put.scope,
     timeoutMs: put.timeoutMs,
-    beginByMs,
+    deadline,
   };
 };
 

@@ -60,11 +60,11 @@ export class Ranges {
   }
 
   /** Reads one page, and calls `reply` once. The cluster feature `groups` must be enabled. */
-  read(command: RangeCommand, reply: (reply: RangeReply) => void): void {
+  read(command: RangeCommand, timeoutMs: number, reply: (reply: RangeReply) => void): void {
     const { clock, clocks, config, nursery, prefixDefaults, ring } = this.#dependencies;
     if (nursery.isFull) return reply(overloaded(nursery.alive));
     if (this.#replies.size >= PAGES_MAX) return reply(overloaded(this.#replies.size));
-    const { group, range, limit, strict, timeoutMs } = command;
+    const { group, range, limit, strict } = command;
     const defaults = defaultsOf(prefixDefaults, group);
     const { partition } = ring.placeOf(group);
     const owners = ring.ownersIn(partition);

@@ -40,17 +40,19 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
   return {
     get: {
       needs: ({ key }) => roleOn('read', key),
-      handle: (get, answer) =>
-        router.get(get, (read) => answerGet(dependencies, viewer, get, read, answer)),
+      handle: (get, answer, deadline) =>
+        router.get(get, deadline, (read) => answerGet(dependencies, viewer, get, read, answer)),
     },
     put: {
       needs: ({ key }) => roleOn('write', key),
-      handle: (put, answer) => router.put(put, answer),
+      handle: (put, answer, deadline) => router.put(put, deadline, answer),
     },
     range: {
       needs: ({ group }) => roleOn('read', group),
-      handle: (range, answer) =>
-        ranges.read(range, (page) => answerRange(dependencies, viewer, range, page, answer)),
+      handle: (range, answer, { leftMs }) =>
+        ranges.read(range, leftMs, (page) =>
+          answerRange(dependencies, viewer, range, page, answer),
+        ),
     },
     'replica-get': {
       needs: ({ key }) => roleOn('read', key),
@@ -58,8 +60,8 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
     },
     repair: {
       needs: ({ key }) => roleOn('read', key),
-      handle: ({ key, timeoutMs }, answer) =>
-        router.repair(key, timeoutMs, (read) =>
+      handle: ({ key }, answer, deadline) =>
+        router.repair(key, deadline, (read) =>
           answer(read.type === 'failed' ? read : { type: 'done' }),
         ),
     },

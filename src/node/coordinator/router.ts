@@ -13,9 +13,10 @@
 import type { GetInput, GetPorts, GetReply } from '../../../actors/get.ts';
 import { getMachine } from '../../../actors/get.ts';
 import { forwardMachine } from '../../../actors/forward.ts';
-import type { ForwardInput, ForwardPorts } from '../../../actors/forward.ts';
+import type { ForwardInput } from '../../../actors/forward.ts';
 import { putMachine } from '../../../actors/put.ts';
-import type { MintedWrite, PutInput } from '../../../actors/put.ts';
+import type { PutInput } from '../../../actors/put.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
 import { startWrite } from '../../core/quorum/quorum.ts';
@@ -34,7 +35,6 @@ import type {
 } from '../../wire/peer-messages.ts';
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import type { Config } from '../config/config.ts';
-import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
@@ -68,17 +68,19 @@ import {
 } from './refusals.ts';
 import { Throttle } from './throttle.ts';
 
+type HearPut = (reply: PutReply) => void;
+type HearGet = (reply: GetReply) => void;
+
 /** Takes a request with `scope: 'all'` on to the other sites (RULES E3). */
 export type OtherSites = {
   refusalOf(request: Pick<GetCommand, 'key' | 'scope'>): FailedReply | undefined;
-  afterPut(put: WriteTerms, reply: (reply: PutReply) => void): (reply: PutReply) => void;
-  afterGet(get: GetCommand, reply: (reply: GetReply) => void): (reply: GetReply) => void;
+  afterPut(put: WriteTerms, deadline: Deadline, reply: HearPut): HearPut;
+  afterGet(get: GetCommand, deadline: Deadline, reply: HearGet): HearGet;
 };
 
 export type RouterParts = {
   readonly self: NodeId;
   readonly clock: Clock;
-  readonly deadlines: Deadlines;
   readonly trace: Trace;
   readonly config: Config;
   readonly ring: RingView;
@@ -127,37 +129,36 @@ export class Router {
     };
     this.#roundPorts = { ...this.#getPorts, read: parts.ports.readForRound };
     this.shared = {
-      read: (get, members, reply) => this.#read(get, reply, members),
+      read: (get, deadline, members, reply) => this.#read(get, deadline, reply, members),
       readAhead: (put, members, then) => {
         if (!this.#looksFirst(put)) return then(EMPTY_RECORD);
-        this.#read(this.#lookOf(put), (answer) => then(knownFrom(answer)), members);
+        this.#read(lookOf(put), lookDeadlineOf(put), (answer) => then(knownFrom(answer)), members);
       },
-      replicate: (write, members, reply) =>
-        this.#replicate(write, write.timeoutMs, reply, { members }),
+      replicate: (write, members, reply) => this.#replicate(write, reply, { members }),
     };
     this.#batches = new Batches(parts, this.shared);
   }
 
-  put(put: ClientPut, reply: (reply: PutReply) => void): void {
+  put(put: ClientPut, deadline: Deadline, reply: HearPut): void {
     // First of all: a node that refuses many requests has no time to look at each.
     const overload = this.overload(put.key);
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
-    this.#route(put, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
+    this.#route(put, deadline, defaultsOf(this.#parts.prefixDefaults, put.key), 'client', reply);
   }
 
   /**
    * A put that another node forwarded, with its defaults filled in there, except quorums: the two
    * may see different owners. It is not forwarded again.
    */
-  forwarded(put: PutCommand, reply: (reply: PutReply) => void): void {
+  forwarded(put: PutCommand, deadline: Deadline, reply: HearPut): void {
     const overload = this.overload(put.key);
     if (overload !== undefined) return this.#refuse('put', put.key, overload, reply);
     const { ttlMs: _, ...defaults } = defaultsOf(this.#parts.prefixDefaults, put.key);
-    this.#route(put, defaults, 'node', reply);
+    this.#route(put, deadline, defaults, 'node', reply);
   }
 
   /** Replicates in this site a put that another site has minted in `round`, and that is buffered here. */
-  replicate(asked: MintedWrite & WriteTerms, round: Round, reply: (reply: PutReply) => void): void {
+  replicate(asked: Omit<Replication, 'w' | 'dw'> & WriteTerms, round: Round, reply: HearPut): void {
     const { config, ring, prefixDefaults, rounds } = this.#parts;
     const overload = this.overload(asked.key);
     if (overload !== undefined) return reply(overload);
@@ -171,14 +172,7 @@ export class Router {
     const refusal = quorumRefusal(write, n, false);
     if (refusal !== undefined) return reply(refusal);
     const numbered = (): void => rounds.lower(round);
-    this.#replicate(write, write.timeoutMs, this.#counted('write', write.key, reply), { numbered });
-  }
-
-  #resolved(asked: ClientPut, defaults: KeyDefaults): ResolvedPut {
-    const { config, deadlines, ring } = this.#parts;
-    const beginByMs = asked.beginByMs ?? deadlines.nowMs() + asked.timeoutMs;
-    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
-    return resolved(asked, usual, ring.ownersOf(asked.key).length, beginByMs);
+    this.#replicate(write, this.#counted('write', write.key, reply), { numbered });
   }
 
   /** Requests of clients that are not answered yet. */
@@ -245,14 +239,16 @@ export class Router {
 
   #route(
     asked: ClientPut,
+    deadline: Deadline,
     defaults: KeyDefaults,
     from: 'client' | 'node',
-    reply: (reply: PutReply) => void,
+    reply: HearPut,
   ): void {
-    const { self, clock, config, ring, nursery, sites, store } = this.#parts;
+    const { self, config, ring, nursery, sites, store } = this.#parts;
     const { partition } = ring.placeOf(asked.key);
     const owners = ring.ownersIn(partition);
-    const put = this.#resolved(asked, defaults);
+    const usual = { w: config.defaultW, dw: config.defaultDw, ...defaults };
+    const put = resolved(asked, usual, owners.length, deadline);
     const { w, dw } = put;
     const reachable = ring.readersIn(partition, put.strict ? 'owners' : 'anyone');
     const refusal =
@@ -273,58 +269,43 @@ export class Router {
     const mayForward = from === 'client' && (full !== undefined || !owners.includes(self));
     const others = full === undefined || put.strict ? 'owners' : 'anyone';
     const coordinators = mayForward ? this.#coordinatorsOf(put, others) : [];
-    const replyOfSite = sites.afterPut(asked, reply);
+    const replyOfSite = sites.afterPut(asked, deadline, reply);
     if (coordinators.length === 0) return this.#begin(put, replyOfSite);
-    const sinceMs = clock.monotonicMs();
-    this.#forward({ ...put, w: asked.w, dw: asked.dw }, coordinators, (answer) => {
-      const leftMs = put.timeoutMs - (clock.monotonicMs() - sinceMs);
+    const handed = { ...put, w: asked.w, dw: asked.dw, timeoutMs: deadline.leftMs };
+    this.#forward(handed, coordinators, (answer) => {
       const isFull = answer.type === 'failed' && answer.code === 'INSUFFICIENT_STORAGE';
       // The disks of all owners within reach are full, and this one is not.
-      const standsIn = isFull && full === undefined && !put.strict && leftMs > 0;
-      if (standsIn && !nursery.isFull) this.#begin({ ...put, timeoutMs: leftMs }, replyOfSite);
+      const standsIn = isFull && full === undefined && !put.strict && deadline.mayBegin;
+      if (standsIn && !nursery.isFull) this.#begin(put, replyOfSite);
       else reply(answer);
     });
   }
 
   /** Coordinates a put here, after a read if it depends on the present value. */
-  #begin(put: ResolvedPut, reply: (reply: PutReply) => void): void {
+  #begin(put: ResolvedPut, reply: HearPut): void {
     const { nursery } = this.#parts;
     if (mayShare(put) && this.#isHot(put.key)) {
       return this.#batches.put(put, this.#countedInBatch('write', put.key, reply));
     }
-    if (!this.#looksFirst(put)) return this.#coordinate(put, EMPTY_RECORD, put.timeoutMs, reply);
-    const look = this.#lookOf(put);
-    this.#getAlone(look, (answer) => {
+    if (!this.#looksFirst(put)) return this.#coordinate(put, EMPTY_RECORD, reply);
+    this.#getAlone(lookOf(put), lookDeadlineOf(put), (answer) => {
       if (answer.type === 'failed' && put.onlyIf !== undefined) reply(answer);
       // The nursery may have filled up meanwhile; nothing is written yet.
       else if (nursery.isFull) this.#refuse('put', put.key, overloaded(nursery.alive), reply);
-      else this.#coordinate(put, knownFrom(answer), put.timeoutMs - look.timeoutMs, reply);
+      else this.#coordinate(put, knownFrom(answer), reply);
     });
   }
 
-  #forward(
-    put: PutCommand,
-    coordinators: readonly NodeId[],
-    reply: (reply: PutReply) => void,
-  ): void {
-    const { config, deadlines, ports } = this.#parts;
+  #forward(put: PutCommand, coordinators: readonly NodeId[], reply: HearPut): void {
+    const { config, ports } = this.#parts;
     const patienceMs = Math.max(config.patienceMs, put.timeoutMs / 4);
-    const inTime: ForwardPorts = {
-      ...ports.forward,
-      // Clocks differ, so each node is told how much of the client's time is left.
-      forward: (of, handed, to) => {
-        const timeoutMs = put.beginByMs! - deadlines.nowMs();
-        const beginByMs = deadlines.onClockOf(to, timeoutMs);
-        if (timeoutMs > 0) ports.forward.forward(of, { ...handed, timeoutMs, beginByMs }, to);
-      },
-    };
     ports.putReplies.start({
       logic: forwardMachine,
       inputOf: (request): ForwardInput => ({
         request,
         put,
         coordinators,
-        ports: inTime,
+        ports: ports.forward,
         patienceMs,
       }),
       hear: this.#counted('write', put.key, reply),
@@ -332,25 +313,19 @@ export class Router {
     });
   }
 
-  #coordinate(
-    put: ResolvedPut,
-    known: RecordOfKey,
-    timeoutMs: number,
-    reply: (reply: PutReply) => void,
-  ): void {
+  #coordinate(put: ResolvedPut, known: RecordOfKey, reply: HearPut): void {
     const { ports } = this.#parts;
     const more =
       known === EMPTY_RECORD
         ? ALONE
         : { numbered: (request: RequestId) => ports.know(request, known) };
-    this.#replicate(put, timeoutMs, this.#counted('write', put.key, reply), more);
+    this.#replicate(put, this.#counted('write', put.key, reply), more);
   }
 
   /** Starts the coordinator of one write, or of the batch of `members`. */
   #replicate(
     put: ResolvedPut | Replication,
-    timeoutMs: number,
-    hear: (reply: PutReply) => void,
+    hear: HearPut,
     { members, numbered }: ReplicateOptions,
   ): void {
     const { self, config, ring, ports } = this.#parts;
@@ -372,7 +347,7 @@ export class Router {
         batchOf: members?.length,
         tally: startWrite(ring.writePlanIn(partition, this.#turnOfPut()), put, strictly),
         ports: ports.put,
-        timeoutMs,
+        timeoutMs: put.deadline.leftMs,
         patienceMs: config.patienceMs,
         lingerMs: config.lingerMs,
       };
@@ -418,27 +393,22 @@ export class Router {
     return owners.length !== 1 || owners[0] !== this.#parts.self;
   }
 
-  #lookOf({ key, strict, scope, timeoutMs: allMs }: PutCommand): GetCommand {
-    const timeoutMs = Math.max(1, Math.floor(Math.min(allMs / 2, LOOK_MS)));
-    return { key, strict, scope, timeoutMs };
-  }
-
-  get(get: GetCommand, reply: (reply: GetReply) => void): void {
+  get(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
     const isBatched = get.scope !== 'all' && this.#isHot(get.key);
-    if (isBatched) this.#batches.get(get, this.#countedInBatch('read', get.key, reply));
-    else this.#read(get, reply);
+    if (isBatched) this.#batches.get(get, deadline, this.#countedInBatch('read', get.key, reply));
+    else this.#read(get, deadline, reply);
   }
 
-  #getAlone(get: GetCommand, reply: (reply: GetReply) => void): void {
+  #getAlone(get: GetCommand, deadline: Deadline, reply: HearGet): void {
     const overload = this.overload(get.key);
     if (overload !== undefined) return this.#refuse('get', get.key, overload, reply);
-    this.#read(get, reply);
+    this.#read(get, deadline, reply);
   }
 
   /** Starts the coordinator of one get, or of a read for `members`, which are counted already. */
-  #read(get: GetCommand, reply: (reply: GetReply) => void, members?: Members): void {
+  #read(get: GetCommand, deadline: Deadline, reply: HearGet, members?: Members): void {
     const { clock, config, ring, ports, sites } = this.#parts;
     const { partition } = ring.placeOf(get.key);
     const owners = ring.ownersIn(partition);
@@ -458,11 +428,12 @@ export class Router {
     if (refusal !== undefined) return this.#refuse('get', get.key, refusal, reply);
     const hear =
       tooFew === undefined
-        ? sites.afterGet(get, reply)
+        ? sites.afterGet(get, deadline, reply)
         : (result: GetReply) => reply(explained(result, tooFew));
+    const timeoutMs = deadline.leftMs;
     // A silent owner must not cost a write, however short its timeout is.
     const patienceMs = get.round
-      ? Math.min(config.patienceMs, Math.ceil(get.timeoutMs / 2))
+      ? Math.min(config.patienceMs, Math.ceil(timeoutMs / 2))
       : config.patienceMs;
     const inputOf = (request: RequestId): GetInput => ({
       request,
@@ -471,7 +442,7 @@ export class Router {
       tally: startRead(candidates, { r, strict: get.strict }, degradable, get.round),
       ports: get.round ? this.#roundPorts : this.#getPorts,
       limits: config.replica.record,
-      timeoutMs: get.timeoutMs,
+      timeoutMs,
       patienceMs,
       lingerMs: config.lingerMs,
     });
@@ -500,10 +471,10 @@ export class Router {
   }
 
   /** Reads from all owners within reach, and so repairs those that are behind. */
-  repair(key: Key, timeoutMs: number, reply: (reply: GetReply) => void): void {
+  repair(key: Key, deadline: Deadline, reply: HearGet): void {
     const { ring } = this.#parts;
     const owners = ring.readersIn(ring.placeOf(key).partition, 'owners');
-    this.#getAlone({ key, r: Math.max(1, owners.length), strict: true, timeoutMs }, reply);
+    this.#getAlone({ key, r: Math.max(1, owners.length), strict: true }, deadline, reply);
   }
 
   /** Other nodes within reach: healthy ones first, led by the one that answered the get fastest. */
@@ -522,6 +493,11 @@ export class Router {
 const HOT_FROM = 4;
 /** The longest read ahead of a put, ms. */
 const LOOK_MS = 1000;
+
+const lookOf = ({ key, strict, scope }: PutCommand): GetCommand => ({ key, strict, scope });
+
+const lookDeadlineOf = ({ deadline }: ResolvedPut): Deadline =>
+  deadline.step(Math.min(deadline.leftMs / 2, LOOK_MS));
 
 const ALONE: ReplicateOptions = {};
 

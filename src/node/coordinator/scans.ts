@@ -62,7 +62,11 @@ export class Scans {
     this.#replies = new Replies(parts.nursery);
   }
 
-  scan(scan: ScanRequest, reply: (reply: KeysReply | FailedReply) => void): void {
+  scan(
+    scan: ScanRequest,
+    timeoutMs: number,
+    reply: (reply: KeysReply | FailedReply) => void,
+  ): void {
     const { self, config, ring } = this.#parts;
     const { partitions } = ring.inForce;
     if (scan.partition >= partitions) {
@@ -70,7 +74,7 @@ export class Scans {
       return reply(failed('BAD_ARGUMENT', message, { partitions }));
     }
     const partition = partitionId(scan.partition);
-    const { after, prefix, groups, database, limit, timeoutMs } = scan;
+    const { after, prefix, groups, database, limit } = scan;
     if (groups === true && (database ?? 0) > 0) {
       return reply(failed('BAD_ARGUMENT', `only database 0 has groups, found ${database}`));
     }

@@ -1,4 +1,5 @@
 /** Serves a SET whose stamp the client has chosen, so that it can repeat it at any node (RULES T7). */
+import type { Deadline } from '../../core/base/deadline.ts';
 import { isOvertaken, isPlainSet } from '../../core/datatypes/stamped-set.ts';
 import type { Stamp } from '../../core/datatypes/state.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
@@ -33,12 +34,13 @@ export const operateStamped = (
   dependencies: Dependencies,
   operations: Operations,
   request: OperateRequest,
+  deadline: Deadline,
   answer: (reply: OperationReply) => void,
 ): void => {
   const failure = (request.attempt ?? 1) === 1 ? NOT_WRITTEN : NOT_REPEATED;
   const stamp = usableStamp(request, dependencies);
   if (stamp === undefined) return answer(failure);
-  operations.operate({ stamp, ...request }, (reply) =>
+  operations.operate({ stamp, ...request }, deadline, (reply) =>
     answer(reply.type === 'operated' && isOvertaken(reply.results) ? failure : reply),
   );
 };

@@ -3,6 +3,7 @@
  * all the operations that were waiting when it began, and one write (`round.ts`). The next round
  * begins as soon as this node's replica has that write, while the others are still being sent it.
  */
+import { latestOf } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
@@ -13,7 +14,7 @@ import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import { ColdSegment } from '../storage/segment-store.ts';
 import type { Dependencies } from './dependencies.ts';
 import { renewalHoldersOf } from './renewal-holders.ts';
-import { applyRound, failAll, isQueued, leftMsOf, membersOf } from './round.ts';
+import { applyRound, failAll, isQueued, membersOf } from './round.ts';
 import type { Found, Waiting } from './round.ts';
 
 type Queue = {
@@ -68,7 +69,7 @@ export class KeyRounds {
   /** Reads for the first operations of the queue. `lastReadMs` is the timeout of a read in vain. */
   #read(queue: Queue, prefetched?: Set<SegmentId>, lastReadMs?: number): void {
     const dependencies = this.#dependencies;
-    const { clock, nursery, ring, router, segmentFetches } = dependencies;
+    const { nursery, ring, router, segmentFetches } = dependencies;
     const { key } = queue;
     const waiting = (queue.waiting = queue.waiting.filter(isQueued));
     if (waiting.length === 0 || nursery.isStopped || nursery.isFull) {
@@ -80,7 +81,8 @@ export class KeyRounds {
     const other = waiting.findIndex((each) => !haveSameTerms(each.operation, operation));
     const round = waiting.slice(0, other < 0 ? waiting.length : other);
     const { r, scope } = operation;
-    const leftMs = leftMsOf(round, clock);
+    const deadline = latestOf(round);
+    const { leftMs } = deadline;
     const timeoutMs =
       lastReadMs === undefined
         ? Math.min(Math.ceil(leftMs / 2), FIRST_READ_MS_MAX)
@@ -90,8 +92,8 @@ export class KeyRounds {
       owners: ring.readersIn(ring.placeOf(key).partition, 'owners'),
       required: queue.seeksRenewal ? renewalHoldersOf(round, dependencies) : [],
     };
-    const get = { key, r, scope, strict: false, degraded, timeoutMs, round: awaited } as const;
-    router.shared.read(get, membersOf(round), (read) => {
+    const get = { key, r, scope, strict: false, degraded, round: awaited } as const;
+    router.shared.read(get, deadline.step(timeoutMs), membersOf(round), (read) => {
       const isShort = read.type === 'failed' || read.answered !== undefined;
       if (isShort && segmentFetches.isFetching(key)) failAll(dependencies, round, FETCHING);
       else if (read.type === 'value' && !this.#lacksOwnerInReach(key, read))

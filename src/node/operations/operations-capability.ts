@@ -24,9 +24,9 @@ export const operating = (dependencies: Dependencies): Capability => {
           if (needsCollections(request)) return COLLECTIONS;
           return operations.isReadHere(request) ? undefined : DATATYPES;
         },
-        handle: (request, answer) => {
-          if (request.stamped) operateStamped(dependencies, operations, request, answer);
-          else if ((request.attempt ?? 1) === 1) operations.operate(request, answer);
+        handle: (request, answer, deadline) => {
+          if (request.stamped) operateStamped(dependencies, operations, request, deadline, answer);
+          else if ((request.attempt ?? 1) === 1) operations.operate(request, deadline, answer);
           else answer(REPEATED);
         },
       },

@@ -6,6 +6,7 @@
  */
 import { operationMachine } from '../../../actors/operation.ts';
 import type { OperationInput, OperationPorts } from '../../../actors/operation.ts';
+import { Deadline } from '../../core/base/deadline.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { isList } from '../../core/datatypes/listing.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
@@ -55,11 +56,11 @@ export class Operations {
   }
 
   /** An operation of a client of this node. */
-  operate(operation: OperationCommand, hear: Hear): void {
+  operate(operation: OperationCommand, deadline: Deadline, hear: Hear): void {
     const tooLarge = sizeRefusal(operation, this.#dependencies.config);
     if (tooLarge !== undefined) return hear(tooLarge);
-    if (this.isReadHere(operation)) readOnly(this.#dependencies, operation, hear);
-    else this.#start(operation, 'client', this.#ports, hear);
+    if (this.isReadHere(operation)) readOnly(this.#dependencies, operation, deadline, hear);
+    else this.#start(operation, deadline, 'client', this.#ports, hear);
   }
 
   /** An operation that another node wants applied here. */
@@ -82,12 +83,13 @@ export class Operations {
           (all) => all && answer({ ...reply, results: all }),
         );
     };
-    const { ring, state } = this.#dependencies;
+    const { ring, stalls, state } = this.#dependencies;
     const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
     // The next owner may get a key only once its rounds here have reached W, or both would order it.
     if (refusal !== undefined) return this.#open.afterRounds(operation.key, () => hear(refusal));
     const isRead = isQuorumWith(from, operation, this.#dependencies);
-    this.#start(operation, 'peer', isRead ? this.#portsWithoutRead : this.#ports, hear);
+    const deadline = Deadline.ofMessage(stalls, operation);
+    this.#start(operation, deadline, 'peer', isRead ? this.#portsWithoutRead : this.#ports, hear);
   }
 
   /** For a sender that has not heard of this node's return, or is of an older release (D3). */
@@ -105,16 +107,20 @@ export class Operations {
     return operation.r !== undefined || r + w > n;
   }
 
-  #start(operation: ForwardedOperation, origin: Origin, ports: OperationPorts, hear: Hear): void {
-    const { admission, clock, deadlines, nursery, router } = this.#dependencies;
+  #start(
+    operation: OperationCommand,
+    deadline: Deadline,
+    origin: Origin,
+    ports: OperationPorts,
+    hear: Hear,
+  ): void {
+    const { admission, nursery, router } = this.#dependencies;
     const { key } = operation;
     const refusal = router.overload(key) ?? writeRefusal(operation, this.#dependencies);
     if (refusal !== undefined) {
       nursery.refused('put', key, refusal);
       return hear(refusal);
     }
-    const dueMs = clock.monotonicMs() + operation.timeoutMs;
-    const beginByMs = operation.beginByMs ?? deadlines.nowMs() + operation.timeoutMs;
     this.#replies.start({
       logic: operationMachine,
       inputOf: (request): OperationInput => ({
@@ -122,8 +128,8 @@ export class Operations {
         key,
         operation,
         route: this.#open.open(request, operation, origin),
-        dueMs,
-        beginByMs,
+        deadline,
+        timeoutMs: deadline.leftMs,
         ports,
       }),
       hear: admission.timed('write', hear),
@@ -139,8 +145,8 @@ export class Operations {
       const event = { type: 'operation.answered', node: self, reply } as const;
       return this.#open.afterRounds(input.key, () => nursery.deliver(input.request, event));
     }
-    const { request, dueMs, beginByMs } = input;
-    const waiting = { request, operation, dueMs, beginByMs, isQueued: true };
+    const { request, deadline } = input;
+    const waiting = { request, operation, deadline, isQueued: true };
     this.#open.sending(request, self, 0, waiting);
     this.rounds.add(waiting, read);
   }
@@ -153,8 +159,8 @@ export class Operations {
       if (to === self)
         return this.#applyHere(input, stamp ? { ...operation, stamp } : operation, 'needed');
       // Clocks differ, so the other node is told how much of the client's time it has.
-      const timeoutMs = Math.ceil((input.beginByMs - deadlines.nowMs()) * FORWARDED_SHARE);
-      if (timeoutMs <= 0) return;
+      const timeoutMs = Math.ceil(input.deadline.leftMs * FORWARDED_SHARE);
+      if (input.deadline.hasPassed) return;
       const withinMs = Math.min(windowMs, timeoutMs);
       const beginByMs = deadlines.onClockOf(to, withinMs);
       const request = this.#open.sending(input.request, to, withinMs);

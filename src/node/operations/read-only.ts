@@ -1,4 +1,5 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { applying } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
@@ -6,7 +7,7 @@ import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
-import { crashed, stateRefusal } from '../coordinator/refusals.ts';
+import { TOO_LATE, crashed, stateRefusal } from '../coordinator/refusals.ts';
 import { ColdSegment } from '../storage/segment-store.ts';
 import type { Dependencies } from './dependencies.ts';
 import type { Found } from './round.ts';
@@ -19,27 +20,18 @@ const SINGLE_FETCHES_MAX = 8;
 export const readOnly = (
   dependencies: Dependencies,
   operation: OperationCommand,
+  deadline: Deadline,
   hear: Hear,
   isPartial = true,
 ): void => {
-  const { clock, router } = dependencies;
-  const { key, r, scope, timeoutMs } = operation;
-  const dueMs = clock.monotonicMs() + timeoutMs;
-  const get = {
-    key,
-    r,
-    strict: false,
-    degraded: 'one-owner',
-    scope,
-    timeoutMs,
-    isPartial,
-  } as const;
-  router.get(get, (found) => {
+  const { key, r, scope } = operation;
+  const get = { key, r, strict: false, degraded: 'one-owner', scope, isPartial } as const;
+  dependencies.router.get(get, deadline, (found) => {
     if (found.type === 'failed') return hear(found);
     compute(dependencies, operation, found, (reply) => {
       if (!(reply instanceof MissingSegment)) hear(reply);
       else if (!isPartial) hear(failedReply(reply));
-      else fetchTouched(dependencies, { operation, found, dueMs, hear }, reply.id);
+      else fetchTouched(dependencies, { operation, found, deadline, hear }, reply.id);
     });
   });
 };
@@ -90,26 +82,26 @@ function* replyTo(
 type Reading = {
   readonly operation: OperationCommand;
   readonly found: Found;
-  readonly dueMs: number;
+  readonly deadline: Deadline;
   readonly hear: Hear;
 };
 
 /** Fetches each segment that the operation stops at. Half of the time is kept for the second get. */
 const fetchTouched = (
   dependencies: Dependencies,
-  { operation, found, dueMs, hear }: Reading,
+  { operation, found, deadline, hear }: Reading,
   first: SegmentId,
 ): void => {
   const { clock, segmentFetches } = dependencies;
-  const leftMs = (): number => Math.max(1, Math.floor(dueMs - clock.monotonicMs()));
-  const timer = clock.setTimeout(() => end(undefined), leftMs() / 2);
+  const timer = clock.setTimeout(() => end(undefined), deadline.leftMs / 2);
   let isOver = false;
   const end = (reply: OperationReply | undefined): void => {
     isOver = true;
     clock.clearTimeout(timer);
     if (reply !== undefined) hear(reply);
     else if (dependencies.state() === 'stopped') hear(stateRefusal('stopped')!);
-    else readOnly(dependencies, { ...operation, timeoutMs: leftMs() }, hear, false);
+    else if (deadline.hasPassed) hear(TOO_LATE);
+    else readOnly(dependencies, operation, deadline, hear, false);
   };
   const fetch = (ids: readonly SegmentId[]): void =>
     segmentFetches.add({

@@ -5,6 +5,7 @@
 import type { GetReply } from '../../../actors/get.ts';
 import type { OperationInput } from '../../../actors/operation.ts';
 import type { Minted } from '../../../actors/put.ts';
+import { latestOf } from '../../core/base/deadline.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, PutId } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
@@ -13,7 +14,6 @@ import type { Outcome } from '../../core/datatypes/operation.ts';
 import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
@@ -25,7 +25,7 @@ import { LONG_TURNS } from '../turns/turns.ts';
 import type { Dependencies } from './dependencies.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 
-export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'dueMs' | 'beginByMs'> & {
+export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'deadline'> & {
   /** Until it is written or answered. One that its timeout has answered must not be applied later. */
   isQueued: boolean;
 };
@@ -49,7 +49,7 @@ const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
 
 /** The operations that it leaves queued get another round. */
 export function* applyRound(dependencies: Dependencies, work: Work): Slices<void> {
-  const { self, deadlines, nursery, random, replica, store } = dependencies;
+  const { self, nursery, random, replica, store } = dependencies;
   const { read, prefetched, counts } = work;
   const queued = work.round.filter(isQueued);
   if (queued.length === 0) return;
@@ -65,8 +65,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
   if (open.holdsExpired && work.foundExpired() === 'read-again') return;
   // Judged after the write has been dated, so that a freeze in between cannot date it later.
-  const beginMs = deadlines.nowMs();
-  const timely = queued.filter(({ beginByMs }) => beginByMs > beginMs);
+  const timely = queued.filter(mayBegin);
   const round: Waiting[] = [];
   const computing = computed(dependencies, key, open, timely, round);
   const outcome = yield* store.segments.reading(
@@ -93,7 +92,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   else if (isUnfounded) failAll(dependencies, round, NO_OWNER);
   else answerAll();
   if (timely.length === queued.length) return;
-  const late = queued.filter(({ beginByMs }) => beginByMs <= beginMs);
+  const late = queued.filter((it) => it.isQueued && !mayBegin(it));
   failAll(dependencies, late, TOO_LATE);
 }
 
@@ -108,8 +107,8 @@ function* computed(
   timely: Round,
   round: Waiting[],
 ): Slices<Outcome | undefined> {
-  const { config, deadlines, features, nursery, prefixDefaults, random } = dependencies;
-  const { ring, scripts, stalls, turns } = dependencies;
+  const { config, features, nursery, prefixDefaults, random } = dependencies;
+  const { ring, scripts, turns } = dependencies;
   // Field by field: two spreads cost more than a SET itself.
   const { nowMs, id, writer, mark } = open.write;
   const limits = limitsWith(config, features.enabled);
@@ -117,11 +116,9 @@ function* computed(
   const write = { nowMs, id, writer, mark, limits, defaultTtlMs, holdsExpired: open.holdsExpired };
   const { partition } = ring.placeOf(key);
   const version = ring.versionOf(partition);
-  const stallMark = stalls.mark();
   const firstTurn = turns.counts.turns;
   let steps = 0;
   let turn = firstTurn;
-  const isOver = (it: Waiting): boolean => !it.isQueued || deadlines.hasPassed(it.beginByMs);
   const endsBefore = (next: Waiting): boolean =>
     steps > LONG_TURNS * config.turnStepsMax || (turn !== firstTurn && isOver(next));
   const operations = taken(timely, round, endsBefore);
@@ -135,9 +132,10 @@ function* computed(
     if (round.some(isOver)) return undefined;
   }
   if (turn === firstTurn) return next.value;
-  const refusal =
-    stalls.refusalSince(stallMark) ??
-    (nursery.isFull ? overloaded(nursery.alive) : writeRefusal(round[0]!.operation, dependencies));
+  if (round.some(isOver)) return undefined;
+  const refusal = nursery.isFull
+    ? overloaded(nursery.alive)
+    : writeRefusal(round[0]!.operation, dependencies);
   if (refusal !== undefined) return void failAll(dependencies, round, refusal);
   return version === ring.versionOf(partition) && open.reopen() ? next.value : undefined;
 }
@@ -161,15 +159,16 @@ const replicate = (
   minted: Minted,
   applied: () => void,
 ): void => {
-  const { clock, router, sites } = dependencies;
+  const { router, sites } = dependencies;
   const { operation } = round[0]!;
   const { w, dw } = quorumsOf(operation, dependencies);
   const { key, scope } = operation;
-  const timeoutMs = leftMsOf(round, clock);
-  const write = { key, putId, minted, w, dw, strict: false, scope, timeoutMs };
+  // The write goes on until the last deadline, and each operation keeps its own.
+  const deadline = latestOf(round);
+  const write = { key, putId, minted, w, dw, strict: false, scope, deadline };
   // Other sites fill in quorums of their own.
   const asked = scope === 'all' ? { ...write, w: operation.w, dw: operation.dw } : write;
-  const hear = sites.afterPut(asked, (reply) => {
+  const hear = sites.afterPut(asked, deadline, (reply) => {
     if (reply.type === 'applied') return applied();
     failAll(dependencies, round, { ...reply, details: { ...reply.details, outcome: 'unknown' } });
   });
@@ -190,11 +189,9 @@ const isCompleteOwner = ({ ring, completeness }: Dependencies, key: Key): boolea
   return ring.isOwner(partition) && completeness.isComplete(partition);
 };
 
-/** Until the last deadline: each operation keeps its own. */
-export const leftMsOf = (round: Round, clock: Clock): number => {
-  const dueMs = round.reduce((latest, each) => Math.max(latest, each.dueMs), 0);
-  return Math.max(1, Math.floor(dueMs - clock.monotonicMs()));
-};
+const mayBegin = ({ deadline }: Waiting): boolean => deadline.mayBegin;
+
+const isOver = (waiting: Waiting): boolean => !waiting.isQueued || !mayBegin(waiting);
 
 export const isQueued = (waiting: Waiting): boolean => waiting.isQueued;
 

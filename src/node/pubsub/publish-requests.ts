@@ -38,8 +38,8 @@ export class PublishRequests {
     this.#replies = new Replies(dependencies.nursery, (request) => this.#unsent.delete(request));
   }
 
-  start(publish: PublishRequest, hear: Answer): void {
-    const { kind, channel, payload, timeoutMs } = publish;
+  start(publish: PublishRequest, timeoutMs: number, hear: Answer): void {
+    const { kind, channel, payload } = publish;
     const valueBytesMax = publish.payloadBytesMax ?? this.#dependencies.config.valueBytesMax;
     if (payload.length > valueBytesMax) {
       const message = `a message is at most ${valueBytesMax} bytes, found ${payload.length}`;

@@ -37,11 +37,11 @@ export const pubsub = (dependencies: Dependencies): Capability => {
   const { announcer } = subscribes;
   let slowSubscribers = 0;
 
-  const subscribe = (request: SubscribeRequest, answer: Answer): void => {
+  const subscribe = (request: SubscribeRequest, answer: Answer, timeoutMs: number): void => {
     if (request.subscriber !== undefined)
-      return subscribes.start(request, request.subscriber, answer);
+      return subscribes.start(request, request.subscriber, timeoutMs, answer);
     const inbox = new Inbox(dependencies, request, () => (slowSubscribers += 1));
-    subscribes.start(request, inbox.mailbox, (reply) => {
+    subscribes.start(request, inbox.mailbox, timeoutMs, (reply) => {
       if (reply.type === 'failed') inbox.cancel();
       answer(reply.type === 'failed' ? reply : inbox.confirmation);
     });
@@ -55,12 +55,12 @@ export const pubsub = (dependencies: Dependencies): Capability => {
       publish: {
         needs: ({ kind, channel }) => roleOn('write', prefixOf(kind, channel)),
         feature: () => PUBSUB,
-        handle: (request, answer) => publishes.start(request, answer),
+        handle: (request, answer, { leftMs }) => publishes.start(request, leftMs, answer),
       },
       subscribe: {
         needs: ({ kind, names }) => names.flatMap((name) => roleOn('read', prefixOf(kind, name))),
         feature: () => PUBSUB,
-        handle: subscribe,
+        handle: (request, answer, { leftMs }) => subscribe(request, answer, leftMs),
       },
     },
     messages: {

@@ -28,8 +28,13 @@ export class SubscribeRequests {
   }
 
   /** After a failure, the caller has to take `subscriber` out of the topic table. */
-  start(subscribe: SubscribeRequest, subscriber: Subscriber, hear: Answer): void {
-    const { kind, names, timeoutMs } = subscribe;
+  start(
+    subscribe: SubscribeRequest,
+    subscriber: Subscriber,
+    timeoutMs: number,
+    hear: Answer,
+  ): void {
+    const { kind, names } = subscribe;
     const refusal = this.#dependencies.topics.refusalOf(kind, names);
     if (refusal !== undefined) return hear(refusal);
     const inputOf = (request: RequestId): SubscribeInput => {

@@ -3,6 +3,8 @@
  * site, which may have been fallbacks. So every node is asked, and a key is deleted only if none
  * objects and fewer than W in each site have failed to confirm.
  */
+import { Deadline } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId } from '../../core/base/ids.ts';
@@ -30,6 +32,7 @@ export type ExpiredKeysDependencies = DeskParts &
     readonly clocks: PeerClocks;
     readonly nursery: Nursery;
     readonly router: Pick<Router, 'shared'>;
+    readonly stalls: DeadlineClock;
     readonly prefixDefaults: PrefixDefaults;
   };
 
@@ -148,7 +151,7 @@ export class ExpiredKeys {
   }
 
   #remove({ key, header }: Candidate): void {
-    const { config, nursery, random, replica, router, state, trace } = this.#dependencies;
+    const { config, nursery, random, replica, router, stalls, state, trace } = this.#dependencies;
     // Half of the coordinators are left to clients.
     if (state() !== 'serving' || nursery.alive >= config.coordinatorsMax / 2) return;
     if (!sameRecord(replica.read(key) ?? EMPTY_RECORD, decodeRecord(header))) return;
@@ -160,8 +163,8 @@ export class ExpiredKeys {
     if (minted instanceof MissingSegment || minted.type === 'refused') return;
     this.#removed += 1;
     trace.log('debug', 'delete.expired', { key });
-    const timeoutMs = config.requestTimeoutMs;
-    const write = { key, putId, minted, w: 1, dw: 0, strict: false, timeoutMs };
+    const deadline = new Deadline(stalls, config.requestTimeoutMs);
+    const write = { key, putId, minted, w: 1, dw: 0, strict: false, deadline };
     router.shared.replicate(write, [], () => undefined);
   }
 

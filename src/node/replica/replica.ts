@@ -64,7 +64,6 @@ import { hashOfForm } from '../storage/stored.ts';
 import type { StoredRecord } from '../storage/stored.ts';
 import type { Handed, RecordStore, Slot } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
-import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { hasOnlyGained } from './mints.ts';
 import type { MintReply, MintedBatch, OpenState } from './mints.ts';
@@ -80,7 +79,6 @@ export type ReplicaParts = {
   readonly rounds: ReapRounds;
   readonly clock: Clock;
   readonly clocks: Pick<PeerClocks, 'nowMs' | 'passedMs' | 'agreedMs'>;
-  readonly deadlines: Pick<Deadlines, 'hasPassed'>;
   readonly digest: Digest;
   readonly trace: Trace;
   readonly ring: RingView;
@@ -292,7 +290,7 @@ export class Replica {
     }
     const time = result.record.vector.reduce((latest, dot) => Math.max(latest, dot.time), nowMs);
     if (result.type === 'known') return { type: 'written', record, me, context, time };
-    if (put.beginByMs !== undefined && this.#parts.deadlines.hasPassed(put.beginByMs)) return LATE;
+    if (put.deadline?.mayBegin === false) return LATE;
     const refusal =
       conditionRefusal(put, record, context, clocks, source) ??
       siblingRefusal(put.key, result.record, limits);

@@ -5,11 +5,11 @@
 import { allSitesMachine, sitesFailure } from '../../../actors/all-sites.ts';
 import type { AllSitesInput, AllSitesReply, SiteRoute } from '../../../actors/all-sites.ts';
 import type { GetReply } from '../../../actors/get.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { decodeRecord, encodeRecord } from '../../core/record/record-bytes.ts';
 import { merge } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { FailedReply, PutReply, RequestId } from '../../wire/peer-messages.ts';
 import type { SiteAnswer, SiteQuestion, SiteQuorum } from '../../wire/site-messages.ts';
 import type { Config } from '../config/config.ts';
@@ -23,7 +23,6 @@ import { Replies } from '../coordinator/replies.ts';
 import { hasOwners, inReach } from './site-relays.ts';
 
 export type SiteRequestsDependencies = {
-  readonly clock: Clock;
   readonly config: Config;
   readonly ring: RingView;
   readonly replica: Pick<Replica, 'read'>;
@@ -34,9 +33,9 @@ export type SiteRequestsDependencies = {
 
 type Hear<Reply> = (reply: Reply) => void;
 
-/** The part of a request that is left for the other sites. `dueMs` is on the monotonic clock. */
+/** The part of a request that is left for the other sites. */
 type Remainder = Pick<AllSitesInput, 'key' | 'outcome'> & {
-  readonly dueMs: number;
+  readonly deadline: Deadline;
   readonly question: (request: RequestId, timeoutMs: number) => SiteQuestion;
 };
 
@@ -58,11 +57,10 @@ export class SiteRequests {
   }
 
   /** What takes this site's reply to `put`, and gives `reply` that of all sites. */
-  afterPut(put: WriteTerms, reply: Hear<PutReply>): Hear<PutReply> {
+  afterPut(put: WriteTerms, deadline: Deadline, reply: Hear<PutReply>): Hear<PutReply> {
     if (put.scope !== 'all') return reply;
-    const { clock, replica, rounds } = this.#dependencies;
+    const { replica, rounds } = this.#dependencies;
     const { key, putId, w, dw, strict } = put;
-    const dueMs = clock.monotonicMs() + put.timeoutMs;
     return (local) => {
       if (local.type === 'failed') return reply(local);
       // The put, or what has replaced it. A fallback may have handed its copy over by now.
@@ -83,7 +81,7 @@ export class SiteRequests {
         strict,
         ...written,
       });
-      this.#askAll({ key, outcome: 'unknown', dueMs, question }, (others) => {
+      this.#askAll({ key, outcome: 'unknown', deadline, question }, (others) => {
         if (others.type === 'failed') return reply(others);
         const all = [local, ...others.quorums];
         const [acks, durable] = [all.flatMap((it) => it.acks), all.flatMap((it) => it.durable)];
@@ -93,10 +91,9 @@ export class SiteRequests {
   }
 
   /** What takes this site's reply to `get`, and gives `reply` that of all sites. */
-  afterGet(get: GetCommand, reply: Hear<GetReply>): Hear<GetReply> {
+  afterGet(get: GetCommand, deadline: Deadline, reply: Hear<GetReply>): Hear<GetReply> {
     if (get.scope !== 'all') return reply;
     const { key, r, strict } = get;
-    const dueMs = this.#dependencies.clock.monotonicMs() + get.timeoutMs;
     const question: Remainder['question'] = (request, timeoutMs) => ({
       type: 'site.read',
       request,
@@ -107,7 +104,7 @@ export class SiteRequests {
     });
     return (local) => {
       if (local.type === 'failed') return reply(local);
-      this.#askAll({ key, outcome: 'refused', dueMs, question }, (others) => {
+      this.#askAll({ key, outcome: 'refused', deadline, question }, (others) => {
         if (others.type === 'failed') return reply(others);
         reply({ ...local, record: this.#merged(local.record, others.quorums) });
       });
@@ -124,24 +121,23 @@ export class SiteRequests {
     nursery.deliver(request, { type: 'site.answered', node, quorum });
   }
 
-  #askAll({ key, outcome, dueMs, question }: Remainder, hear: Hear<AllSitesReply>): void {
-    const { clock, config, send } = this.#dependencies;
+  #askAll({ key, outcome, deadline, question }: Remainder, hear: Hear<AllSitesReply>): void {
+    const { config, send } = this.#dependencies;
     const routes = this.#routesOf(key);
     if (routes.length === 0) return hear({ type: 'reached', quorums: [] });
-    const leftMs = (): number => Math.floor(dueMs - clock.monotonicMs());
     const whenFull = (): FailedReply => this.#failureOf(key, outcome);
-    if (leftMs() <= 0) return hear(whenFull());
+    if (deadline.hasPassed) return hear(whenFull());
     const inputOf = (request: RequestId): AllSitesInput => ({
       request,
       key,
       routes,
       outcome,
       ports: {
-        ask: (of, to) => send(to, question(of, Math.max(1, leftMs()))),
+        ask: (of, to) => send(to, question(of, deadline.leftMs)),
         reply: (of, reply) => this.#replies.answer(of, reply),
       },
-      timeoutMs: leftMs(),
-      patienceMs: Math.max(config.patienceMs, Math.ceil(leftMs() / 4)),
+      timeoutMs: deadline.leftMs,
+      patienceMs: Math.max(config.patienceMs, Math.ceil(deadline.leftMs / 4)),
     });
     this.#replies.start({ logic: allSitesMachine, inputOf, hear, outcome, whenFull });
   }

@@ -6,6 +6,7 @@ import type {
   Missing,
   RoundEnd,
 } from '../../../actors/consensus.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { joinFloors } from '../../core/strong/acceptor.ts';
@@ -34,7 +35,6 @@ import { defaultsOf } from '../coordinator/prefix-defaults.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import { crashed, failed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
-import type { Deadlines } from '../peers/deadlines.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { StrongKeys } from '../ring/strong-keys.ts';
@@ -52,7 +52,6 @@ export type ProposerDependencies = Pick<
   readonly start: StartId;
   readonly nursery: Nursery;
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
-  readonly deadlines: Deadlines;
   readonly rounds: Pick<ReapRounds, 'ofRequest'>;
   readonly store: Pick<RecordStore, 'refusalOf'>;
   readonly prefixDefaults: PrefixDefaults;
@@ -70,7 +69,8 @@ export type Submitted = Omit<Queued, 'wasProposed'> & {
   readonly submission: number;
   /** The only epoch in which it may be applied, if it names one. */
   readonly epoch: number | undefined;
-  readonly beginByMs: number | undefined;
+  /** Only a write has one. */
+  readonly deadline: Deadline | undefined;
   wasProposed: boolean;
 };
 
@@ -300,8 +300,8 @@ export class Proposer {
 
   /** The slices only compute. If a command's time has run out between them, they begin anew without it. */
   *#applying(round: Round, promises: readonly Promised[], before: Register): Slices<void> {
-    const { deadlines, nursery } = this.#dependencies;
-    const isLate = ({ beginByMs }: Submitted): boolean => deadlines.hasPassed(beginByMs);
+    const { nursery } = this.#dependencies;
+    const isLate = ({ deadline }: Submitted): boolean => deadline?.mayBegin === false;
     // A request that has been answered, by its timeout, must not be applied any later.
     const isOver = (member: Submitted): boolean =>
       isLate(member) || !this.#isAwaited(member.request);

@@ -2,6 +2,8 @@
  * Lets the reads of a strong key that is in demand share one get, which begins after they have all
  * arrived (RULES S4). Otherwise each would hold a copy of the key's state, and decode it.
  */
+import { latestOf } from '../../core/base/deadline.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Outcome, StrongCommand } from '../../core/strong/commands.ts';
 import type { InShard } from '../../wire/strong-messages.ts';
@@ -18,7 +20,7 @@ export type SharedReadsDependencies = Pick<NodeBasics, 'clock'> & {
 };
 
 /** `hear` passes on only the first reply. */
-type Waiting = Omit<StateRead, 'hear'> & { readonly dueMs: number; readonly hear: Hear };
+type Waiting = Omit<StateRead, 'hear'> & { readonly deadline: Deadline; readonly hear: Hear };
 
 /** The requests for one key that are under way, and the reads that wait for one of them to end. */
 type Reads = { underWay: number; readonly waiting: Waiting[] };
@@ -34,13 +36,13 @@ export class SharedReads {
     this.#dependencies = dependencies;
   }
 
-  read(target: InShard, command: StrongCommand, timeoutMs: number, hear: Hear): void {
+  read(target: InShard, command: StrongCommand, deadline: Deadline, hear: Hear): void {
     const { clock } = this.#dependencies;
     const reads = this.#keys.get(target.key) ?? { underWay: 0, waiting: [] };
     this.#keys.set(target.key, reads);
     if (reads.underWay < UNDER_WAY_MAX) {
       reads.underWay += 1;
-      return this.#ask(target, reads, command, timeoutMs, hear);
+      return this.#ask(target, reads, command, deadline, hear);
     }
     let isAwaited = true;
     const hearOnce: Hear = (reply) => {
@@ -49,14 +51,19 @@ export class SharedReads {
       clock.clearTimeout(timer);
       hear(reply);
     };
-    const timer = clock.setTimeout(() => hearOnce(TIMED_OUT), timeoutMs);
-    const dueMs = clock.monotonicMs() + timeoutMs;
-    reads.waiting.push({ command, dueMs, isAwaited: () => isAwaited, hear: hearOnce });
+    const timer = clock.setTimeout(() => hearOnce(TIMED_OUT), deadline.leftMs);
+    reads.waiting.push({ command, deadline, isAwaited: () => isAwaited, hear: hearOnce });
   }
 
-  #ask(target: InShard, reads: Reads, command: StrongCommand, timeoutMs: number, hear: Hear): void {
+  #ask(
+    target: InShard,
+    reads: Reads,
+    command: StrongCommand,
+    deadline: Deadline,
+    hear: Hear,
+  ): void {
     const { requests } = this.#dependencies;
-    requests.ask(requests.firstTry(target, command), timeoutMs, (reply) => {
+    requests.ask(requests.firstTry(target, command), deadline, (reply) => {
       const waiting = reads.waiting.splice(0).filter((read) => read.isAwaited());
       if (waiting.length > 0) this.#share(target, reads, waiting);
       else if (--reads.underWay === 0) this.#keys.delete(target.key);
@@ -65,10 +72,8 @@ export class SharedReads {
   }
 
   #share(target: InShard, reads: Reads, waiting: readonly Waiting[]): void {
-    const { clock, clocks, work } = this.#dependencies;
-    const dueMs = waiting.reduce((latest, read) => Math.max(latest, read.dueMs), -Infinity);
-    const timeoutMs = Math.max(1, Math.ceil(dueMs - clock.monotonicMs()));
-    this.#ask(target, reads, { type: 'get' }, timeoutMs, (reply) => {
+    const { clocks, work } = this.#dependencies;
+    this.#ask(target, reads, { type: 'get' }, latestOf(waiting), (reply) => {
       if (reply.type === 'failed') return waiting.forEach(({ hear }) => hear(reply));
       const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
       // Only a round lets a value expire.

@@ -44,7 +44,7 @@ export const strongKeysCapability = (dependencies: StrongDependencies): Capabili
     trace.log('error', 'strong.unavailable', { shards: length, why: LOST_DISKS_ADVICE });
   };
   return {
-    intercept: (request, answer) => strong.clients.intercept(request, answer),
+    intercept: (request, answer, deadline) => strong.clients.intercept(request, answer, deadline),
     mayLeave: () => changes.isSpare && !firstEpochs.hasOpenVote,
     messages: {
       ...handling(['strong.read', 'strong.prepare', 'strong.accept'], (from, question, reply) => {

@@ -1,4 +1,5 @@
 /** Turns the gets, puts and operations of clients into commands for strong keys, and back. */
+import type { Deadline } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -20,14 +21,12 @@ import {
 } from '../../core/strong/register.ts';
 import type { StrongValue } from '../../core/strong/register.ts';
 import type {
-  AppliedReply,
   GetRequest,
   HandledRequest,
   OperateRequest,
   PutRequest,
   ValueReply,
 } from '../../wire/client-messages.ts';
-import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -73,7 +72,7 @@ export class StrongClients {
   }
 
   /** Takes the requests for keys that are strong, or may be becoming so (S1). */
-  intercept(request: HandledRequest, answer: Answer): boolean {
+  intercept(request: HandledRequest, answer: Answer, deadline: Deadline): boolean {
     const { type } = request;
     if (type !== 'get' && type !== 'put' && type !== 'operate' && type !== 'replica-get')
       return false;
@@ -83,16 +82,16 @@ export class StrongClients {
     const shard = strongKeys.shardOf(request.key);
     if (type === 'replica-get') answer(failed('BAD_ARGUMENT', 'only a node can read a strong key'));
     else if (shard === undefined) answer(failed('NOT_READY', objection));
-    else if (type === 'get') this.get(shard, request, answer);
-    else if (type === 'put') this.put(shard, request, answer);
-    else this.operate(shard, request, answer);
+    else if (type === 'get') this.get(shard, request, deadline, answer);
+    else if (type === 'put') this.put(shard, request, deadline, answer);
+    else this.operate(shard, request, deadline, answer);
     return true;
   }
 
-  get(shard: ShardId, get: GetRequest, answer: (reply: ValueReply | FailedReply) => void): void {
+  get(shard: ShardId, get: GetRequest, deadline: Deadline, answer: Answer): void {
     const { self, replica } = this.#dependencies;
-    const { key, timeoutMs, typed } = get;
-    this.#reads.read({ shard, key }, { type: 'get' }, timeoutMs, (reply) => {
+    const { key, typed } = get;
+    this.#reads.read({ shard, key }, { type: 'get' }, deadline, (reply) => {
       if (reply.type === 'failed') return answer(reply);
       const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
       const { version, value } = state;
@@ -121,16 +120,12 @@ export class StrongClients {
     });
   }
 
-  put(
-    shard: ShardId,
-    asked: PutRequest,
-    answer: (reply: AppliedReply | FailedReply) => void,
-  ): void {
+  put(shard: ShardId, asked: PutRequest, deadline: Deadline, answer: Answer): void {
     const { clock, clocks, config, prefixDefaults, replica, requests } = this.#dependencies;
-    const { key, putId: id, writtenAt: issuedAt, attempt, timeoutMs, ttlMs } = asked;
+    const { key, putId: id, writtenAt: issuedAt, attempt, ttlMs } = asked;
     const dated =
       ttlMs === undefined ? asked : { ...asked, expiresAt: Math.ceil(clocks.nowMs()) + ttlMs };
-    const put = resolved(dated, { ...defaultsOf(prefixDefaults, key), w: 1, dw: 1 }, 1);
+    const put = resolved(dated, { ...defaultsOf(prefixDefaults, key), w: 1, dw: 1 }, 1, deadline);
     const seen = this.#seenBy(asked, put);
     if (seen instanceof CoterieError) return answer(failedReply(seen));
     const untimely = timeRefusal(put, clocks, clock.wallMs(), config.replica);
@@ -143,21 +138,14 @@ export class StrongClients {
     const { value: bytes, expiresAt } = put;
     const value = bytes === 'tombstone' ? undefined : { bytes, isTyped: false, expiresAt };
     const command: StrongCommand = { type: 'put', value, seen };
-    requests.ask(
-      { shard, key, command, id, issuedAt, isRetry: attempt > 1 },
-      timeoutMs,
-      (reply) => {
-        if (reply.type === 'failed') return answer(reply);
-        const { outcome, acks } = reply;
-        if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked));
-        const { version } = outcome;
-        const context = replica.contexts.sealed(
-          key,
-          contextOfVersion(version, value !== undefined),
-        );
-        answer({ type: 'applied', acks, durable: acks, context, version });
-      },
-    );
+    requests.ask({ shard, key, command, id, issuedAt, isRetry: attempt > 1 }, deadline, (reply) => {
+      if (reply.type === 'failed') return answer(reply);
+      const { outcome, acks } = reply;
+      if (outcome.type !== 'written') return answer(failureOf(key, outcome, asked));
+      const { version } = outcome;
+      const context = replica.contexts.sealed(key, contextOfVersion(version, value !== undefined));
+      answer({ type: 'applied', acks, durable: acks, context, version });
+    });
   }
 
   /** A value that the context has not seen can neither stay beside the put nor be lost to it. */
@@ -171,7 +159,7 @@ export class StrongClients {
     return { version, hasValue: version > 0 && context.shown.length > 0 };
   }
 
-  operate(shard: ShardId, asked: OperateRequest, answer: (reply: OperationReply) => void): void {
+  operate(shard: ShardId, asked: OperateRequest, deadline: Deadline, answer: Answer): void {
     const { self, clock, clocks, config, requests } = this.#dependencies;
     const { key, commands, stopsAtError, abortsAtLimit } = asked;
     const { putId, writtenAt, attempt = 1, timeoutMs } = asked;
@@ -194,8 +182,8 @@ export class StrongClients {
       if (outcome.type !== 'operated') return answer(failureOf(key, outcome));
       answer({ type: 'operated', results: outcome.results, node: self, degraded: false });
     };
-    if (isRead(first.command)) this.#reads.read(first, first.command, timeoutMs, hear);
-    else requests.ask(tried, timeoutMs, hear);
+    if (isRead(first.command)) this.#reads.read(first, first.command, deadline, hear);
+    else requests.ask(tried, deadline, hear);
   }
 
   /** Writes what a backup holds of `key`, unless the key has a value. */

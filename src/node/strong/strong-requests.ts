@@ -5,6 +5,8 @@ import type {
   StrongRequestInput,
   StrongRequestPorts,
 } from '../../../actors/strong-request.ts';
+import { Deadline } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { majorityOf } from '../../core/strong/ballots.ts';
@@ -25,20 +27,22 @@ import type {
 import type { AdmissionDesk } from '../background/admission-desk.ts';
 import { TOO_LATE, crashed, overloaded } from '../coordinator/refusals.ts';
 import { Replies } from '../coordinator/replies.ts';
+import type { Deadlines } from '../peers/deadlines.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import { DECLINED, Proposer, noMajority } from './proposer.ts';
 import type { ProposerDependencies } from './proposer.ts';
 
 export type RequestsDependencies = ProposerDependencies & {
   readonly ring: RingView;
+  readonly deadlines: Pick<Deadlines, 'onClockOf'>;
+  readonly stalls: DeadlineClock;
   readonly admission: Pick<AdmissionDesk, 'timed' | 'served'>;
 };
 
 export type Hear = (reply: Decided | FailedReply) => void;
 
 type Forwarded = Extract<StrongMessage, { readonly type: 'strong.request' }>;
-type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'timeoutMs'> &
-  Pick<Forwarded, 'beginByMs'>;
+type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'deadline'>;
 
 const PAUSE_MS = 20;
 /** A proposer that has not answered by then is passed over. Sooner, two would compete under load. */
@@ -67,20 +71,22 @@ export class StrongRequests {
     return { shard, key, command, id, issuedAt: Math.floor(clocks.nowMs()), isRetry: false };
   }
 
-  /** A request that begins at this node. */
-  ask(asked: StrongRequest, timeoutMs: number, hear: Hear): void {
+  /** A request that begins at this node. The node's own work gives a timeout in ms. */
+  ask(asked: StrongRequest, time: Deadline | number, hear: Hear): void {
+    const deadline =
+      time instanceof Deadline ? time : new Deadline(this.#dependencies.stalls, time);
     // Only a request that has come from another node is ever declined in the end.
-    this.#start(
-      asked,
-      { hops: 0, passed: NOBODY, timeoutMs },
-      hear as (reply: StrongReply) => void,
-    );
+    this.#start(asked, { hops: 0, passed: NOBODY, deadline }, hear as (reply: StrongReply) => void);
   }
 
   /** A request that another node has sent here. */
   forwarded(message: Forwarded, hear: (reply: StrongReply) => void): void {
-    const { passed, isRelayed, timeoutMs, beginByMs } = message;
-    this.#start(message, { hops: isRelayed ? 2 : 1, passed, timeoutMs, beginByMs }, hear);
+    const deadline = Deadline.ofMessage(this.#dependencies.stalls, message);
+    this.#start(
+      message,
+      { hops: message.isRelayed ? 2 : 1, passed: message.passed, deadline },
+      hear,
+    );
   }
 
   /** A node that keeps silent holds its link for longer than it takes to find it down. */
@@ -97,7 +103,7 @@ export class StrongRequests {
   }
 
   #start(asked: StrongRequest, origin: Origin, hear: (reply: StrongReply) => void): void {
-    const { self, admission, clock, config, deadlines, nursery, shards } = this.#dependencies;
+    const { self, admission, config, nursery, shards } = this.#dependencies;
     const { shard, key, command } = asked;
     const kind = isRead(command) ? 'read' : 'write';
     if (nursery.isFull || this.#replies.size >= config.coordinatorsMax * REQUESTS_SHARE) {
@@ -117,10 +123,8 @@ export class StrongRequests {
       epoch: epoch?.number ?? 0,
       hops: origin.hops,
       passed: origin.passed,
-      dueMs: clock.monotonicMs() + origin.timeoutMs,
-      beginByMs:
-        kind === 'read' ? undefined : (origin.beginByMs ?? deadlines.nowMs() + origin.timeoutMs),
-      timeoutMs: origin.timeoutMs,
+      deadline: origin.deadline,
+      timeoutMs: origin.deadline.leftMs,
       readTimeoutMs: 2 * config.patienceMs,
       patienceMs: PATIENCE_MS,
       pauseMs: PAUSE_MS,
@@ -156,9 +160,9 @@ export class StrongRequests {
   }
 
   #choose({ input, passed, lost, submission }: StrongRequestContext): void {
-    const { self, deadlines, nursery, shards } = this.#dependencies;
-    const { request, asked, hops, beginByMs } = input;
-    if (deadlines.hasPassed(beginByMs))
+    const { self, nursery, shards } = this.#dependencies;
+    const { request, asked, hops, deadline } = input;
+    if (!isRead(asked.command) && !deadline.mayBegin)
       return this.#answer(request, submission, hops === 0 ? TOO_LATE : DECLINED);
     const epoch = shards.epochOf(asked.shard);
     const inReach = epoch === undefined ? NOBODY : shards.inReach(epoch);
@@ -176,9 +180,10 @@ export class StrongRequests {
   }
 
   #submit({ input, proposer, submission, passed, isRetry }: StrongRequestContext): void {
-    const { self, clock, deadlines, send } = this.#dependencies;
-    const { request, asked, hops, dueMs, beginByMs } = input;
+    const { self, deadlines, send } = this.#dependencies;
+    const { request, asked, hops, deadline } = input;
     const { shard, key, command, id, issuedAt, epoch } = asked;
+    const isWrite = !isRead(command);
     if (proposer === self) {
       const submitted = {
         request,
@@ -189,14 +194,12 @@ export class StrongRequests {
         epoch,
         isRetry,
         wasProposed: false,
-        beginByMs,
+        deadline: isWrite ? deadline : undefined,
       };
       return this.proposer.add(asked, submitted);
     }
     this.#awaiting.set(request, proposer!);
-    if (deadlines.hasPassed(beginByMs)) return;
-    // Clocks differ, so the other node is told how much of the client's time is left.
-    const timeoutMs = Math.max(1, Math.ceil(dueMs - clock.monotonicMs()));
+    if (isWrite && !deadline.mayBegin) return;
     send(proposer!, {
       type: 'strong.request',
       request,
@@ -210,8 +213,8 @@ export class StrongRequests {
       isRetry,
       passed,
       isRelayed: hops > 0,
-      timeoutMs,
-      beginByMs: beginByMs && deadlines.onClockOf(proposer!, beginByMs - deadlines.nowMs()),
+      timeoutMs: deadline.leftMs,
+      beginByMs: isWrite ? deadlines.onClockOf(proposer!, deadline.beginWithinMs) : undefined,
     });
   }
 

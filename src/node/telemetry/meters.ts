@@ -191,17 +191,18 @@ export const metered = (inner: ClientHandler, parts: MeteringParts): ClientHandl
     });
   return {
     welcome: () => inner.welcome(),
-    handle: (request, reply) => {
+    handle: (request, reply, deadline) => {
       const beganMs = clock.monotonicMs();
       if ('key' in request) meters.asked(request.key, beganMs);
       if ('requests' in request) for (const { key } of request.requests) meters.asked(key, beganMs);
-      return inner.handle(request, (whole) => {
+      const hear: typeof reply = (whole) => {
         const ms = clock.monotonicMs() - beganMs;
         const [asked, answer] = partOf(request, whole);
         meters.answered(asked, answer, ms);
         if (ms >= slowRequestMs() || deadRowsIn(answer) >= SLOW_DEAD_ROWS) tell(asked, answer, ms);
         reply(whole);
-      });
+      };
+      inner.handle(request, hear, deadline);
     },
   };
 };

@@ -2,6 +2,8 @@
  * The reads that an owner serves as the anchor of watches (RULES W3). It answers only with its own
  * records, after it has merged into them whatever a quorum knows.
  */
+import { Deadline } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { boundAfter, narrowed } from '../../core/base/sort-range.ts';
@@ -32,6 +34,7 @@ export type AnchorDependencies = Pick<NodeBasics, 'self' | 'config'> & {
   readonly nursery: Nursery;
   readonly router: Router;
   readonly ranges: Ranges;
+  readonly stalls: DeadlineClock;
 };
 
 type Found = { readonly key: Key; readonly record: RecordOfKey };
@@ -56,10 +59,11 @@ export class AnchorReads {
   }
 
   #get(read: Extract<WatchRead, { type: 'get' }>, answer: (answer: WatchAnswer) => void): void {
-    const { nursery, router } = this.#dependencies;
+    const { nursery, router, stalls } = this.#dependencies;
     const { key } = read;
     const request = nursery.upcoming;
-    router.get({ ...read, degraded: read.degraded ? 'one-owner' : undefined }, (reply) => {
+    const degraded = read.degraded ? 'one-owner' : undefined;
+    router.get({ ...read, degraded }, Deadline.ofMessage(stalls, read), (reply) => {
       if (reply.type === 'failed') return answer(reply);
       const refusal = this.#take([{ key, record: reply.record }], request);
       answer(refusal ?? this.#held([key], reply.degraded === true));
@@ -71,7 +75,7 @@ export class AnchorReads {
     const { group, from, to } = read;
     const range = { from, to, reverse: false };
     const request = nursery.upcoming;
-    ranges.read({ ...read, range, limit: PAGE_ROWS }, (page) => {
+    ranges.read({ ...read, range, limit: PAGE_ROWS }, read.timeoutMs, (page) => {
       if (page.type === 'failed') return answer(page);
       const found = page.rows.map(({ sort, record }) => ({ key: rowKey(group, sort), record }));
       const rows =

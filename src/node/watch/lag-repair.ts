@@ -2,6 +2,8 @@
  * Brings an anchor up to date when another owner tells of a record that the anchor does not
  * (RULES W4). This only saves time: hints and anti-entropy would bring the record there, too.
  */
+import { Deadline } from '../../core/base/deadline.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -9,6 +11,7 @@ import type { Router } from '../coordinator/router.ts';
 
 export type LagRepairDependencies = Pick<NodeBasics, 'clock' | 'config'> & {
   readonly router: Pick<Router, 'repair'>;
+  readonly stalls: DeadlineClock;
   /** The anchors of the watchers of `key`. */
   readonly anchorsOf: (key: Key) => ReadonlySet<NodeId>;
 };
@@ -51,7 +54,7 @@ export class LagRepair {
   }
 
   #compare(): void {
-    const { config, router, anchorsOf } = this.#dependencies;
+    const { config, router, stalls, anchorsOf } = this.#dependencies;
     const due = [...this.#due];
     this.#due = this.#recent;
     this.#recent = new Map();
@@ -62,7 +65,7 @@ export class LagRepair {
       ),
     );
     for (const [key] of lagging.slice(0, REPAIRS_MAX)) {
-      router.repair(key, config.requestTimeoutMs, () => undefined);
+      router.repair(key, new Deadline(stalls, config.requestTimeoutMs), () => undefined);
     }
   }
 }

@@ -2,6 +2,7 @@
  * A subscriber's side of watching (RULES W2): it keeps a session with each owner in reach of what
  * its clients watch, follows the ring, and passes notifications to the watchers.
  */
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
@@ -29,6 +30,7 @@ export type SubscriptionsDependencies = Pick<NodeBasics, 'clock' | 'config' | 'n
   readonly ring: RingView;
   readonly replica: Pick<Replica, 'contexts'>;
   readonly router: Router;
+  readonly stalls: DeadlineClock;
   /** To this node itself it delivers within the call. */
   readonly send: (to: NodeId, message: Watching) => void;
 };

@@ -8,6 +8,7 @@
 import { createActor } from 'xstate';
 import { watcherMachine } from '../../../actors/watcher.ts';
 import type { WatcherInput } from '../../../actors/watcher.ts';
+import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { chartOf } from '../../host/chart.ts';
 import { LightLife } from '../../host/light-host.ts';
@@ -97,6 +98,7 @@ export class Watches {
   open(
     request: WatchRequest | WatchGroupRequest,
     reply: (reply: ChangesReply | FailedReply) => void,
+    deadline: Deadline,
   ): void {
     const { router } = this.#dependencies;
     const watched = watchedBy(request);
@@ -105,7 +107,7 @@ export class Watches {
     const mode = request.mode ?? router.readingModeOf(watched.topic);
     const watcher = new Watcher(this.#ofWatchers, watched, mode);
     this.#watchers.add(watcher);
-    watcher.start(request.timeoutMs, reply);
+    watcher.start(deadline.leftMs, reply);
   }
 
   receive(from: NodeId, message: Watching, reply: (message: Watching) => void): void {

@@ -1,5 +1,6 @@
 /** What a client is told of a record: nothing that has expired, whoever read it. */
 import * as assert from 'node:assert/strict';
+import { Deadline } from '../../../src/core/base/deadline.ts';
 import { actorId, keyOfText, nodeId, putId, startId } from '../../../src/core/base/ids.ts';
 import { decodeRecord, encodeRecord } from '../../../src/core/record/record-bytes.ts';
 import { EMPTY_RECORD, liveSiblings } from '../../../src/core/record/record.ts';
@@ -51,8 +52,7 @@ const told = (
     store: { segments: { sourceOf: () => undefined } },
     router: {
       readingModeOf: () => 'causal',
-      get: (_: unknown, reply: (answer: object) => void) =>
-        reply({ type: 'value', record, fastest: nodeId('n1') }),
+      get: (_, __, reply) => reply({ type: 'value', record, fastest: nodeId('n1') }),
     },
     replica: {
       contexts: { ofRecord: () => new Uint8Array([1]) },
@@ -92,7 +92,7 @@ handlers('many requests are done when the last is answered, whichever it is', ()
     store: { segments: { sourceOf: () => undefined } },
     router: {
       readingModeOf: () => 'causal',
-      get: (_: unknown, reply: (answer: object) => void) => waiting.push(reply),
+      get: (_, __, reply) => waiting.push(reply),
     },
     replica: { contexts: { ofRecord: () => new Uint8Array([1]) } },
   });
@@ -127,16 +127,20 @@ handlers('the wait for a cluster feature counts towards the timeout of a write',
     enabled.push(feature);
     done();
   };
-  const served = { feature: () => 'datatypes', handle: ({ timeoutMs }) => handled.push(timeoutMs) };
-  const deadlines = { nowMs: () => nowMs };
+  const served = {
+    feature: () => 'datatypes',
+    handle: (_, __, { leftMs }) => handled.push(leftMs),
+  };
+  const clock = { nowMs: () => nowMs, stalls: () => 0 };
   const { handle } = anyRequest(
-    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled }, deadlines, config: {} },
+    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled } },
     { intercept: () => false, served: () => served },
   );
-  handle({ type: 'operate', timeoutMs: 3000 });
-  enabled.length = 0;
-  handle({ type: 'operate', timeoutMs: 1000 }, ({ code }) => handled.push(code));
-  assert.deepEqual(handled, [1000, 'TIMEOUT']);
+  for (const timeoutMs of [3000, 2100, 1000]) {
+    enabled.length = 0;
+    handle({ type: 'put' }, ({ code }) => handled.push(code), new Deadline(clock, timeoutMs));
+  }
+  assert.deepEqual(handled, [1000, 'TIMEOUT', 'TIMEOUT']);
 });
 
 handlers.run();

@@ -1,14 +1,15 @@
 /** Puts that other nodes hand on, and what is wanted of a put that does not say. */
 import * as assert from 'node:assert/strict';
 import { forwardMachine } from '../../../actors/forward.ts';
-import type { ForwardInput } from '../../../actors/forward.ts';
 import type { GetReply } from '../../../actors/get.ts';
 import { putMachine } from '../../../actors/put.ts';
+import { Deadline } from '../../../src/core/base/deadline.ts';
 import { keyOfText, nodeId } from '../../../src/core/base/ids.ts';
 import type { NodeId } from '../../../src/core/base/ids.ts';
 import { planWrite } from '../../../src/core/quorum/quorum.ts';
 import { EMPTY_RECORD } from '../../../src/core/record/record.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
+import { CoordinatorPorts } from '../../../src/node/coordinator/coordinator-ports.ts';
 import { Crowds } from '../../../src/node/coordinator/crowds.ts';
 import type { Birth } from '../../../src/node/coordinator/nursery.ts';
 import { Router } from '../../../src/node/coordinator/router.ts';
@@ -22,12 +23,11 @@ import { suite } from '../../suite.ts';
 
 const ONE_SITE = {
   refusalOf: () => undefined,
-  afterPut: (_: unknown, reply: unknown) => reply,
-  afterGet: (_: unknown, reply: unknown) => reply,
+  afterPut: (_, __, reply) => reply,
+  afterGet: (_, __, reply) => reply,
 };
 
-const routerOf = (parts: RouterParts) =>
-  new Router({ ...parts, deadlines: new Deadlines(parts.clock) });
+const DEADLINE = new Deadline({ nowMs: () => 0, stalls: () => 0 }, 1000);
 
 const routers = suite('the way of a put');
 
@@ -62,7 +62,7 @@ routers('one that was handed on is taken once, though its message comes twice', 
 routers('nor is it handed on again, though this node is no owner either', () => {
   const [self, a, b] = ['s', 'a', 'b'].map(nodeId) as [NodeId, NodeId, NodeId];
   const born: unknown[] = [];
-  const router = routerOf({
+  const router = new Router({
     ...{
       self,
       clock: new LifeClock(new WorldClock()),
@@ -88,14 +88,14 @@ routers('nor is it handed on again, though this node is no owner either', () => 
     admission: { timed: () => undefined },
   } as unknown as RouterParts);
   const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
-  router.put(put as PutCommand, () => undefined);
-  router.forwarded(put as PutCommand, () => undefined);
+  router.put(put as PutCommand, DEADLINE, () => undefined);
+  router.forwarded(put as PutCommand, DEADLINE, () => undefined);
   assert.ok(born.length === 2 && born[0] === forwardMachine && born[1] === putMachine);
 });
 
 routers('a strict put that names no disks wants as many as acks, and is no bad quorum', () => {
   const [a, b, c] = ['a', 'b', 'c'].map(nodeId);
-  const router = routerOf({
+  const router = new Router({
     ...{
       clock: new LifeClock(new WorldClock()),
       config: DEFAULT_CONFIG,
@@ -113,7 +113,7 @@ routers('a strict put that names no disks wants as many as acks, and is no bad q
   } as unknown as RouterParts);
   const put = { key: keyOfText('k'), value: 'tombstone', strict: true } as PutCommand;
   const replies: PutReply[] = [];
-  router.put(put, (reply) => replies.push(reply));
+  router.put(put, DEADLINE, (reply) => replies.push(reply));
   assert.deepEqual(
     replies.map((reply) => reply.type === 'failed' && [reply.code, reply.details['wanted']]),
     [['QUORUM_NOT_MET', DEFAULT_CONFIG.defaultW]],
@@ -123,50 +123,15 @@ routers('a strict put that names no disks wants as many as acks, and is no bad q
 routers(
   'a put that is handed on again has what is left of its time, and none when that is over',
   () => {
-    const [self, a, b, c] = ['s', 'a', 'b', 'c'].map(nodeId);
     const world = new WorldClock();
-    const handed: [string, number][] = [];
-    let input: ForwardInput | undefined;
-    const router = routerOf({
-      ...{
-        self,
-        clock: new LifeClock(world),
-        config: DEFAULT_CONFIG,
-        prefixDefaults: [],
-        sites: ONE_SITE,
-      },
-      nursery: {
-        ...{ isFull: false, alive: 0, upcoming: 1 },
-      },
-      ports: {
-        ...{
-          putReplies: { size: 0, start: ({ inputOf }) => (input = inputOf(1)) },
-          getReplies: { size: 0 },
-        },
-        forward: {
-          forward: (_request: number, { timeoutMs }: PutCommand, to: string) =>
-            handed.push([to, timeoutMs]),
-        },
-      },
-      ring: {
-        ...{
-          ownersOf: () => [a, b, c],
-          ownersIn: () => [a, b, c],
-          listedHealthOf: () => 'healthy',
-        },
-        ...{ placeOf: () => PLACE, readersIn: () => [a, b, c] },
-      },
-      ...{
-        store: { refusalOf: () => undefined },
-        replica: { contexts: { fastestIn: () => undefined } },
-        admission: { timed: () => undefined },
-      },
-    } as unknown as RouterParts);
-    const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
-    router.put(put as PutCommand, () => undefined);
-    const { ports, put: given } = input!;
-    for (const to of [a!, b!, c!]) {
-      ports.forward(1, given, to);
+    const handed = [];
+    const { forward } = new CoordinatorPorts({
+      deadlines: new Deadlines(new LifeClock(world)),
+      send: (to, { put }) => handed.push([to, put.timeoutMs]),
+    });
+    const deadline = new Deadline({ nowMs: () => world.nowMs, stalls: () => 0 }, 1000);
+    for (const to of ['a', 'b', 'c']) {
+      forward.forward(1, { deadline }, to);
       world.advance(600);
     }
     assert.deepEqual(handed, [
@@ -187,7 +152,7 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
   ]) {
     const bear = (_request: number, birth: Birth) => birth.onCrash(new Error('broken'));
     const replies = new Replies({ nextRequest: () => 1, bear, answer });
-    const router = routerOf({
+    const router = new Router({
       ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG },
       ...{
         prefixDefaults: [],
@@ -207,8 +172,8 @@ routers('a coordinator that crashes may have written a put, but never a get', ()
       admission: { timed: () => undefined },
     } as unknown as RouterParts);
     const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
-    router.put(put as PutCommand, () => undefined);
-    router.get({ key: keyOfText('k'), strict: false, timeoutMs: 1000 }, () => undefined);
+    router.put(put as PutCommand, DEADLINE, () => undefined);
+    router.get({ key: keyOfText('k'), strict: false }, DEADLINE, () => undefined);
   }
   const each = ['unknown', 'refused'].map((outcome) => ['INTERNAL', outcome]);
   assert.deepEqual(outcomes, [...each, ...each]);
@@ -221,7 +186,7 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
     ...{ isFull: false, alive: 7, upcoming: 1, refused: () => undefined },
   };
   let read: (reply: GetReply) => void = () => assert.fail('nothing was read');
-  const router = routerOf({
+  const router = new Router({
     ...{ self, clock: new LifeClock(new WorldClock()), config: DEFAULT_CONFIG, nursery },
     ...{
       prefixDefaults: [],
@@ -247,7 +212,7 @@ routers('a put that reads first is refused if it cannot, or has lost its place m
   const put = { key: keyOfText('k'), value: 'tombstone', strict: false, timeoutMs: 1000 };
   const replies: PutReply[] = [];
   const ask = (change: Partial<PutCommand> = {}) =>
-    router.put({ ...put, onlyIf: 'absent', ...change } as PutCommand, (reply) =>
+    router.put({ ...put, onlyIf: 'absent', ...change } as PutCommand, DEADLINE, (reply) =>
       replies.push(reply),
     );
   ask({ strict: true });

@@ -38,7 +38,7 @@ scans('no scan begins while as many requests are alive as may be', () => {
     },
   } as unknown as ScansParts);
   const scan = { type: 'scan', partition: 0, limit: 9, timeoutMs: 1000 } as const;
-  coordinator.scan(scan, (reply) => replies.push('code' in reply && reply.code));
+  coordinator.scan(scan, 1000, (reply) => replies.push('code' in reply && reply.code));
   assert.deepEqual(replies, ['OVERLOADED']);
 });
 
