@@ -32,8 +32,8 @@ export type OperationEvent =
   | { readonly type: 'operation.lost'; readonly lapseMs: number }
   /** A read or a write works for `requests` operations, this one among them; `story` is its name. */
   | { readonly type: 'batch.started'; readonly story: string; readonly requests: number }
-  /** The node that was asked could not begin the operation by its begin-by time. */
-  | { readonly type: 'operation.late' };
+  /** The node that was asked could not begin the operation in the `hadMs` that it had. */
+  | { readonly type: 'operation.late'; readonly hadMs: number };
 
 /** What has become of the earlier sendings of an operation. */
 export type Attempts = {
@@ -53,7 +53,7 @@ export type OperationPorts = {
    * Answers with `operation.answered`, `operation.lost`, `operation.late`, or not at all. Another node
    * begins the operation within `windowMs` and before the timeout, or never.
    */
-  submit(input: OperationInput, to: NodeId, windowMs: number, stamp: Stamp | undefined): void;
+  submit(context: OperationContext): void;
   /** Whether it was submitted to this node, and its round has not written yet. */
   isQueued(input: OperationInput): boolean;
   reply(request: RequestId, reply: OperationReply): void;
@@ -76,6 +76,8 @@ type OperationContext = {
   readonly route: Route | undefined;
   readonly attempts: Attempts;
   readonly windowMs: number;
+  /** The time that was too short for the last copy that came late. No later copy gets less. */
+  readonly tooShortMs: number;
   readonly lapseMs: number;
 };
 
@@ -171,9 +173,9 @@ export const operationMachine = setup({
     recordRoute: assign(({ event }) => ({
       route: event.type === 'operation.routed' ? event.route : undefined,
     })),
-    submit: ({ context: { input, route, windowMs } }) =>
-      input.ports.submit(input, route!.node, windowMs, route!.stamp),
-    widenWindow: assign(({ context: { input, windowMs } }) => ({
+    submit: ({ context }) => context.input.ports.submit(context),
+    widenWindow: assign(({ context: { input, windowMs }, event }) => ({
+      tooShortMs: 'hadMs' in event ? event.hadMs : 0,
       windowMs: Math.min(WINDOW_GROWTH * windowMs, input.timeoutMs),
     })),
     recordAttempt: assign(({ context, event }) => ({ attempts: attemptsAfter(context, event)! })),
@@ -197,6 +199,7 @@ export const operationMachine = setup({
     route: input.route,
     attempts: NO_ATTEMPTS,
     windowMs: firstWindowMsOf(input.operation),
+    tooShortMs: 0,
     lapseMs: 0,
   }),
   initial: 'starting',

@@ -48,10 +48,10 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [
       [
         'src/node/coordinator/batches',
-        'this.#shared.read(get, membersOf(group), (reply) => this.#answerAll(group, reply));',
+        'this.#shared.read(get, deadline, membersOf(group), (reply) => this.#answerAll(group, reply));',
         `if (this.reading) return void this.reading.push(...group);
         this.reading = group;
-        this.#shared.read(get, membersOf(group), (reply) => {
+        this.#shared.read(get, deadline, membersOf(group), (reply) => {
           this.reading = undefined;
           this.#answerAll(group, reply);
         });`,
@@ -195,7 +195,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // It must be given up while it is still computed.
   {
     name: 'a long change that is written after its time (L7)',
-    changes: [['src/node/operations/round', 'round.some(isOver)', 'false']],
+    changes: [['src/node/operations/round', '!waiting.isQueued || !mayBegin(waiting)', 'false']],
     story: ['test/sim/slice-stories', 'never written'],
   },
   // It must share a round with a longer one, and time out before it is taken up.
@@ -239,6 +239,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     name: 'a forwarded operation without a begin-by time (A17)',
     changes: [['src/node/operations/operations', 'deadlines.onClockOf(to, withinMs)', 'undefined']],
     story: ['test/sim/late-write-stories', 'given up in its owner'],
+  },
+  // An outcome that is unknown without need breaks no invariant.
+  {
+    name: 'a late operation that is sent again with less time than it had (A17)',
+    changes: [['src/node/operations/operations', 'withinMs < tooShortMs ||', '']],
+    story: ['test/sim/late-write-stories', 'told to send less'],
   },
   // Two writes of one client must meet at a node just as its reads stop missing the page cache.
   {

@@ -57,14 +57,13 @@ export const STALLED: FailedReply = failed(
   { outcome: 'refused', retryAfterMs: 100 },
 );
 
-const WRITES: ReadonlySet<HandledRequest['type']> = new Set(['put', 'put-many', 'publish']);
-
 /** Why a request that has waited may not begin any more, if so (RULES A17). */
 export const deadlineRefusal = (
   request: HandledRequest,
   deadline: Deadline,
 ): FailedReply | undefined => {
-  const isWrite = request.type === 'operate' ? !isReadOnly(request) : WRITES.has(request.type);
+  const { type } = request;
+  const isWrite = type === 'operate' ? !isReadOnly(request) : type === 'put' || type === 'put-many';
   if (isWrite && deadline.hasStalled) return STALLED;
   return (isWrite ? deadline.isNear : deadline.hasPassed) ? TOO_LATE : undefined;
 };

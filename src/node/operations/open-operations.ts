@@ -10,7 +10,7 @@ import { NumberMap } from '../../core/collections/number-map.ts';
 import { isPlainSet } from '../../core/datatypes/stamped-set.ts';
 import type { Stamp } from '../../core/datatypes/state.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
-import type { RequestId } from '../../wire/peer-messages.ts';
+import type { Late, RequestId } from '../../wire/peer-messages.ts';
 import { failed } from '../coordinator/refusals.ts';
 import type { Dependencies } from './dependencies.ts';
 import { nextStep } from './next-step.ts';
@@ -38,13 +38,17 @@ type Open = {
   wasSent: boolean;
 };
 
+/** Another node may begin an operation within `ms`, and has been told so by `beginByMs`. */
+type Window = { readonly ms: number; readonly beginByMs: number };
+
 type Sending = {
   /** Each sending has its own, so that a repeated answer to an earlier one finds nothing. */
   readonly number: RequestId;
   readonly open: Open;
   readonly node: NodeId;
   /** On the monotonic clock. */
-  readonly lapsesAtMs: number;
+  readonly sentAtMs: number;
+  readonly window: Window;
   /** Its place in the queue of its key, if `node` is this one. */
   readonly waiting: Waiting | undefined;
   isLost: boolean;
@@ -54,6 +58,8 @@ type Wait = { readonly left: Set<Sending>; readonly done: () => void };
 
 /** For so long after a start, a peer without a link may only not have been greeted yet, ms. */
 const GREETING_MS = 1000;
+
+const NO_WINDOW: Window = { ms: 0, beginByMs: 0 };
 
 const NOBODY_LEFT = failed('GOING_AWAY', 'no node in reach takes the operation', {
   outcome: 'refused',
@@ -113,14 +119,19 @@ export class OpenOperations {
     this.#endSending(open);
   }
 
-  /** Notes that `node` may begin the operation within `withinMs`. Returns the number to send. */
-  sending(request: RequestId, node: NodeId, withinMs: number, waiting?: Waiting): RequestId {
+  /** Notes that `node` has the operation. Returns the number to send. */
+  sending(
+    request: RequestId,
+    node: NodeId,
+    window: Window = NO_WINDOW,
+    waiting?: Waiting,
+  ): RequestId {
     const { clock, nursery } = this.#dependencies;
     const open = this.#open.get(request)!;
     const number = open.wasSent ? nursery.nextRequest() : request;
     open.wasSent = true;
-    const lapsesAtMs = clock.monotonicMs() + withinMs;
-    open.sending = { number, open, node, lapsesAtMs, waiting, isLost: false };
+    const sentAtMs = clock.monotonicMs();
+    open.sending = { number, open, node, sentAtMs, window, waiting, isLost: false };
     this.#sendings.set(number, open.sending);
     return number;
   }
@@ -135,6 +146,14 @@ export class OpenOperations {
     if (sending?.node === node) this.#dependencies.nursery.deliver(sending.open.request, event);
   }
 
+  cameLate(node: NodeId, { request, clockMs }: Late): void {
+    const sending = this.#sendings.get(request);
+    if (sending === undefined) return;
+    const { sentAtMs, window } = sending;
+    const grantedMs = this.#dependencies.deadlines.grantedMs(clockMs, window.beginByMs, sentAtMs);
+    this.heard(node, request, { type: 'operation.late', hadMs: Math.min(grantedMs, window.ms) });
+  }
+
   /** Tells the operations at those nodes that no answer is to be expected. */
   giveUpOn(isLost: (node: NodeId) => boolean): void {
     if (this.#sendings.size === 0) return;
@@ -143,7 +162,10 @@ export class OpenOperations {
       if (sending.isLost || !isLost(sending.node)) continue;
       sending.isLost = true;
       sending.open.ofKey.lapsing += 1;
-      const lapseMs = Math.max(1, Math.ceil(sending.lapsesAtMs - clock.monotonicMs()));
+      const lapseMs = Math.max(
+        1,
+        Math.ceil(sending.sentAtMs + sending.window.ms - clock.monotonicMs()),
+      );
       nursery.deliver(sending.open.request, { type: 'operation.lost', lapseMs });
     }
   }

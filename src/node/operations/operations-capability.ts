@@ -35,7 +35,7 @@ export const operating = (dependencies: Dependencies): Capability => {
       operate: (from, message, reply) => operations.forwarded(from, message, reply),
       operated: (node, { request, reply }) =>
         open.heard(node, request, { type: 'operation.answered', node, reply }),
-      late: (node, { request }) => open.heard(node, request, { type: 'operation.late' }),
+      late: (node, late) => open.cameLate(node, late),
     },
     on: {
       peerLost: (peer) => open.giveUpOn((node) => node === peer),

@@ -42,6 +42,13 @@ const FORWARDED_SHARE = 0.9;
 
 const RETURNING = failed('NOT_READY', 'this node is still catching up', { outcome: 'refused' });
 
+/** A client that tried again within the same timeout would have even less time. */
+const TOO_MUCH = failed(
+  'TIMEOUT',
+  'the owner of the key could not apply the operation in time: send less at once',
+  { outcome: 'refused', retryable: false },
+);
+
 export class Operations {
   readonly rounds: KeyRounds;
   readonly #dependencies: Dependencies;
@@ -147,23 +154,27 @@ export class Operations {
     }
     const { request, deadline } = input;
     const waiting = { request, operation, deadline, isQueued: true };
-    this.#open.sending(request, self, 0, waiting);
+    this.#open.sending(request, self, undefined, waiting);
     this.rounds.add(waiting, read);
   }
 
   readonly #ports: OperationPorts = {
     hold: (request, attempts) => this.#open.hold(request, attempts),
-    submit: (input, to, windowMs, stamp) => {
-      const { self, deadlines, send } = this.#dependencies;
-      const { operation } = input;
+    submit: ({ input, route, windowMs, tooShortMs }) => {
+      const { self, deadlines, nursery, send } = this.#dependencies;
+      const { operation, deadline } = input;
+      const { node: to, stamp } = route!;
       if (to === self)
         return this.#applyHere(input, stamp ? { ...operation, stamp } : operation, 'needed');
       // Clocks differ, so the other node is told how much of the client's time it has.
-      const timeoutMs = Math.ceil(input.deadline.leftMs * FORWARDED_SHARE);
-      if (input.deadline.hasPassed) return;
+      const timeoutMs = Math.ceil(deadline.leftMs * FORWARDED_SHARE);
       const withinMs = Math.min(windowMs, timeoutMs);
+      if (withinMs < tooShortMs || !deadline.mayBegin) {
+        const reply = withinMs < tooShortMs ? TOO_MUCH : TOO_LATE;
+        return nursery.deliver(input.request, { type: 'operation.answered', node: self, reply });
+      }
       const beginByMs = deadlines.onClockOf(to, withinMs);
-      const request = this.#open.sending(input.request, to, withinMs);
+      const request = this.#open.sending(input.request, to, { ms: withinMs, beginByMs });
       const { key, commands, stopsAtError, abortsAtLimit, r, w, dw, scope } = operation;
       const type = 'operate';
       const header = ownHeaderOf(key, this.#dependencies);
@@ -191,7 +202,7 @@ export class Operations {
   readonly #portsWithoutRead: OperationPorts = {
     ...this.#ports,
     // One that was held needs a read of its own.
-    submit: (input) =>
+    submit: ({ input }) =>
       this.#applyHere(input, input.operation, input.route === undefined ? 'needed' : 'done'),
   };
 }

@@ -46,6 +46,14 @@ export class Deadlines {
     return heard.clockMs + RATE_MIN * (this.#clock.monotonicMs() - heard.atMs + inMs);
   }
 
+  /**
+   * Returns the `inMs` that `beginByMs` really stood for when it was sent, now that its receiver
+   * tells `clockMs`. That is less than was meant if this clock had not been heard for a while.
+   */
+  grantedMs(clockMs: number, beginByMs: number, sentAtMs: number): number {
+    return (beginByMs - clockMs + this.#clock.monotonicMs() - sentAtMs) / RATE_MIN;
+  }
+
   heard(peer: NodeId, clockMs: number): void {
     this.#heard.set(peer, { clockMs, atMs: this.#clock.monotonicMs() });
   }

@@ -162,7 +162,7 @@ export class StrongClients {
   operate(shard: ShardId, asked: OperateRequest, deadline: Deadline, answer: Answer): void {
     const { self, clock, clocks, config, requests } = this.#dependencies;
     const { key, commands, stopsAtError, abortsAtLimit } = asked;
-    const { putId, writtenAt, attempt = 1, timeoutMs } = asked;
+    const { putId, writtenAt, attempt = 1 } = asked;
     const command = { type: 'operate', commands, stopsAtError, abortsAtLimit } as const;
     const first = requests.firstTry({ shard, key }, command);
     const refusal =
