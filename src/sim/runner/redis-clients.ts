@@ -6,17 +6,28 @@ import { databaseOf, nameOfKey } from '../../core/base/databases.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import type { Command } from '../../core/datatypes/operation.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { failed } from '../../node/coordinator/refusals.ts';
 import type { Node } from '../../node/node.ts';
 import type { ByteStreamEvents } from '../../ports/byte-stream.ts';
 import { RedisPort, factsOf } from '../../redis/redis-port.ts';
+import type { ClientHandler } from '../../wire/client-messages.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { Host } from '../world/world.ts';
 import type { SideDependencies } from './side-workload.ts';
 
+type Transaction = {
+  readonly key: Key;
+  /** Each is a command without its key. */
+  readonly lines: readonly string[];
+  /** It is called whenever such commands leave their key's queue (RULES A17). */
+  readonly startTime: () => void;
+};
+
 type Connection = {
+  readonly unanswered: Set<Transaction>;
   readonly events: ByteStreamEvents;
   /** Who takes each of the replies to come, in order. */
   readonly waiting: ((result: Result) => void)[];
@@ -34,22 +45,20 @@ export class RedisClients {
     this.#dependencies = dependencies;
   }
 
-  /** Each of `lines` is a command without its key. There is no reply if the node dies or stops. */
-  operate(
-    host: Host,
-    key: Key,
-    lines: readonly string[],
-    hear: (reply: OperationReply) => void,
-  ): void {
+  /** There is no reply if the node dies or stops. */
+  operate(host: Host, transaction: Transaction, hear: (reply: OperationReply) => void): void {
     const { node, clock, id } = host;
     if (node === undefined || node.state === 'draining' || node.state === 'stopped') return;
     const connection = this.#connections.get(node) ?? this.#connect(host, node);
+    const { key, lines } = transaction;
     const queued = [
       `select ${databaseOf(key)}`,
       'multi',
       ...lines.map((line) => line.replace(/^\S+/, `$& ${nameOfKey(key)}`)),
     ];
+    connection.unanswered.add(transaction);
     connection.waiting.push(...queued.map(() => ignore), (result) => {
+      connection.unanswered.delete(transaction);
       this.#dependencies.world.clock.schedule(() => hear(replyOf(result, id)), DELAY_MS);
     });
     connection.unread += [...queued, 'exec'].map(encoded).join('');
@@ -62,8 +71,9 @@ export class RedisClients {
 
   #connect({ id, clock }: Host, node: Node): Connection {
     const { world, scenario, digest } = this.#dependencies;
+    const unanswered = new Set<Transaction>();
     const port = new RedisPort({
-      handler: node.handler,
+      handler: observed(node.handler, unanswered),
       node: { ...factsOf(node, { self: id, clock, digest }), memory: notSimulated },
       config: { ...scenario.config, requestTimeoutMs: scenario.timeoutMs },
       clock,
@@ -92,11 +102,30 @@ export class RedisClients {
       end: close,
       terminate: close,
     });
-    const connection = { events, waiting, unread: '' };
+    const connection = { unanswered, events, waiting, unread: '' };
     this.#connections.set(node, connection);
     return connection;
   }
 }
+
+/** Commands have left their queue when the node first sees them. A retry gives them no new time. */
+const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>): ClientHandler => {
+  const seen = new WeakSet<readonly Command[]>();
+  const handle: ClientHandler['handle'] = (request, reply, deadline) => {
+    if (request.type === 'operate' && !seen.has(request.commands)) {
+      seen.add(request.commands);
+      const sent = new Set(request.commands.map(lineOf));
+      for (const { key, lines, startTime } of unanswered) {
+        if (key === request.key && lines.every((line) => sent.has(line))) startTime();
+      }
+    }
+    handler.handle(request, reply, deadline);
+  };
+  return { ...handler, handle };
+};
+
+const lineOf = ({ name, args }: Command): string =>
+  [name, ...args.map((arg) => byteString(arg))].join(' ');
 
 const ignore = (): void => undefined;
 

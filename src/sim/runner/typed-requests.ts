@@ -114,11 +114,11 @@ export class TypedRequests {
       }
       this.#hear(sending, reply);
     };
-    // At the Redis port, a timeout runs only once the earlier commands of the key are answered.
-    change.beginByMs = redisHost === undefined ? this.#beginByMs() : Infinity;
+    const startTime = (): void => void (change.beginByMs = this.#beginByMs());
+    startTime();
     if (redisHost !== undefined) {
       count('operation through the Redis port');
-      return this.#redis.operate(host, keyOfLabel(key.name), lines, hear);
+      return this.#redis.operate(host, { key: operation.key, lines, startTime }, hear);
     }
     const request = change.isPlain ? this.#plainWrite(sending) : operation;
     world.ask(host, { ...request, ...terms }, hear);
