@@ -665,6 +665,21 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     needs: withTypedKeys,
   },
   {
+    name: 'a refused DEL of the Redis port that goes on later with a fresh timeout (A17)',
+    changes: [
+      [
+        'src/redis/requests/node-requests',
+        'handler.handle(request, hear, deadline);',
+        `const again = () => clock.setTimeout(() => handler.handle(request, hear), 6000);
+        if (request.commands?.at(-1).name === 'del') handler.handle(request, again, deadline.step(0));
+        else handler.handle(request, hear, deadline);`,
+      ],
+    ],
+    invariant: 'no write begins late',
+    options: CALM,
+    needs: withTypedKeys,
+  },
+  {
     name: 'a writer that goes on without its last write (T4)',
     changes: [['src/core/datatypes/typed-writes', 'mark === lastMark', 'true']],
     invariant: 'typed keys keep every change',

@@ -155,8 +155,8 @@ stories('a write with too little time left is refused, and a read is still serve
   for (const options of [{}, STRONG]) {
     const { world, run, putOf, first, second } = typed(options);
     for (const at of [first, second]) {
-      const { handler } = world.hosts[at].node;
-      const deadline = new Deadline(handler.stalls, 1000);
+      const { handler, stalls } = world.hosts[at].node;
+      const deadline = new Deadline(stalls, 1000);
       world.clock.advance(920);
       const outcomes = [];
       [requestOf('set 1'), putOf(at, 'v'), requestOf('get')].forEach((request, index) =>
