@@ -8,7 +8,7 @@
  *
  * For the sake of newer clients, elements after the known ones and unknown options are ignored.
  */
-import type { Deadline, DeadlineClock } from '../core/base/deadline.ts';
+import type { Deadline } from '../core/base/deadline.ts';
 import type { CoterieError } from '../core/base/errors.ts';
 import type { Key, NodeId } from '../core/base/ids.ts';
 import type { SortRange } from '../core/base/sort-range.ts';
@@ -389,16 +389,6 @@ export type ClientHandler = {
    * cancels the watch that it may bring. Without a `deadline`, its timeout counts from now.
    */
   handle(request: HandledRequest, reply: (reply: HandledReply) => void, deadline?: Deadline): void;
-};
-
-/** Tells whether a write may have waited through a stall of the node (RULES A17). */
-export type StallCheck = DeadlineClock & {
-  /** Stands for the moment at which input is read. It changes when a stall begins and ends. */
-  mark(): number;
-  /** The answer to a write whose input has this mark, if it must be refused. */
-  refusalSince(mark: number): FailedReply | undefined;
-  /** The same for any request; by default its input has been read just now. */
-  refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined;
 };
 
 export type RequestLimits = {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { connect } from '../../src/client/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
+import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 
 const limited = suite('a limit on address space');
@@ -121,5 +122,16 @@ onLinux(
     }
   },
 );
+
+onLinux('a script without address space gets an error or runs, and the node goes on', async () => {
+  const node = under(512, [...startArgs('scripts'), '--redis=127.0.0.1:0']);
+  await using db = await clientOf(node);
+  using redis = respClient((await db.status()).redis.url);
+  const replies = await redis.pipeline(['EVAL return(1) 0', 'EVAL return(1) 1 k', 'INCR k']);
+  // How much WebAssembly reserves depends on the processor and the version of Node.js.
+  for (const reply of replies.slice(0, 2)) assert.match(reply, /^:1$|^-ERR .*ulimit -v/);
+  assert.equal(replies[2], ':1');
+  await node.end();
+});
 
 limited.run();

@@ -27,24 +27,11 @@ type Dependencies = Pick<NodeBasics, 'state'> & {
 
 type Handle = ServedRequest['handle'];
 
-/** `request` with what is left of its time, so that no write begins after its timeout (RULES A17). */
-const shortened = (request: HandledRequest, waitedMs: number): HandledRequest => {
-  if ('timeoutMs' in request)
-    return { ...request, timeoutMs: Math.max(1, request.timeoutMs - waitedMs) };
-  if (!('requests' in request)) return request;
-  const requests = request.requests.map((each) => shortened(each, waitedMs));
-  return { ...request, requests } as HandledRequest;
-};
-
 /** The time that `request` has, or `otherwiseMs` if it names none. */
 export const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): number => {
   const first = 'requests' in request ? request.requests[0]! : request;
   return 'timeoutMs' in first ? first.timeoutMs : otherwiseMs;
 };
-
-/** `request` as it may begin after a wait; undefined if its time is up. */
-export const afterWait = (request: HandledRequest, ms: number): HandledRequest | undefined =>
-  ms < timeoutMsOf(request, Infinity) ? shortened(request, Math.ceil(ms)) : undefined;
 
 /** The needs and the handler of any request. */
 export const anyRequest = (

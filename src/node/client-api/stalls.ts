@@ -2,12 +2,9 @@
  * Notices that this process has stood still (RULES A17). What clients sent meanwhile is still in
  * the sockets, and they may have given it up and written elsewhere.
  */
-import { isReadOnly } from '../../core/datatypes/operation.ts';
+import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Timer } from '../../ports/clock.ts';
-import type { HandledRequest, StallCheck } from '../../wire/client-messages.ts';
-import type { FailedReply } from '../../wire/peer-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
-import { STALLED } from '../coordinator/refusals.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 
 type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
@@ -16,10 +13,8 @@ type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
 
 /** After a stall, the sockets count as read once so many short timers have run one after another. */
 const CATCH_UP = { turns: 20, turnMs: 5 } as const;
-/** The mark of input that may be older than the last stall. */
-const STALE = -1;
 
-export class Stalls implements StallCheck {
+export class Stalls implements DeadlineClock {
   readonly #dependencies: Dependencies;
   #lookedAtMs = Infinity;
   #count = 0;
@@ -57,23 +52,6 @@ export class Stalls implements StallCheck {
 
   isCatchingUp(): boolean {
     return this.#turnsLeft > 0;
-  }
-
-  mark(): number {
-    this.look();
-    return this.#turnsLeft > 0 ? STALE : this.#count;
-  }
-
-  refusalSince(mark: number): FailedReply | undefined {
-    return mark !== STALE && mark === this.mark() ? undefined : STALLED;
-  }
-
-  refusalOf(request: HandledRequest, mark?: number): FailedReply | undefined {
-    const { type } = request;
-    if (type !== 'put' && type !== 'put-many' && type !== 'operate' && type !== 'publish')
-      return undefined;
-    if (type === 'operate' && isReadOnly(request)) return undefined;
-    return this.refusalSince(mark ?? this.mark());
   }
 
   close(): void {
