@@ -318,6 +318,7 @@ export const composeComponents = (
     lost: events.peerLost,
     isRetired: (node) => map.isRetired(node),
     retired: hooks.retired,
+    failed: hooks.failed,
   });
   const send = (to: NodeId, message: PeerMessage): void => {
     const ahead = segmentsAhead(store, message);

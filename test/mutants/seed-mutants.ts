@@ -908,6 +908,23 @@ const STRONG_KEYS: readonly SeedMutant[] = [
   },
 ];
 
+const LINKS: readonly SeedMutant[] = [
+  {
+    name: 'of two connections of one dialler, the one met last stays (D1)',
+    changes: [['src/node/peers/peer-link', '(this.serial ?? 0) > (other.serial ?? 0)', 'false']],
+    invariant: 'links stay',
+    options: { faults: ['restart'] },
+    needs: ({ hasSecondAddresses }) => hasSecondAddresses,
+  },
+  {
+    name: "a twin's greeting taken for a restart (D4)",
+    changes: [['src/node/peers/peers', 'this.#rivalOf(hello, route)', 'undefined']],
+    invariant: 'links stay',
+    options: { faults: ['twin'] },
+    needs: ({ strikes }) => strikes.some(({ kind }) => kind === 'twin'),
+  },
+];
+
 const MERGERS: readonly SeedMutant[] = [
   {
     name: "a client's set that drops what only one sibling has",
@@ -943,5 +960,6 @@ export const SEED_MUTANTS: readonly SeedMutant[] = [
   WATCHES_AND_MESSAGES,
   TYPED_KEYS,
   STRONG_KEYS,
+  LINKS,
   MERGERS,
 ].flat();

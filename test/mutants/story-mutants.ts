@@ -174,6 +174,20 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/peers/peer-link', '|| askedAtMs < this.#pingAtMs', '']],
     story: ['test/sim/link-stories', 'peers in a far site stay healthy'],
   },
+  // A peer must meet the twin first, and the original within the twin's short life.
+  {
+    name: 'an original that exits when a peer keeps to its twin (D4)',
+    changes: [
+      ['src/node/peers/peers', 'clock.monotonicMs() - this.#startedAtMs < knownMs', 'true'],
+    ],
+    story: ['test/sim/twin-stories', 'an original that a peer meets second'],
+  },
+  // A pong must be under way for longer than its sender takes to restart.
+  {
+    name: 'any pong taken for a sign of a twin (D4)',
+    changes: [['src/node/peers/twin-checks', 'check.pings.includes(sentAtMs)', 'true']],
+    story: ['test/sim/twin-stories', 'a late pong'],
+  },
   // The acceptor must restart between the two phases of a rival.
   {
     name: 'a promise to a peer that is not synced (S3)',

@@ -25,6 +25,7 @@ const LONG: readonly string[] = [
   'live/everyday-commands',
   'live/keys-and-values',
   'live/membership',
+  'live/one-link',
   'live/operations',
   'live/operator',
   'live/repair',

@@ -95,7 +95,7 @@ export const healthOf = (
 /** What a round trip to another site is taken to last before it is measured, ms. */
 const UNMEASURED_MS = 400;
 /** For the connection, TLS, the WebSocket and the greeting. */
-const ROUND_TRIPS_OF_DIAL = 5;
+export const ROUND_TRIPS_OF_DIAL = 5;
 
 /** What a ping usually takes to each site; to this node's own under `undefined`. */
 export const usualRoundTrips = (

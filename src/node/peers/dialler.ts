@@ -24,6 +24,7 @@ export type DiallerDependencies = {
 
 /** All nodes together dial a missing one about as often as so many would. */
 const DIALLERS_AT_FULL_SPEED = 10;
+const DOUBLINGS_MAX = 30;
 
 export class Dialler {
   readonly #dependencies: DiallerDependencies;
@@ -43,6 +44,10 @@ export class Dialler {
   /** Whether `node` has announced an address, at which it can be dialled on demand. */
   knows(node: NodeId): boolean {
     return this.#announced.has(node);
+  }
+
+  isAnnounced(node: NodeId, route: Route): boolean {
+    return this.#announced.get(node) === route;
   }
 
   /** Adds `address`, where `node` lives if that is known. A node's former addresses are dropped. */
@@ -101,6 +106,11 @@ export class Dialler {
     }
   }
 
+  /** Makes the next pause the longest, since `node` greets this node and then refuses it. */
+  slowDown(node: NodeId): void {
+    for (const route of this.#routesOf(node)) route.attempts = DOUBLINGS_MAX;
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const route of this.#routes.values()) this.#clearTimer(route);
@@ -141,7 +151,7 @@ export class Dialler {
     const waiting = this.routes.filter(({ attempts }) => attempts > 0).length;
     const slowdown = this.#slowdown();
     const longestMs = config.redialMaxMs * Math.max(slowdown, waiting / config.neighbours);
-    const growth = (2 * slowdown) ** Math.min(route.attempts++, 30);
+    const growth = (2 * slowdown) ** Math.min(route.attempts++, DOUBLINGS_MAX);
     const ceilingMs = Math.min(longestMs, config.redialMinMs * growth);
     if (route.state !== 'own') route.state = 'idle';
     this.#dialLater(route, ceilingMs * (0.5 + random.fraction() / 2));

@@ -202,6 +202,10 @@ export class PeerLink {
     return msSince(this.#askedAtMs, nowMs);
   }
 
+  get roundTripMs(): number | undefined {
+    return this.#roundTrips.length === 0 ? undefined : Math.min(...this.#roundTrips);
+  }
+
   signs(nowMs: number, isNeighbour: boolean): PeerSigns {
     const askedMs = this.unansweredMs(nowMs);
     // On a congested link one frame may take seconds, and its sender is slow, but not down.
@@ -217,7 +221,7 @@ export class PeerLink {
       silentMs: Math.min(askedMs, nowMs - this.#part.grewAtMs),
       askedMs,
       heardMs: nowMs - this.#heardAtMs,
-      roundTripMs: this.#roundTrips.length === 0 ? undefined : Math.min(...this.#roundTrips),
+      roundTripMs: this.roundTripMs,
       pingedMs: nowMs - this.#pingedAtMs,
     };
   }

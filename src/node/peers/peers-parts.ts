@@ -45,6 +45,8 @@ export type PeersParts = {
   readonly isRetired: (node: NodeId) => boolean;
   /** The proven peer `by` says that this node was: 4410. */
   readonly retired: (by: NodeId) => void;
+  /** Ends this node, since an older process runs under its id (RULES D4). */
+  readonly failed: (reason: string) => void;
 };
 
 export type Reply = (message: PeerMessage) => void;

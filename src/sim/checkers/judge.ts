@@ -17,6 +17,7 @@ import type { SimEvent } from '../world/events.ts';
 import type { History, ReadFate, ScanFate, WriteFate } from '../world/history.ts';
 import { Holdings } from './holdings.ts';
 import { InvariantBroken, demand } from '../runtime/invariants.ts';
+import { KeptLinks } from './kept-links.ts';
 import { checkQuorums } from './quorums.ts';
 import { RingsSeen } from './rings-seen.ts';
 import { hasTrueClocks, mayGo } from '../world/scenario.ts';
@@ -75,8 +76,10 @@ export class OnlineJudge {
     });
     const degraded = new DegradedReads(scenario.config.defaultR);
     const streams = new StreamChecks({ world, keys: scenario.keys, history, holdings, digest });
+    const links = new KeptLinks(world);
     world.observe((event, atMs) => {
       this.#hear(event);
+      this.#try(() => links.hear(event));
       this.#try(() => degraded.hear(event, atMs));
       this.#try(() => streams.hear(event));
     });
@@ -358,6 +361,10 @@ export class OnlineJudge {
       const { clock } = this.#world.hosts.find(({ id }) => event.text.startsWith(`${id} `))!;
       const isTrue = clock.undisturbedForMs <= STALL_NOTICED_MS;
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
+    } else if (event.type === 'said' && TWIN.test(event.text)) {
+      const [, own, refused] = TWIN.exec(event.text)!;
+      const isTrue = this.#world.hostOf(nodeId(own ?? refused!)).twin !== undefined;
+      this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
     }
@@ -427,6 +434,9 @@ const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
 
 /** A node stops because it is gone, or another refuses it for that (RULES C8). */
 const RETIRED = /^(\S+) fails: .* with --gone| warn peer\.retired {"peer":"([^"]+)"/;
+
+/** A node has met its twin, or one of the two is refused (RULES D4). */
+const TWIN = /^(\S+) (?:error peer\.duplicate|warn node\.twin) | warn peer\.twin {"peer":"([^"]+)"/;
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>

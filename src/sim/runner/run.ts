@@ -86,6 +86,7 @@ const run = (options: RunOptions): RunResult => {
     config: Side === TypedWorkload ? withEagerSweeps(config) : config,
     actorHost,
     watch,
+    hasSecondAddresses: scenario.hasSecondAddresses,
     strong: scenario.strong === 'founded' ? [prefix] : [],
   });
   const featureSupport = { features: FEATURES, holdsFeatures: scenario.holdsFeatures };

@@ -223,6 +223,14 @@ export class SimDisk {
     };
   }
 
+  /** Another disk with what is durable on this one, as a snapshot of its volume. */
+  clone(): SimDisk {
+    const disk = new SimDisk();
+    for (const [name, table] of this.#tables) disk.#tables.set(name, table.copy());
+    disk.#births = this.#births;
+    return disk;
+  }
+
   #endLife(): void {
     this.#life = { underWay: [], closing: undefined };
   }

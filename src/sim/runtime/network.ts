@@ -72,6 +72,8 @@ export class SimNetwork {
   bytesOf: (frame: Uint8Array) => number = ({ length }) => length;
   /** Hears when a frame is lost, late or overtaken, and when a dial fails or a connection breaks. */
   troubled: (from: string, to: string) => void = () => undefined;
+  /** Hears the same, except of frames that find their connection closed, or overtake on another. */
+  failed: (from: string, to: string) => void = () => undefined;
   /** How much longer the process of a host stands still, while its frames wait, ms. */
   pausedForMs: (host: string) => number = () => 0;
   /** The extra delay between two distant hosts, ms. */
@@ -182,12 +184,12 @@ export class SimNetwork {
     const near = endAt(from, events, undefined);
     this.#ends.add(near);
     const delayMs = this.#delay(from, to);
-    if (delayMs > IN_TIME_MS) this.troubled(from, to);
+    if (delayMs > IN_TIME_MS) this.#fail(from, to);
     this.#clock.schedule(() => {
       const accept = this.#acceptors.get(to);
       if (!near.open) return;
       if (accept === undefined || this.#isCut(from, to) || this.#isCut(to, from)) {
-        if (accept !== undefined) this.troubled(from, to);
+        if (accept !== undefined) this.#fail(from, to);
         this.#hangUp(near, 1006, 'unreachable');
         return;
       }
@@ -227,7 +229,7 @@ export class SimNetwork {
       carried += 1;
       this.#carry(end, frame);
     }
-    if (carried === 0) this.troubled(end.host, end.peer.host);
+    if (carried === 0) this.#fail(end.host, end.peer.host);
     const fate = carried === 0 ? 'lost' : carried === 1 ? 'sent' : 'doubled';
     this.observe?.(end.host, end.peer.host, frame, fate);
   }
@@ -253,12 +255,15 @@ export class SimNetwork {
     const way = `${end.host} ${peer.host}`;
     const overtakes = due < (this.#lastDueMs.get(way) ?? 0);
     if (!overtakes) this.#lastDueMs.set(way, due);
-    if (overtakes || due > this.#clock.nowMs + IN_TIME_MS) this.troubled(end.host, peer.host);
+    if (overtakes) this.troubled(end.host, peer.host);
+    if (due !== end.arrivesAfter) this.failed(end.host, peer.host);
+    if (due > this.#clock.nowMs + IN_TIME_MS) this.#fail(end.host, peer.host);
     end.underWay += frame.length;
     this.#arrive(end, peer, due, () => {
       end.underWay -= frame.length;
       if (!sameBytes(sent, frame)) throw new Error(`${end.host} changed a frame it had sent`);
-      if (!peer.open || this.#isCut(end.host, peer.host)) return this.troubled(end.host, peer.host);
+      if (this.#isCut(end.host, peer.host)) return this.#fail(end.host, peer.host);
+      if (!peer.open) return this.troubled(end.host, peer.host);
       peer.events?.received(frame);
       // The port lends the frame only for the call: a receiver that kept it must see rubbish.
       frame.fill(0xdb);
@@ -270,7 +275,7 @@ export class SimNetwork {
     this.#clock.schedule(() => {
       const held = this.#clogs.get(`${end.host} ${peer.host}`);
       const pausedMs = this.pausedForMs(peer.host);
-      if (held !== undefined || pausedMs > 0) this.troubled(end.host, peer.host);
+      if (held !== undefined || pausedMs > 0) this.#fail(end.host, peer.host);
       if (held !== undefined) held.push(arrive);
       // A process that wakes up runs the timers that are due before it reads a socket.
       else if (pausedMs > 0) this.#clock.schedule(arrive, pausedMs + 0.001);
@@ -287,7 +292,7 @@ export class SimNetwork {
     this.#shut(end, code, reason);
     const { peer } = end;
     if (peer === undefined || !peer.open) return;
-    if (code === 1006) this.troubled(end.host, peer.host);
+    if (code === 1006) this.#fail(end.host, peer.host);
     const due = Math.max(this.#clock.nowMs + this.#delay(end.host, peer.host), end.arrivesAfter);
     this.#arrive(end, peer, due, () => {
       if (this.#isCut(end.host, peer.host)) this.#fallSilent(end);
@@ -301,6 +306,7 @@ export class SimNetwork {
     this.#ends.delete(end);
     const { peer } = end;
     if (peer === undefined) return;
+    this.failed(end.host, peer.host);
     this.#clock.schedule(() => {
       if (peer.open) this.#shut(peer, 1006, 'no answer');
     }, SILENCE_MS);
@@ -316,6 +322,11 @@ export class SimNetwork {
     this.#clock.schedule(() => {
       if (this.#deaths.get(end.host) === deaths) events?.closed(code, reason);
     }, this.pausedForMs(end.host));
+  }
+
+  #fail(from: string, to: string): void {
+    this.troubled(from, to);
+    this.failed(from, to);
   }
 
   #delay(from: string, to: string): number {

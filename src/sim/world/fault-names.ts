@@ -28,6 +28,7 @@ export type FaultName =
   | 'narrow-link'
   | 'flap'
   | 'move-address'
+  | 'twin'
   | 'clock-jump'
   | 'clock-drift'
   | 'slow-turns'

@@ -8,6 +8,7 @@ import { MOVES } from './moves.ts';
 import type { Strike } from './swarm.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
+import { TWIN } from './twins.ts';
 import type { Host, World } from './world.ts';
 
 export type Fault = {
@@ -186,6 +187,7 @@ export const FAULTS = {
       restartLater(world, host, strike);
     },
   },
+  twin: TWIN,
   /** The wall clock of a node jumps, sometimes by hours. */
   'clock-jump': {
     perSecondMax: 0.5,

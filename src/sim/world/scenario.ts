@@ -79,6 +79,8 @@ export type Scenario = {
   /** The other kind of key, whose clients work beside those of plain keys. */
   readonly side: 'strong' | 'rows' | 'typed' | undefined;
   readonly network: NetworkFaults;
+  /** Whether the seeds are other addresses than those that their nodes advertise. */
+  readonly hasSecondAddresses: boolean;
   /** Of requests for plain and typed keys. It is shorter or longer than it takes to call a node down. */
   readonly timeoutMs: number;
   /** The chance that an answer is lost on its way to a client that repeats requests. */
@@ -225,6 +227,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     side,
     holdsFeatures,
     network: networkOf(seed, mayStrike(options, 'network') ? networkShare : 0),
+    hasSecondAddresses: !calm && randomStream(seed, 'addresses').fraction() < 0.3,
     timeoutMs: calm ? 1500 : drawn.timeoutMs,
     deafness,
     ttlMsMax,

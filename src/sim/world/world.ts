@@ -21,6 +21,7 @@ import type { PrefixDefaults } from '../../node/coordinator/prefix-defaults.ts';
 import { withWriteLog } from '../../node/storage/write-log.ts';
 import type { WriteLogLimits } from '../../node/storage/write-log.ts';
 import type { Digest } from '../../ports/digest.ts';
+import type { Links } from '../../ports/links.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
@@ -96,6 +97,8 @@ export type Host = {
   isRestored?: boolean;
   /** The cluster features of the release that it starts with next; by default this release's. */
   featureSupport?: FeatureSupport;
+  /** The last second process that was started under its id. */
+  twin?: Host;
 };
 
 /** Unless a story wants another number. */
@@ -223,9 +226,8 @@ export class World {
     host: Host,
     as: 'founder' | 'newcomer' = this.hosts.indexOf(host) < this.founders ? 'founder' : 'newcomer',
   ): void {
-    const { digest, config = {}, partitions = PARTITIONS } = this.#options;
-    const { actorHost, watch, prefixDefaults = [] } = this.#options;
     if (host.gone) return;
+    this.killTwin(host.twin);
     const { skewMs } = host.clock;
     const life = ++host.lives;
     const clock = new LifeClock(this.clock, skewMs);
@@ -233,19 +235,10 @@ export class World {
     const random = this.random(`${host.id} life ${life}`);
     this.say(`${host.id} starts, incarnation ${life}`);
     this.#tell({ type: 'started', host });
-    const replica = {
-      ...(config.replica ?? DEFAULT_CONFIG.replica),
-      rowCacheBytes: ROW_CACHE_BYTES,
-    };
     host.node = new Node({
-      self: host.id,
-      config: { ...DEFAULT_CONFIG, ...config, replica },
-      clock,
+      ...this.#partsOf(host, as),
       random,
-      digest,
-      prefixDefaults,
-      actorHost,
-      watch: watch?.(host.id, () => this.clock.nowMs),
+      watch: this.#options.watch?.(host.id, () => this.clock.nowMs),
       storage: this.#storageOf(host, clock, random),
       links: this.network.linksOf(host.name),
       trace: {
@@ -255,22 +248,73 @@ export class World {
           this.say(`${host.id} ${level} ${event} ${JSON.stringify(facts ?? {})}`);
         },
       },
-      advertise: host.address,
-      featureSupport: host.featureSupport,
-      scripts: this.#options.scripts,
-      ...this.#options.access,
-      isRestored: host.isRestored,
-      place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
-      seeds: this.hosts
-        .slice(0, this.#options.seeds)
-        .map(({ address }) => address + (this.#options.hasSecondAddresses ? SECOND_ADDRESS : '')),
-      founding: as === 'newcomer' ? undefined : this.#founding(partitions),
       failed: (reason) => {
         this.say(`${host.id} fails: ${reason}`);
         this.crash(host);
       },
     });
     host.node.start();
+  }
+
+  /**
+   * Starts a snapshot of the disk of `host` at another address. The twin is none of `hosts`, logs
+   * nothing, and is killed when `host` starts again.
+   */
+  startTwin(host: Host, wrap = (links: Links): Links => links): Host {
+    const { digest, writeLog = HASTY_LOG } = this.#options;
+    const name = `${host.id}-twin:1`;
+    const [disk, clock] = [host.disk.clone(), new LifeClock(this.clock)];
+    const twin: Host = { ...host, name, address: `ws://${name}`, disk, clock };
+    const random = this.random(`${name} ${this.clock.nowMs}`);
+    this.say(`a twin of ${host.id} is started`);
+    host.twin = twin;
+    twin.node = new Node({
+      ...this.#partsOf(twin, 'newcomer'),
+      random,
+      storage: withWriteLog(disk.open(clock, random), digest, writeLog),
+      links: wrap(this.network.linksOf(name)),
+      trace: { log: () => undefined },
+      failed: (reason) => this.killTwin(twin, reason),
+    });
+    twin.node.start();
+    return twin;
+  }
+
+  killTwin(twin: Host | undefined, reason = 'it is killed'): void {
+    if (twin?.node === undefined) return;
+    this.say(`the twin of ${twin.id} ends: ${reason}`);
+    twin.node = undefined;
+    twin.clock.end();
+    this.network.dropHost(twin.name);
+  }
+
+  #partsOf(
+    host: Host,
+    as: 'founder' | 'newcomer',
+  ): Omit<NodeParts, 'random' | 'storage' | 'links' | 'trace' | 'failed'> {
+    const { digest, config = {}, partitions = PARTITIONS } = this.#options;
+    const { actorHost, prefixDefaults = [], seeds, hasSecondAddresses } = this.#options;
+    const suffix = hasSecondAddresses === true ? SECOND_ADDRESS : '';
+    const replica = {
+      ...(config.replica ?? DEFAULT_CONFIG.replica),
+      rowCacheBytes: ROW_CACHE_BYTES,
+    };
+    return {
+      self: host.id,
+      config: { ...DEFAULT_CONFIG, ...config, replica },
+      clock: host.clock,
+      digest,
+      prefixDefaults,
+      actorHost,
+      advertise: host.address,
+      featureSupport: host.featureSupport,
+      scripts: this.#options.scripts,
+      ...this.#options.access,
+      isRestored: host.isRestored,
+      place: host.site === DEFAULT_SITE ? undefined : { site: host.site },
+      seeds: this.hosts.slice(0, seeds).map(({ address }) => address + suffix),
+      founding: as === 'newcomer' ? undefined : this.#founding(partitions),
+    };
   }
 
   /**

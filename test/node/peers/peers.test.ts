@@ -294,6 +294,7 @@ links('what was not sent yet when another link comes goes by that one', () => {
 links('a former life is heard no more, whichever link it spoke on', () => {
   const { clock, asked, dialled } = setup();
   const links = ['b', 'b', 'd'].map((digit) => dialled('b', digit.repeat(16)));
+  clock.advance(DEFAULT_CONFIG.suspicion.suspectAfterMs);
   const [late] = asked;
   asked.length = 0;
   for (const link of links.slice(0, 2)) link.say({ type: 'ping' });
@@ -396,6 +397,27 @@ links('a released node is followed to the connection on which it keeps sending',
     world.clock.advance(DEFAULT_CONFIG.helloTimeoutMs);
     assert.deepEqual([sides[kept].state(), sides[1 - kept].state()], ['open', 'reconnected']);
   }
+});
+
+links('a new start is heard as soon as the link to the former one breaks', () => {
+  const world = setup();
+  const [former] = [greet(world, 1), greet(world, 1, 'd')];
+  assert.equal(world.asked.length, 1);
+  former.broke();
+  world.clock.advance(1);
+  assert.deepEqual([world.peers.startOf('b'), world.asked.length], ['d'.repeat(16), 2]);
+});
+
+links('a new start that waits has a bounded queue, and changes nothing if it leaves', () => {
+  const world = setup({ config: { ...DEFAULT_CONFIG, peerBufferBytesMax: 15_000 } });
+  const [former, next] = [greet(world, 1), greet(world, 1, 'd')];
+  const record = new Uint8Array(10_000);
+  for (const request of [1, 2])
+    next.say({ type: 'write', request, key: 'k', record, durable: false, round: 0 });
+  assert.deepEqual([next.state(), world.peers.dropped], ['open', 1]);
+  next.broke();
+  world.clock.advance(5000);
+  assert.deepEqual([former.state(), world.peers.startOf('b')], ['open', 'b'.repeat(16)]);
 });
 
 links('a link that broke unnoticed gives way when the peer dials', () => {
