@@ -168,6 +168,8 @@ export class PeerLink {
     this.#askedAtMs = undefined;
     if (message.type === 'pong') this.#answered(message.askedAtMs ?? nowMs, nowMs);
     if (message.type === 'round.at') {
+      // An earlier ping may have waited for the peer's check for a twin, so it measures nothing.
+      if (!this.#isIntroduced) this.#pingAtMs = undefined;
       this.#isIntroduced = true;
       if (isOlder(message, this.#words.newest)) return 'pass-over';
       this.#words.newest = message;

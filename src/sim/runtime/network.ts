@@ -198,7 +198,8 @@ export class SimNetwork {
       this.#ends.add(far);
       if (to !== address) {
         const held = this.#random.fraction() < 0.25 ? near : far;
-        held.arrivesAfter = this.#clock.nowMs + this.#random.fraction() * HELD_MS_MAX;
+        // Rounding errors could reorder frames that are due at a fraction of a millisecond.
+        held.arrivesAfter = Math.floor(this.#clock.nowMs) + this.#random.integer(HELD_MS_MAX);
       }
       far.events = accept(this.#connection(far, from), purpose);
       near.events?.opened();
