@@ -178,7 +178,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'an original that exits when a peer keeps to its twin (D4)',
     changes: [
-      ['src/node/peers/peers', 'clock.monotonicMs() - this.#startedAtMs < knownMs', 'true'],
+      ['src/node/peers/twin-checks', 'clock.monotonicMs() - this.#startedAtMs < knownMs', 'true'],
     ],
     story: ['test/sim/twin-stories', 'an original that a peer meets second'],
   },

@@ -15,44 +15,21 @@
  * dialled stays, and of one dialler's the later, so both sides leave the same one. The peer may
  * learn later that there are two, so a link that is left is still heard for a while.
  */
-import { ageText } from '../../core/base/age-text.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
-import { ROUND_TRIPS_OF_DIAL } from '../../core/ring/suspicion.ts';
 import type { PeerSigns } from '../../core/ring/suspicion.ts';
 import { TLS_REFUSED } from '../../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
-import { decodePeerFrame } from '../../wire/peer-codec.ts';
 import type { Hello, LinkIdle, PeerMessage } from '../../wire/peer-messages.ts';
 import { Dialler } from './dialler.ts';
+import { Handshake } from './handshake.ts';
 import { bufferLimitOf, bufferedBytesOf } from './link-buffers.ts';
-import { Greeting, certificateFault } from './peer-greeting.ts';
+import { PEER_CLOSE } from './peer-close.ts';
 import { PeerLink, say, timed, unlinked } from './peer-link.ts';
-import { dialFailed, dialLed, dialOpened } from './peer-route.ts';
+import { dialFailed, dialLed } from './peer-route.ts';
 import type { Route } from './peer-route.ts';
 import type { PeersParts, Reply } from './peers-parts.ts';
-import { TwinChecks, knownMsIn, twinRefusal } from './twin-checks.ts';
+import { TwinChecks } from './twin-checks.ts';
 
-export const PEER_PROTOCOL = 1;
-
-export const PEER_CLOSE = {
-  duplicate: 4000,
-  idle: 4001,
-  silent: 4408,
-  wrongCluster: 4409,
-  /** To one that was removed too long ago to come back (RULES C8): it stops. */
-  retired: 4410,
-  /** One code and one text for every proof that is missing, wrong, replayed or reflected. */
-  unproved: 4401,
-  /** To a node that lacks an enabled cluster feature (RULES B6); the reason names the feature. */
-  lacksFeature: 4412,
-  /** To a second process with the id of a peer that still answers (RULES D4). */
-  twin: 4413,
-  malformed: 1008,
-} as const;
-
-const UNPROVED = 'not admitted';
-/** Largest frame before the greeting is done. */
-const GREETING_BYTES_MAX = 4096;
 /** Messages that may wait for an idle link to open again. Published ones have their own budget (P4). */
 const WAITING_MAX = 8192;
 
@@ -66,13 +43,8 @@ export class Peers {
   #neighbours: ReadonlySet<NodeId> = new Set();
   /** With the node at the other end, once it is known. */
   readonly #connections = new Map<Connection, NodeId | undefined>();
-  /** The last start of each node that had a link, when it was first met, and its last logged twin. */
-  readonly #met = new Map<
-    NodeId,
-    { readonly start: StartId; readonly atMs: number; twin?: StartId }
-  >();
+  readonly #met = new Set<NodeId>();
   readonly #twinChecks: TwinChecks;
-  readonly #startedAtMs: number;
   readonly #sentBytes = new Map<NodeId, number>();
   #dropped = 0;
   #lastSerial = 0;
@@ -82,8 +54,7 @@ export class Peers {
 
   constructor(parts: PeersParts) {
     this.#parts = parts;
-    this.#startedAtMs = parts.clock.monotonicMs();
-    this.#twinChecks = new TwinChecks(parts.clock, (to, ping) => this.send(to, ping));
+    this.#twinChecks = new TwinChecks(parts, (to, ping) => this.send(to, ping));
     this.#dialler = new Dialler({
       ...parts,
       isInReach: (node) => this.isInReach(node),
@@ -332,33 +303,25 @@ export class Peers {
   }
 
   #eventsOf(connection: Connection, route: Route | undefined): ConnectionEvents {
-    const { clock, config, trace, trust, digest, random } = this.#parts;
+    const { clock, config, trace } = this.#parts;
     let link: PeerLink | undefined;
     /** What a new start of a peer has sent while the former one is pinged. */
     let waiting: { readonly messages: PeerMessage[]; bytes: number } | undefined;
     let cancelCheck: (() => void) | undefined;
     let reply: Reply = () => undefined;
     const serial = ++this.#lastSerial;
-    const greeting = new Greeting({
-      role: route === undefined ? 'acceptor' : 'dialler',
-      own: { serial, ...this.#parts.hello() },
-      secrets: trust.secrets(),
-      digest,
-      random,
-    });
+    const handshake = new Handshake(this.#parts, connection, route, serial);
     const replyOn = (via: PeerLink) => (message: PeerMessage) => {
       if (this.startOf(via.node) === via.start) this.send(via.node, message);
     };
     this.#connections.set(connection, undefined);
-    const silent = clock.setTimeout(
-      () => connection.close(PEER_CLOSE.silent, 'no hello'),
-      config.helloTimeoutMs,
-    );
     const admit = (hello: Hello, silentStart?: StartId): void => {
       const held = this.#rivalOf(hello, route);
       if (held !== undefined && held.start !== silentStart) {
         waiting ??= { messages: [], bytes: 0 };
-        cancelCheck = this.#refuseIfAlive(held, connection, hello, () => admit(hello, held.start));
+        const newcomer = { start: hello.start, connection, admit: () => admit(hello, held.start) };
+        const state = this.#links.has(held.node) ? 'open' : 'idle';
+        cancelCheck = this.#twinChecks.begin(held, state, newcomer);
         return;
       }
       const early = waiting?.messages ?? [];
@@ -378,51 +341,25 @@ export class Peers {
           if (link.heard(message, nowMs) === 'pass-over') continue;
           if (message.type === 'link.idle') this.#heardIdle(link, message);
           else this.#handOn(link, message, reply);
-          continue;
-        }
-        if (waiting !== undefined) {
-          waiting.messages.push(message);
-          continue;
-        }
-        const step = greeting.take(message);
-        if (step.type === 'say') {
-          say(connection, step.message);
-        } else if (step.type === 'met') {
-          clock.clearTimeout(silent);
-          if (this.#welcome(connection, route, step.hello, step.say)) admit(step.hello);
-        } else if (step.type === 'unproved') {
-          return this.#turnAway(connection, step.reason);
-        } else {
-          connection.close(PEER_CLOSE.malformed, 'hello expected first');
-          return;
-        }
+        } else if (waiting === undefined) {
+          const outcome = handshake.take(message, this.#heardCluster);
+          if (outcome === 'closed') return;
+          if (outcome !== 'pending') admit(outcome);
+        } else waiting.messages.push(message);
       }
       if (link?.leaving !== undefined) this.#follow(link, nowMs);
     };
     return {
-      opened: () => {
-        if (route !== undefined) dialOpened(route);
-        say(connection, greeting.opening);
-      },
+      opened: () => handshake.opened(),
       received: (frame) => {
-        if (link === undefined && waiting === undefined && frame.length > GREETING_BYTES_MAX) {
-          connection.close(PEER_CLOSE.malformed, 'hello expected first');
-          return;
-        }
-        let messages: readonly PeerMessage[];
-        try {
-          messages = decodePeerFrame(frame);
-        } catch (error) {
-          trace.log('warn', 'peer.malformed', { remote: connection.remote, error: String(error) });
-          connection.close(PEER_CLOSE.malformed, 'malformed frame');
-          return;
-        }
+        const messages = handshake.decode(frame);
+        if (messages === undefined) return;
         if (waiting !== undefined && (waiting.bytes += frame.length) > config.peerBufferBytesMax)
           this.#dropped += messages.length;
         else hear(messages);
       },
       closed: (code, reason) => {
-        clock.clearTimeout(silent);
+        handshake.closed();
         if (link?.leaving !== undefined) clock.clearTimeout(link.leaving);
         cancelCheck?.();
         this.#connections.delete(connection);
@@ -430,8 +367,10 @@ export class Peers {
           this.#ended(link, code, reason);
         // Believed only from a peer that was met.
         if (code === PEER_CLOSE.retired && link !== undefined) this.#parts.retired(link.node);
-        if (code === PEER_CLOSE.twin && link !== undefined)
-          this.#refusedAsTwin(link.node, knownMsIn(reason));
+        if (code === PEER_CLOSE.twin && link !== undefined) {
+          this.#dialler.slowDown(link.node);
+          this.#twinChecks.refusedBy(link.node, reason);
+        }
         if (code === PEER_CLOSE.lacksFeature && link !== undefined && !this.#outdated) {
           this.#outdated = reason;
           trace.log('error', 'node.outdated', { peer: link.node, reason });
@@ -481,99 +420,12 @@ export class Peers {
     }
   }
 
-  #turnAway(connection: Connection, reason: string): undefined {
-    this.#parts.trace.log('warn', 'peer.unproved', { remote: connection.remote, reason });
-    connection.close(PEER_CLOSE.unproved, UNPROVED);
-  }
-
-  /** Ends the greeting. It closes the connection, and returns false, for a stranger or this node's id. */
-  #welcome(
-    connection: Connection,
-    route: Route | undefined,
-    hello: Hello,
-    welcome: PeerMessage | undefined,
-  ): boolean {
-    const { self, trace, trust } = this.#parts;
-    const own = this.#parts.hello();
-    if (hello.node === self && hello.start === own.start) {
-      if (route !== undefined) route.state = 'own';
-      connection.close(PEER_CLOSE.duplicate, 'myself');
-      return false;
-    }
-    const isAsked = trust.certificates === 'required';
-    const fault = isAsked ? certificateFault(connection, hello.node) : undefined;
-    if (fault !== undefined) {
-      this.#turnAway(connection, fault);
-      return false;
-    }
-    connection.greeted();
-    if (hello.node === self) {
-      trace.log('error', 'peer.duplicate', { remote: connection.remote });
-      connection.close(PEER_CLOSE.wrongCluster, 'duplicate node id');
-      return false;
-    }
-    if (welcome !== undefined) say(connection, welcome); // So that strangers see it on both sides.
-    const ours = own.cluster || this.#heardCluster;
-    const strangers = hello.cluster !== ours && hello.cluster !== '' && ours !== '';
-    if (strangers || hello.protocol !== PEER_PROTOCOL) {
-      const cluster = hello.cluster.slice(0, 100);
-      trace.log('warn', 'peer.refused', { peer: hello.node, cluster });
-      if (route !== undefined && strangers) route.otherCluster = cluster;
-      const wanted = `cluster ${ours}, protocol ${PEER_PROTOCOL}`;
-      connection.close(PEER_CLOSE.wrongCluster, wanted);
-      return false;
-    }
-    // It would take this cluster for its own. If it is meant for this one, it dials its seeds itself.
-    const isUnmeant = route?.node !== undefined && route.node !== hello.node;
-    if (isUnmeant && hello.cluster === '' && ours !== '') {
-      dialFailed(route, `${hello.node} answers there, and is in no cluster`, trace);
-      connection.close(PEER_CLOSE.wrongCluster, `${route.node} was meant`);
-      return false;
-    }
-    return true;
-  }
-
   /** The link to another start of the node that greets, if that start may still run. */
   #rivalOf({ node, start }: Hello, route: Route | undefined): PeerLink | undefined {
     // An idle link could only be dialled at the address where the new start has just answered.
     const isReplaced = route !== undefined && this.#dialler.isAnnounced(node, route);
     const held = this.#links.get(node) ?? (isReplaced ? undefined : this.#idle.get(node));
     return held?.start === start ? undefined : held;
-  }
-
-  /** Closes `connection` if `held` answers, and else calls `admit`. The result cancels both. */
-  #refuseIfAlive(
-    held: PeerLink,
-    connection: Connection,
-    { node, start }: Hello,
-    admit: () => void,
-  ): () => void {
-    const { clock, config, trace } = this.#parts;
-    const { suspectAfterMs, downAfterMs } = config.suspicion;
-    const met = this.#met.get(node)!;
-    const knownMs = clock.monotonicMs() - met.atMs;
-    const trips = this.#links.has(node) ? 1 : 1 + ROUND_TRIPS_OF_DIAL;
-    const waitMs = Math.min(suspectAfterMs + trips * (held.roundTripMs ?? 0), downAfterMs);
-    return this.#twinChecks.begin(held, waitMs, (verdict) => {
-      if (verdict === 'restart') return admit();
-      if (met.twin !== start)
-        trace.log('warn', 'peer.twin', { peer: node, remote: connection.remote });
-      met.twin = start;
-      connection.close(PEER_CLOSE.twin, twinRefusal(knownMs));
-    });
-  }
-
-  /** `peer` keeps to another process with this node's id. Only the younger of the two may exit. */
-  #refusedAsTwin(peer: NodeId, knownMs: number): void {
-    const { self, clock, trace } = this.#parts;
-    if (clock.monotonicMs() - this.#startedAtMs < knownMs) {
-      return this.#parts.failed(
-        `another process already runs as ${self}: ${peer} has known it for ${ageText(knownMs)}. ` +
-          'To replace that process, stop it first. To add a node, use an empty directory and another --id',
-      );
-    }
-    trace.log('warn', 'node.twin', { peer, knownMs });
-    this.#dialler.slowDown(peer);
   }
 
   /** Makes a greeted connection a link, which may be a duplicate, unless its node is refused. */
@@ -619,7 +471,8 @@ export class Peers {
       return link;
     }
     if (serial === undefined && open?.dialledBy === dialledBy) link.tie = open.tie;
-    if (this.#met.get(node)?.start !== start) this.#met.set(node, { start, atMs: nowMs });
+    this.#met.add(node);
+    this.#twinChecks.met(link);
     this.#parts.met(hello);
     for (const word of this.#parts.firstWords(node)) say(connection, word);
     for (const digest of this.#parts.digests()) say(connection, timed(digest, nowMs));
