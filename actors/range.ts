@@ -14,6 +14,8 @@
  */
 import { assign, setup } from 'xstate';
 import type { Key, NodeId } from '../src/core/base/ids.ts';
+import { knob } from '../src/core/base/knobs.ts';
+import type { Knob } from '../src/core/base/knobs.ts';
 import { rowKey } from '../src/core/base/row-keys.ts';
 import { boundAfter, restOf } from '../src/core/base/sort-range.ts';
 import type { SortRange } from '../src/core/base/sort-range.ts';
@@ -43,7 +45,7 @@ import { showsValue } from '../src/core/datatypes/record-state.ts';
 import { withoutExpired } from '../src/core/record/record.ts';
 import type { RecordLimits, RecordOfKey } from '../src/core/record/record.ts';
 import { segmentBytesIn } from '../src/core/record/segment-list.ts';
-import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../src/wire/client-messages.ts';
+import { RANGE_LIMIT_MAX } from '../src/wire/client-messages.ts';
 import type { FailedReply, PutCommand, RequestId } from '../src/wire/peer-messages.ts';
 
 export type RangeEvent =
@@ -122,8 +124,10 @@ type RangeContext = {
   readonly gathered: Gathered;
 };
 
+/** A page of a range ends with the row that brings its values to this size. */
+export const RANGE_PAGE_BYTES: Knob = knob('range.pageBytes', 1024 * 1024, [1, 500]);
 /** A page ends early once it has passed over so many rows without a value. */
-export const DEAD_ROWS_MAX = 2000;
+export const DEAD_ROWS_MAX: Knob = knob('range.deadRows', 2000, [1, 3]);
 /** Each further read asks for this many times as many rows. */
 const GROWTH = 8;
 
@@ -151,7 +155,7 @@ export const rangeMachine = setup({
     pageShort: ({ context: { gathered, input } }) =>
       gathered.next !== undefined &&
       !isFull(gathered, input) &&
-      gathered.rows.length - gathered.live < DEAD_ROWS_MAX,
+      gathered.rows.length - gathered.live < DEAD_ROWS_MAX.value,
   },
   actions: {
     askLacking: ({ context }) => ask(context, answersLacking(context.tally)),
@@ -261,7 +265,7 @@ const ask = ({ input, tally, wanted }: RangeContext, count: number): void => {
 };
 
 const isFull = ({ live, bytes }: Pick<Gathered, 'live' | 'bytes'>, input: RangeInput): boolean =>
-  live === input.limit || bytes >= RANGE_PAGE_BYTES;
+  live === input.limit || bytes >= RANGE_PAGE_BYTES.value;
 
 /** Adds joined rows to the page until it is full. */
 const gather = ({ gathered, input, tally }: RangeContext, joined: RowPage): Gathered => {

@@ -36,8 +36,6 @@ export const REPLY_BYTES_MAX: number = 32 * 1024 * 1024;
 export const SCAN_LIMIT_MAX = 1000;
 /** The most rows in one page of a range, and the default. */
 export const RANGE_LIMIT_MAX = 1000;
-/** A page of a range ends with the row that brings its values to this size. */
-export const RANGE_PAGE_BYTES = 1024 * 1024;
 /** The most commands in one operation, and the most arguments of all of them together. */
 export const COMMANDS_MAX = 1000;
 export const ARGUMENTS_MAX = 60_000;

@@ -15,6 +15,7 @@ import { plainView } from '../core/base/bytes.ts';
 import { isErrorCode } from '../core/base/errors.ts';
 import type { ErrorDetails } from '../core/base/errors.ts';
 import { isPutId } from '../core/base/ids.ts';
+import { knob } from '../core/base/knobs.ts';
 import type { PeerLoad } from '../core/load/admission.ts';
 import type { LeafRun } from '../core/merkle/leaf-runs.ts';
 import type { ListedKey } from '../core/quorum/key-page.ts';
@@ -53,7 +54,7 @@ import { strongShapes } from './strong-messages.ts';
 import { watchAsk, watchTell } from './watch-forms.ts';
 
 /** Only a frame of a single message is larger. */
-const FRAME_BYTES_WANTED = 1024 * 1024;
+const FRAME_BYTES_WANTED = knob('peerFrames.bytes', 1024 * 1024, [100, 1000]);
 
 const errorCode = textOf('an error code', isErrorCode);
 const putId = textOf('a put id', isPutId);
@@ -315,7 +316,7 @@ export const encodePeerFrame = (messages: readonly PeerMessage[]): readonly Uint
     writer.uint32(0);
     message.write(writer, each);
     writer.uint32At(start, writer.length - start - LENGTH_BYTES);
-    if (start > 0 && writer.length > FRAME_BYTES_WANTED) {
+    if (start > 0 && writer.length > FRAME_BYTES_WANTED.value) {
       const full = writer.take();
       frames.push(full.subarray(0, start));
       writer = new ByteWriter();

@@ -2,6 +2,8 @@
  * Work whose size a client chooses is a generator, which a node may suspend at each `yield`. It
  * yields the cost of a slice in *steps*. A step is about the time to look at one byte, 10 ns.
  */
+import { knob } from './knobs.ts';
+import type { Knob } from './knobs.ts';
 export type Slices<T> = Generator<number, T, void>;
 
 /** What it costs to decode, encode or look up one member, field, key or word. */
@@ -11,7 +13,7 @@ export const BYTES_PER_STEP = 16;
 /** Yielded before work that cannot be sliced, so that it begins only in a turn that is not spent. */
 export const AWAIT_BUDGET = 0;
 /** Yielding more often would cost as much as the work. */
-export const SLICE_STEPS: number = 32 * ENTRY_STEPS;
+export const SLICE_STEPS: Knob = knob('slices.steps', 32 * ENTRY_STEPS, [1, 300]);
 
 /** Runs all slices at once. */
 export const whole = <T>(slices: Slices<T>): T => {
@@ -34,7 +36,7 @@ export function* eachOf<T>(
   let [index, done] = [0, 0];
   for (const item of items) {
     visit(item, index++);
-    if ((done += steps) < SLICE_STEPS) continue;
+    if ((done += steps) < SLICE_STEPS.value) continue;
     yield done;
     done = 0;
   }
@@ -67,11 +69,11 @@ export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices
 }
 
 /** So many strings are sorted in one slice. */
-const SORTED_AT_ONCE = 2048;
+const SORTED_AT_ONCE = knob('slices.sortedAtOnce', 2048, [1, 3]);
 
 /** A merge sort, in the order of code units. */
 export function* sorted(texts: readonly string[]): Slices<readonly string[]> {
-  if (texts.length <= SORTED_AT_ONCE) {
+  if (texts.length <= SORTED_AT_ONCE.value) {
     yield texts.length * ENTRY_STEPS + 1;
     return texts.toSorted();
   }

@@ -1,4 +1,5 @@
 /** Brings collections into the form that commands read, and into the one that a write stores (RULES L). */
+import { knob } from '../base/knobs.ts';
 import { eachOf } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
 import type { Size } from './content.ts';
@@ -19,7 +20,7 @@ const ENTRY_BYTES = 16;
 /** About what each further run of increments adds to a field (RULES T3). */
 const RUN_BYTES = 5;
 /** So many changes are few enough for any command to write them into their segments at once. */
-const CHANGES_KEPT_MAX = 64;
+const CHANGES_KEPT_MAX = knob('segments.keptChanges', 64, [0, 2]);
 
 export const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
 
@@ -28,7 +29,7 @@ export function* prepared({ members, fields, sorted, list }: State): Slices<void
   for (const entries of [members, fields, sorted?.scores, list?.elements]) {
     if (!(entries instanceof SegmentedMap)) continue;
     yield* entries.merge();
-    if (entries.changeCount > CHANGES_KEPT_MAX) yield* entries.applyChanges();
+    if (entries.changeCount > CHANGES_KEPT_MAX.value) yield* entries.applyChanges();
   }
   try {
     if (sorted !== undefined) yield* sorted.ranked();

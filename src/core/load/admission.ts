@@ -10,6 +10,8 @@
  *   p99 80 ms         pressed   65 → 32 → 16 → 8 → 4, the floor: work goes on, slowly
  *   no requests       alone     all of them; the floor again at the next request
  */
+import { knob } from '../base/knobs.ts';
+import type { Knob } from '../base/knobs.ts';
 import { fullSizeOf } from '../record/record-bytes.ts';
 
 export const BACKGROUND_TASKS = [
@@ -140,7 +142,9 @@ const BYTES_PER_MS = 64 * 1024;
 export const workOf = ({ looked, records, bytes, heldMs = 0 }: Carried): number =>
   STEP_MS + Math.max(heldMs, looked * LOOK_MS + records * RECORD_MS + bytes / BYTES_PER_MS);
 
-const STEP_BYTES = { min: 64 * 1024, max: 256 * 1024, perSlice: 4 * 1024 };
+const STEP_BYTES = { min: 64 * 1024, perSlice: 4 * 1024 };
+/** The largest step among clients. A task with a floor rate would not reach it with smaller ones. */
+export const STEP_BYTES_MAX: Knob = knob('admission.stepBytes', 256 * 1024, [2048, 8192]);
 /** A record that is decoded or merged counts as this many bytes of a step, however small it is. */
 const RECORD_BYTES_MIN = 2048;
 
@@ -151,10 +155,7 @@ const RECORD_BYTES_MIN = 2048;
 export const stepBytesOf = (slices: number, pressure: Pressure): number =>
   pressure === 'alone'
     ? Infinity
-    : Math.min(STEP_BYTES.max, Math.max(STEP_BYTES.min, slices * STEP_BYTES.perSlice));
-
-/** The steps of a task with a floor rate. Smaller ones would not reach it. */
-export const RESTORING_STEP_BYTES: number = STEP_BYTES.max;
+    : Math.min(STEP_BYTES_MAX.value, Math.max(STEP_BYTES.min, slices * STEP_BYTES.perSlice));
 
 /**
  * The longest that a step may take with its rest, if copies are to be restored at `bytesPerSecond`.

@@ -6,6 +6,8 @@
  *                                                 └▶ spans of a large leaf ─┘
  */
 import type { Key, PartitionId } from '../base/ids.ts';
+import { knob } from '../base/knobs.ts';
+import type { Knob } from '../base/knobs.ts';
 import { LEAVES, LEAVES_PER_BRANCH, branchOf, differences } from './merkle.ts';
 
 /** A key whose records differ, with the hash on each side; undefined where there is no record. */
@@ -44,9 +46,9 @@ export type Step =
 export type Walk = readonly Step[];
 
 /** An answer ends with the leaf that reaches this many records; the other leaves are asked again. */
-export const KEYS_PER_ANSWER = 256;
+export const KEYS_PER_ANSWER: Knob = knob('exchange.answerKeys', 256, [1, 3]);
 /** Keys in one repair. */
-const KEYS_PER_REPAIR = 128;
+const KEYS_PER_REPAIR = knob('exchange.repairKeys', 128, [1, 3]);
 
 /** What one side says of a partition when roots are compared. */
 export type Root = {
@@ -133,7 +135,11 @@ export const spanCompared = (
 };
 
 const repairsOf = (partition: PartitionId, found: readonly Difference[]): Walk =>
-  slices(found, KEYS_PER_REPAIR).map((part) => ({ type: 'repair', partition, differences: part }));
+  slices(found, KEYS_PER_REPAIR.value).map((part) => ({
+    type: 'repair',
+    partition,
+    differences: part,
+  }));
 
 /** The walk once its last step is done. */
 export const stepDone = (walk: Walk): Walk => walk.slice(0, -1);

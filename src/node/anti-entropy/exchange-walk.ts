@@ -147,7 +147,7 @@ export const compareRecords = (
   // At least one, so that the walk ends whatever the peer says.
   const answered = step.leaves.slice(0, Math.max(answer.isNextLarge ? 0 : 1, answer.looked));
   // A peer that lost its disk comes through all leaves at once, and we may hold much in them.
-  const ours = soundHashesIn(parts, step.partition, answered, 2 * KEYS_PER_ANSWER);
+  const ours = soundHashesIn(parts, step.partition, answered, 2 * KEYS_PER_ANSWER.value);
   const { hashes, looked } = ours;
   const isNextLarge = looked === answered.length ? answer.isNextLarge : ours.isNextLarge;
   const leaves = new Set(answered.slice(0, looked));

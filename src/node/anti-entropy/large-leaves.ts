@@ -6,6 +6,7 @@
  */
 import type { Key } from '../../core/base/ids.ts';
 import { partitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { differencesOf, spanCompared, stepDone } from '../../core/merkle/exchange.ts';
 import type { SpanStep } from '../../core/merkle/exchange.ts';
 import { decodeHashes, encodeHashes } from '../../core/merkle/merkle.ts';
@@ -21,13 +22,13 @@ type SpanQuestion = Extract<TreeQuestion, { readonly type: 'span.ask' }>;
 type SpanAnswer = Extract<TreeAnswer, { readonly type: 'span' }>;
 
 /** The asker's rows in one span. The other side reads twice as many, in case it has more. */
-const SPAN_ROWS = 512;
+const SPAN_ROWS = knob('leaves.spanRows', 512, [1, 3]);
 /** The work of a span on either side. Reading rows in order costs a fraction of looking them up. */
-export const SPAN_WORK: Carried = { looked: SPAN_ROWS / 16, records: 0, bytes: 0 };
+export const SPAN_WORK: Carried = { looked: SPAN_ROWS.usual / 16, records: 0, bytes: 0 };
 
 export const spanQuestion = (parts: DeskParts, step: SpanStep): Omit<SpanQuestion, 'request'> => {
   const { partition, leaf, after } = step;
-  const { hashes, last: until } = soundSpan(parts, step, SPAN_ROWS);
+  const { hashes, last: until } = soundSpan(parts, step, SPAN_ROWS.value);
   const whole = parts.store.forest.tree(partition).leafAt(leaf);
   return {
     type: 'span.ask',
@@ -49,7 +50,7 @@ export const spanAnswer = (parts: DeskParts, question: SpanQuestion): SpanAnswer
   };
   if (parts.store.forest.tree(partition).leafAt(leaf) === question.whole)
     return answer('same leaf');
-  const { hashes, last } = soundSpan(parts, { partition, leaf, after, until }, 2 * SPAN_ROWS);
+  const { hashes, last } = soundSpan(parts, { partition, leaf, after, until }, 2 * SPAN_ROWS.value);
   if (last === undefined && leafHash(hashes.values()) === question.hash) return answer('same span');
   const entries = [...hashes].map(([key, hash]) => ({ key, hash: encodeHashes([hash]) }));
   return answer('other rows', { entries, last: last ?? until });

@@ -74,7 +74,7 @@ export const answerTreeQuestion = (
         parts,
         partitionId(partition),
         leaves,
-        KEYS_PER_ANSWER,
+        KEYS_PER_ANSWER.value,
       );
       const entries = [...hashes].map(([key, hash]) => ({ key, hash: encodeHashes([hash]) }));
       const complete = parts.completeness.isComplete(partitionId(partition));

@@ -9,8 +9,8 @@ import type { AdmissionPorts } from '../../../actors/admission.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import {
   BACKGROUND_TASKS,
-  RESTORING_STEP_BYTES,
   SLICES,
+  STEP_BYTES_MAX,
   msAtFloor,
   ownPressureOf,
   paidAfter,
@@ -184,7 +184,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
 
   get restoringStepBytes(): number {
     const hasFloor = this.#parts.floor.bytesPerSecondMin > 0;
-    return Math.max(this.stepBytes, hasFloor ? RESTORING_STEP_BYTES : 0);
+    return Math.max(this.stepBytes, hasFloor ? STEP_BYTES_MAX.value : 0);
   }
 
   charge(task: BackgroundTask, carried: Carried, tookMs: number): number {

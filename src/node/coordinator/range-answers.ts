@@ -1,9 +1,10 @@
 /** The replicas' side of a range: answers with the rows of a group that this node holds. */
+import { RANGE_PAGE_BYTES } from '../../../actors/range.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { asAnswer } from '../../core/record/record-bytes.ts';
 import type { Trace } from '../../ports/trace.ts';
-import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../../wire/client-messages.ts';
+import { RANGE_LIMIT_MAX } from '../../wire/client-messages.ts';
 import type { ReplicaReply, RowsAnswer, RowsQuestion } from '../../wire/peer-messages.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import type { Completeness } from '../replica/completeness.ts';
@@ -71,7 +72,7 @@ export class RangeAnswers {
     const { request, read, group, count } = question;
     const most = {
       records: Math.max(1, Math.min(count, RANGE_LIMIT_MAX)),
-      bytes: RANGE_PAGE_BYTES,
+      bytes: RANGE_PAGE_BYTES.value,
     };
     const { rows: held, last } = store.rowsOfGroup(group, question, most);
     const passedMs = clocks.passedMs();

@@ -3,6 +3,7 @@
  * decoded and encoded in slices, from segments that it holds, and once for all who wait for it.
  */
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { shownInSlices, shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
@@ -48,11 +49,11 @@ type Decoding = {
 };
 
 /** Typed records up to this size together are shown in one slice, and their decoding is not shared. */
-const TINY_BYTES = 4096;
+const TINY_BYTES = knob('viewer.tinyBytes', 4096, [0, 100]);
 /** Tiny, short and long records have a queue each, so that none waits behind far larger ones. */
-const SHORT_BYTES = 128 * 1024;
+const SHORT_BYTES = knob('viewer.shortBytes', 128 * 1024, [0, 300]);
 /** Beyond this, a record's segments are loaded only when its turn comes, and may be gone by then. */
-const HELD_BYTES_MAX = 32 * 1024 * 1024;
+const HELD_BYTES_MAX = knob('viewer.heldBytes', 32 * 1024 * 1024, [1, 1000]);
 /** What it costs to handle a row, and to decode a byte of a tiny typed one. */
 const [ROW_STEPS, TINY_BYTE_STEPS] = [2 * ENTRY_STEPS, 8];
 
@@ -84,7 +85,10 @@ export class RecordViewer {
     const { rows } = viewing;
     const bytes = rows.reduce((sum, { record }) => sum + typedBytesIn(record), 0);
     const crashed = (error: unknown): void => void this.#failureOf(error);
-    if (bytes <= TINY_BYTES && !rows.some(({ record }) => record.siblings.some(hasSegments))) {
+    if (
+      bytes <= TINY_BYTES.value &&
+      !rows.some(({ record }) => record.siblings.some(hasSegments))
+    ) {
       const show = (): void => hear(this.#atOnce(viewing, bytes));
       return this.#dependencies.turns.isSpent ? this.#tiny.add(show, crashed) : show();
     }
@@ -97,7 +101,7 @@ export class RecordViewer {
       } catch (error) {
         return hear(this.#failureOf(error));
       }
-      const queue = bytes <= SHORT_BYTES ? this.#short : this.#long;
+      const queue = bytes <= SHORT_BYTES.value ? this.#short : this.#long;
       queue.add(() => this.#inSlices(viewing, decodings, hear), crashed);
     });
   }
@@ -157,7 +161,7 @@ export class RecordViewer {
     if (decoding === undefined || !sameRecord(decoding.record, record)) {
       decoding = { name, key, record, nowMs, readers: 0, held: undefined, view: undefined };
       this.#decodings.set(name, decoding);
-      if (this.#heldBytes < HELD_BYTES_MAX) this.#hold(decoding);
+      if (this.#heldBytes < HELD_BYTES_MAX.value) this.#hold(decoding);
     }
     decoding.readers += 1;
     return decoding;

@@ -18,6 +18,7 @@ import { putMachine } from '../../../actors/put.ts';
 import type { PutInput } from '../../../actors/put.ts';
 import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
 import { startWrite } from '../../core/quorum/quorum.ts';
 import { startRead } from '../../core/quorum/read-tally.ts';
@@ -200,7 +201,7 @@ export class Router {
   }
 
   #isHot(key: Key): boolean {
-    return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM;
+    return this.#crowds.of(this.#parts.ring.placeOf(key).fingerprint) >= HOT_FROM.value;
   }
 
   /** Tells the inspector as well, which otherwise only hears of requests that have a coordinator. */
@@ -490,7 +491,7 @@ export class Router {
 }
 
 /** A key is hot at a node where so many requests for it are unanswered (A16). */
-const HOT_FROM = 4;
+const HOT_FROM = knob('batches.hotFrom', 4, [1, 2]);
 /** The longest read ahead of a put, ms. */
 const LOOK_MS = 1000;
 

@@ -8,6 +8,7 @@ import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
 import { nodeId, partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { mergeRegisters } from '../../core/ring/registers.ts';
 import type { Register, Registers } from '../../core/ring/registers.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
@@ -115,7 +116,7 @@ export class RegisterStore {
 }
 
 /** A message with so many bytes takes no further register: a link refuses frames that are too large. */
-const TOLD_BYTES_WANTED = 1024 * 1024;
+const TOLD_BYTES_WANTED = knob('registers.messageBytes', 1024 * 1024, [1, 200]);
 
 /** Tells a peer these registers. To the last message it should `answer` with all that it knows. */
 export const messagesOf = (
@@ -123,7 +124,7 @@ export const messagesOf = (
   wanted: 'answer' | 'no answer',
   site = DEFAULT_SITE,
 ): readonly RegisterGossip[] => {
-  const parts = encodedParts(registers, TOLD_BYTES_WANTED);
+  const parts = encodedParts(registers, TOLD_BYTES_WANTED.value);
   return parts.map((part, index) => {
     const answer = wanted === 'answer' && index === parts.length - 1;
     return { type: 'registers.known', registers: part, answer, ...siteField(site) };

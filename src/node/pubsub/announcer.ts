@@ -1,5 +1,6 @@
 /** Tells the other nodes how many subscribers this one has for each topic (RULES P2). */
 import type { NodeId, StartId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Topic } from '../../core/base/topics.ts';
 import type { TopicCount, TopicsAck, TopicsAnnouncement } from '../../wire/pubsub-messages.ts';
@@ -33,11 +34,11 @@ type Session = {
     { readonly page: TopicsAnnouncement; readonly version: number; sentAtMs: number } | undefined;
 };
 
-const PAGE_TOPICS_MAX = 512;
+const PAGE_TOPICS_MAX = knob('announcer.pageTopics', 512, [1, 2]);
 /** A page passes over at most so many topics of `initial`, which may have lost their subscribers. */
-const PAGE_LOOKS_MAX = 4 * PAGE_TOPICS_MAX;
+const PAGE_LOOKS_MAX = knob('announcer.pageLooks', 2048, [1, 3]);
 /** So many topics are announced even in a turn that is spent. */
-const FEW_TOPICS_MAX = 16;
+const FEW_TOPICS_MAX = knob('announcer.fewTopics', 16, [0, 1]);
 
 /** The version of the oldest change that is in no page yet. */
 const unsentVersionOf = ({ pages, initial, changed }: Session): number =>
@@ -144,7 +145,7 @@ export class Announcer {
     const { id, initial, changed } = session;
     const version = unsentVersionOf(session);
     if (version === Infinity) return undefined;
-    if (turns.isSpent && initial.length + changed.size > FEW_TOPICS_MAX) {
+    if (turns.isSpent && initial.length + changed.size > FEW_TOPICS_MAX.value) {
       turns.later(this.review);
       return undefined;
     }
@@ -154,12 +155,16 @@ export class Announcer {
       return { kind, name, count: topics.countHere(kind, name) };
     };
     let looks = 0;
-    while (initial.length > 0 && counts.length < PAGE_TOPICS_MAX && looks++ < PAGE_LOOKS_MAX) {
+    while (
+      initial.length > 0 &&
+      counts.length < PAGE_TOPICS_MAX.value &&
+      looks++ < PAGE_LOOKS_MAX.value
+    ) {
       const count = take(initial.pop()!);
       if (count.count > 0) counts.push(count);
     }
     for (const { topic } of initial.length > 0 ? [] : changed.values()) {
-      if (counts.length === PAGE_TOPICS_MAX) break;
+      if (counts.length === PAGE_TOPICS_MAX.value) break;
       counts.push(take(topic));
     }
     turns.spend(Math.max(looks, counts.length) * ENTRY_STEPS);

@@ -2,6 +2,7 @@
  * A subscription of one of coterie's own clients. It is served like a watch: its messages wait
  * until the client asks for the next batch.
  */
+import { knob } from '../../core/base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
 import type { Delivery } from '../../core/base/topics.ts';
 import type { ChangedRow, ChangesReply, HoldBack, OpenWatch } from '../../wire/client-messages.ts';
@@ -20,7 +21,7 @@ export type InboxDependencies = Pick<NodeBasics, 'self' | 'turns'> & {
 type Hear = (reply: ChangesReply | FailedReply) => void;
 
 /** A batch ends with the message that brings it to this cost. */
-const BATCH_BYTES = 512 * 1024;
+const BATCH_BYTES = knob('inbox.batchBytes', 512 * 1024, [1, 1000]);
 /** What it costs to frame a batch and hand it to the system. */
 const BATCH_STEPS = 1500;
 const NO_CONTEXT = new Uint8Array(0);
@@ -83,7 +84,7 @@ export class Inbox implements MailboxReader, OpenWatch {
     }
     if (this.#hear === undefined || bytes === 0) return;
     if (this.#holdBack?.(() => mailbox.schedule()) === true) return;
-    const deliveries = mailbox.lend(BATCH_BYTES);
+    const deliveries = mailbox.lend(BATCH_BYTES.value);
     this.#dependencies.turns.spend(
       BATCH_STEPS + deliveries.length * ENTRY_STEPS + (bytes - mailbox.bytes) / BYTES_PER_STEP,
     );

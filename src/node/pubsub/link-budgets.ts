@@ -1,5 +1,6 @@
 /** Limits the messages that are on their way to each peer, so that replication keeps its room (RULES P4). */
 import type { NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { costOf } from '../../core/base/topics.ts';
 import type { Published } from '../../wire/pubsub-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -15,7 +16,7 @@ type Budget = { used: number; told: number; freed: number };
 /** Of `peerBufferBytesMax`. */
 const BUDGET_SHARE = 1 / 8;
 /** The peer is asked for an acknowledgement each time that this share of the budget has been used. */
-const ACK_SHARE = 1 / 8;
+const ACK_SHARE = knob('pubsub.ackShare', 1 / 8, [1 / 4096]);
 
 export class LinkBudgets {
   /** Copies of messages, by what became of them. */
@@ -42,7 +43,7 @@ export class LinkBudgets {
     send(peer, published);
     const budget = this.#budgetOf(peer);
     budget.used += costOf(published.message);
-    if (budget.used - budget.told >= this.#bytesMax * ACK_SHARE) this.#tell(peer, budget);
+    if (budget.used - budget.told >= this.#bytesMax * ACK_SHARE.value) this.#tell(peer, budget);
   }
 
   free(peer: NodeId, bytes: number): void {

@@ -3,6 +3,7 @@
  * references, so a message is kept and counted once. All mailboxes share one place in the rotation
  * of turns (A19).
  */
+import { knob } from '../../core/base/knobs.ts';
 import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { costOf } from '../../core/base/topics.ts';
 import type { Delivery, Message, Subscriber } from '../../core/base/topics.ts';
@@ -26,7 +27,7 @@ export type MailboxReader = Pick<Holder, 'unreadMs'> & {
 /** Publishers wait while this share of `clientBufferBytesMax` waits for the node in one mailbox. */
 const UNOFFERED_EACH = 1 / 4;
 /** They also wait while all have so much. Less would need more writes for the same messages. */
-const UNOFFERED_BYTES_MAX = 256 * 1024 * 1024;
+const UNOFFERED_BYTES_MAX = knob('mailboxes.unofferedBytes', 256 * 1024 * 1024, [1, 2000]);
 /** What a message costs in each mailbox, and for each topic that it belongs to. */
 const [REFERENCE_BYTES, DELIVERY_BYTES] = [8, 512];
 
@@ -105,7 +106,7 @@ export class Mailboxes implements Pool {
   }
 
   get #isBehind(): boolean {
-    return this.#crowded.size > 0 || this.#unofferedBytes > UNOFFERED_BYTES_MAX;
+    return this.#crowded.size > 0 || this.#unofferedBytes > UNOFFERED_BYTES_MAX.value;
   }
 
   #setUnoffered(mailbox: Mailbox, bytes: number): void {

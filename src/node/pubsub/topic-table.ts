@@ -1,5 +1,6 @@
 /** Who subscribes to what: the subscribers at this node, and how many each other node has announced. */
 import type { NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { ENTRY_STEPS, eachOf } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { byKind } from '../../core/base/topics.ts';
@@ -31,7 +32,7 @@ type Observer = (topic: Topic, countBefore: number) => void;
 const PATTERNS_MAX = 1024;
 /** What it costs to try a pattern, besides the steps of its match. */
 const PATTERN_STEPS = 10;
-const SLICE_STEPS = 100 * ENTRY_STEPS;
+const SLICE_STEPS = knob('topics.sliceSteps', 100 * ENTRY_STEPS, [1, 100]);
 /** What it costs to add or delete a subscription, and to note that for the peers. */
 export const CHANGE_STEPS: number = 3 * ENTRY_STEPS;
 
@@ -133,7 +134,7 @@ export class TopicTable {
       const glob = (entry.glob ??= new Glob(entry.name));
       glob.steps = PATTERN_STEPS;
       if (glob.matches(channel)) found.push(entry);
-      if ((steps += glob.steps) < SLICE_STEPS) continue;
+      if ((steps += glob.steps) < SLICE_STEPS.value) continue;
       yield steps;
       steps = 0;
     }
@@ -164,7 +165,7 @@ export class TopicTable {
     glob.steps = names.length;
     for (const name of names) {
       if (glob.matches(name) && this.countInSite(kind, name) > 0) found.push(name);
-      if ((glob.steps += ENTRY_STEPS / 2) < SLICE_STEPS) continue;
+      if ((glob.steps += ENTRY_STEPS / 2) < SLICE_STEPS.value) continue;
       yield glob.steps;
       glob.steps = 0;
     }

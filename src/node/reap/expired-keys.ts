@@ -8,6 +8,7 @@ import type { DeadlineClock } from '../../core/base/deadline.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
 import { hexOf } from '../../core/base/ids.ts';
 import type { Key, NodeId, PartitionId, PutId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { removedState } from '../../core/datatypes/expired.ts';
 import { MissingSegment, orMissing } from '../../core/datatypes/segments/segment.ts';
 import { decodeRecord, encodeRecord, valueBytesIn } from '../../core/record/record-bytes.ts';
@@ -44,10 +45,10 @@ type Candidate = ExpiredEntry & {
 };
 
 /** A batch ends at this many bytes of records, which each owner reads in one turn. */
-const BATCH_BYTES = 4 * 2 ** 20;
-const KEYS_PER_STEP = 32;
+const BATCH_BYTES = knob('expiry.batchBytes', 4 * 2 ** 20, [1, 500]);
+const KEYS_PER_STEP = knob('expiry.stepKeys', 32, [1, 2]);
 /** Each owner reads the segments that a removal replaces (L4), so a step also ends at this size. */
-const SEGMENT_BYTES_PER_STEP = 4 * 2 ** 20;
+const SEGMENT_BYTES_PER_STEP = knob('expiry.stepSegmentBytes', 4 * 2 ** 20, [1]);
 
 export class ExpiredKeys {
   readonly #dependencies: ExpiredKeysDependencies;
@@ -73,7 +74,7 @@ export class ExpiredKeys {
 
   get isFull(): boolean {
     const { batchMax } = this.#dependencies.config.reap;
-    return !this.isEmpty && (this.#batch.size >= batchMax || this.#bytes >= BATCH_BYTES);
+    return !this.isEmpty && (this.#batch.size >= batchMax || this.#bytes >= BATCH_BYTES.value);
   }
 
   /** Takes a key into the batch, unless too many nodes are down to confirm it. */
@@ -141,12 +142,12 @@ export class ExpiredKeys {
   removeSome(): void {
     this.#question = undefined;
     let bytes = 0;
-    for (const candidate of [...this.#batch.values()].slice(0, KEYS_PER_STEP)) {
+    for (const candidate of [...this.#batch.values()].slice(0, KEYS_PER_STEP.value)) {
       const { key, partition, confirmedBy } = candidate;
       this.#batch.delete(key);
       if (this.#areEnough(key, partition, (node) => confirmedBy.has(node))) this.#remove(candidate);
       bytes += candidate.segmentBytes;
-      if (bytes >= SEGMENT_BYTES_PER_STEP) return;
+      if (bytes >= SEGMENT_BYTES_PER_STEP.value) return;
     }
   }
 

@@ -11,6 +11,7 @@
 import type { ScrubCursor, ScrubEvent, ScrubPorts } from '../../../actors/scrub.ts';
 import { hexOf, partitionId } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Random } from '../../ports/random.ts';
@@ -29,10 +30,10 @@ export type ScrubDependencies = DeskParts & {
 };
 
 /** A slice is about so many small rows, or so many partitions. */
-const ROWS_PER_SLICE = 256;
+const ROWS_PER_SLICE = knob('scrub.sliceRows', 256, [2, 8]);
 /** Fewer, since each holds several records: a slice takes about a millisecond. */
-const LOG_ROWS_PER_SLICE = 32;
-const PARTITIONS_PER_SLICE = 32;
+const LOG_ROWS_PER_SLICE = knob('scrub.sliceLogRows', 32, [2, 8]);
+const PARTITIONS_PER_SLICE = knob('scrub.slicePartitions', 32, [1, 3]);
 /** The first round comes soon, so that a node that restarts often is scrubbed, too. */
 const FIRST_ROUND_MS = 60_000;
 /** The rows a second that checks of missed keys may read, which bounds what they cost clients. */
@@ -188,7 +189,7 @@ export class ScrubService implements ScrubPorts {
 
   #checkLog(cursor: ScrubCursor): ScrubCursor {
     const { store, trace } = this.#dependencies;
-    const { rows, damaged, done } = store.audit.checkLog(LOG_ROWS_PER_SLICE);
+    const { rows, damaged, done } = store.audit.checkLog(LOG_ROWS_PER_SLICE.value);
     this.#found.rows += rows;
     this.#found.logged += damaged;
     if (damaged > 0) trace.log('error', 'log.corrupt', { rows: damaged });
@@ -198,7 +199,7 @@ export class ScrubService implements ScrubPorts {
   #checkHints(cursor: ScrubCursor): ScrubCursor {
     const { rows, damaged, next } = this.#dependencies.store.hints.look(
       cursor.hintsAfter,
-      ROWS_PER_SLICE,
+      ROWS_PER_SLICE.value,
     );
     this.#found.rows += rows;
     this.#found.hints += damaged.length;
@@ -212,16 +213,20 @@ export class ScrubService implements ScrubPorts {
     let { isWithinLeaf = false } = cursor;
     let left = partitionsLeft;
     let work = 0;
-    for (let looks = 0; looks < PARTITIONS_PER_SLICE && work < ROWS_PER_SLICE; looks++) {
+    for (
+      let looks = 0;
+      looks < PARTITIONS_PER_SLICE.value && work < ROWS_PER_SLICE.value;
+      looks++
+    ) {
       if (left === 0) {
-        this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE));
+        this.#removeMisplaced(store.audit.beyond(ROWS_PER_SLICE.value));
         return undefined;
       }
       // `continueLargeLeaf` may have finished it since the last slice.
       if (isWithinLeaf && store.audit.counts.of({ partition, leaf }) === undefined) {
         [leaf, isWithinLeaf] = [leaf + 1, false];
       } else {
-        const found = store.audit.look(partition, leaf, ROWS_PER_SLICE - work);
+        const found = store.audit.look(partition, leaf, ROWS_PER_SLICE.value - work);
         work += found.work;
         this.#repair(partition, found);
         [leaf, isWithinLeaf] = [found.next, found.isWithinLeaf];

@@ -1,5 +1,6 @@
 /** Finds the large collections in a peer message, and the segments that they need (RULES L4). */
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { decodeRecord, isSegmentedForm } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, UNLIMITED, merge } from '../../core/record/record.ts';
@@ -24,10 +25,10 @@ export type CarriedDependencies = {
 };
 
 /** What a write sends ahead of itself. Its replicas fetch the rest at their own pace. */
-const AHEAD_BYTES_MAX = 1024 * 1024;
+const AHEAD_BYTES_MAX = knob('segments.aheadBytes', 1024 * 1024, [1, 200]);
 
 /** An answer holds only the first of the segments that were asked for, about so many. */
-const ASKED_AHEAD_MAX = 32;
+const ASKED_AHEAD_MAX = knob('segments.askedAhead', 32, [1, 2]);
 
 const NONE: readonly never[] = [];
 
@@ -36,7 +37,7 @@ export const segmentsAhead = (store: RecordStore, message: PeerMessage): Segment
   const carried = carriedBy(message);
   const key = carried?.type === 'write' ? carried.records.find(isLarge)?.key : undefined;
   if (key === undefined) return undefined;
-  const segments = store.segments.read(key, store.segments.lastAddedTo(key), AHEAD_BYTES_MAX);
+  const segments = store.segments.read(key, store.segments.lastAddedTo(key), AHEAD_BYTES_MAX.value);
   return segments.length === 0 ? undefined : { type: 'segments', request: 0, key, segments };
 };
 
@@ -45,7 +46,7 @@ export const segmentsReadBy = (
   store: RecordStore,
   message: PeerMessage,
 ): (() => readonly SegmentId[]) | undefined => {
-  if (message.type === 'segments.ask') return () => message.ids.slice(0, ASKED_AHEAD_MAX);
+  if (message.type === 'segments.ask') return () => message.ids.slice(0, ASKED_AHEAD_MAX.value);
   if (message.type !== 'write' || !isLarge(message)) return undefined;
   return () => store.segments.replacedBy(message.key, decodeRecord(message.record));
 };

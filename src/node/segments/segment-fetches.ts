@@ -3,6 +3,7 @@
  * Fetches of one key run in turn, since the first mostly brings what the later ones need.
  */
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Segments } from '../../wire/segment-messages.ts';
@@ -41,7 +42,8 @@ type Running = Fetch & {
 };
 
 /** Each fetch that asks may hold whole collections in memory, and each that waits one message. */
-const [ASKING_MAX, FETCHES_MAX] = [8, 1024];
+const ASKING_MAX = knob('segments.askingFetches', 8, [1, 2]);
+const FETCHES_MAX = 1024;
 
 export class SegmentFetches {
   readonly counts = { bytes: 0, complete: 0, failed: 0 };
@@ -111,7 +113,7 @@ export class SegmentFetches {
         needs.some(({ key }) => busyKeys.has(key)) || (isOrdered && busyNodes.has(from));
       if (!isBehind && fetch.asked === undefined) this.#tryStep(fetch);
       if (!this.#fetches.has(fetch)) continue;
-      if (fetch.asked !== undefined && ++asking === ASKING_MAX) break;
+      if (fetch.asked !== undefined && ++asking === ASKING_MAX.value) break;
       for (const { key } of needs) busyKeys.add(key);
       if (isOrdered) busyNodes.add(from);
     }

@@ -1,4 +1,5 @@
 /** Hands out and takes in the segments of large collections (RULES L4). */
+import { knob } from '../../core/base/knobs.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import type { ClusterFeatures } from '../membership/cluster-features.ts';
@@ -13,7 +14,7 @@ type Dependencies = Pick<NodeBasics, 'config'> & {
 };
 
 /** The size of an answer, in which other messages of the link wait. */
-const PIECE_BYTES_MAX = 256 * 1024;
+const PIECE_BYTES_MAX = knob('segments.pieceBytes', 256 * 1024, [1, 200]);
 /** An answer holds about so many of the smallest segments, if that is less. */
 const PIECE_SEGMENTS = 16;
 
@@ -26,7 +27,7 @@ export const segmentExchange = ({
   messages: {
     'segments.ask': (_, { request, key, ids }, reply) => {
       const bytesMax = Math.min(
-        PIECE_BYTES_MAX,
+        PIECE_BYTES_MAX.value,
         PIECE_SEGMENTS * config.collections.inlineBytesMax,
       );
       reply({ type: 'segments', request, key, segments: store.segments.read(key, ids, bytesMax) });

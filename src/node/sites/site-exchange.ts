@@ -7,6 +7,7 @@
  */
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Root } from '../../core/merkle/exchange.ts';
 import type { TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
 import type { Pulled } from '../../wire/site-messages.ts';
@@ -33,7 +34,7 @@ type Question = {
 };
 
 /** Peers that are asked ahead of their turns, in one gossip round. */
-const URGENT_MAX = 8;
+const URGENT_MAX = knob('sites.urgentPeers', 8, [1]);
 /**
  * A partition rests so long for each page that brought nothing. Otherwise a large group that is written
  * all the time, and so always differs, would be compared without a pause.
@@ -67,7 +68,7 @@ export class SiteExchange {
       .filter((peer) => ring.healthOf(peer) !== 'down' && waitedMs(peer) >= config.lookAgainMs)
       .toSorted((a, b) => (waitedMs(a) === waitedMs(b) ? 0 : waitedMs(b) - waitedMs(a)));
     const urgent = peers.filter((peer) => sources.includes(peer) || !this.#heard.has(peer));
-    for (const peer of urgent.slice(0, URGENT_MAX)) this.#ask(peer, nowMs);
+    for (const peer of urgent.slice(0, URGENT_MAX.value)) this.#ask(peer, nowMs);
     const inTurn = peers.find((peer) => !urgent.includes(peer));
     if (inTurn === undefined || nowMs - this.#turnAtMs < config.siteExchangeIntervalMs) return;
     this.#turnAtMs = nowMs;

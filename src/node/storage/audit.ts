@@ -7,6 +7,7 @@
  */
 import { partitionId } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
 import type { LogCheck } from '../../ports/storage.ts';
 import type { Forest } from './forest.ts';
@@ -56,7 +57,7 @@ export type Findings = {
 };
 
 /** Rows read at a time: values may be large. */
-const PAGE = 64;
+const PAGE = knob('audit.readRows', 64, [1, 3]);
 
 export class Audit {
   readonly counts = new LeafCounts();
@@ -87,7 +88,7 @@ export class Audit {
     /** The name at which a large leaf was left. */
     let leftAt: Uint8Array | undefined;
     const bounds = within(this.#from(partition, leaf), resumed?.after);
-    for (const { key: name, value } of eachEntry(storage, 'records', bounds, PAGE)) {
+    for (const { key: name, value } of eachEntry(storage, 'records', bounds, PAGE.value)) {
       const at = leafOf(positionOfRecordKey(name), partitions);
       const inPlace = this.#isInPlace(name);
       // A damaged page can lead to sound rows of another place, which must not be removed.

@@ -9,6 +9,7 @@
  *   an entry, for each leaf with records:   leaf (2) │ hash (4) │ expiry (4) │ excess (4), in seconds
  */
 import type { PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { LEAVES } from '../../core/merkle/merkle.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageOp } from '../../ports/storage.ts';
@@ -37,7 +38,7 @@ const ENTRY_BYTES = 14;
 /** Each change of a leaf pays for so many bytes of saved times. Fewer leave more to read after a crash. */
 const SAVED_BYTES_PER_CHANGE = 128;
 /** Any saved row costs a page. */
-const PAGE_BYTES = 4096;
+const PAGE_BYTES = knob('due.savedPageBytes', 4096, [128]);
 
 export class DueIndex {
   readonly #dependencies: DueIndexDependencies;
@@ -46,7 +47,7 @@ export class DueIndex {
   readonly #readings: Record<Due, Reading | undefined> = { expiry: undefined, excess: undefined };
   /** Partitions that have changed since they were saved, oldest first. */
   readonly #unsaved = new Set<PartitionId>();
-  #creditBytes = -PAGE_BYTES;
+  #creditBytes = -PAGE_BYTES.value;
 
   constructor(dependencies: DueIndexDependencies) {
     this.#dependencies = dependencies;
@@ -121,7 +122,7 @@ export class DueIndex {
       if (this.#creditBytes < 0) return ops;
       this.#unsaved.delete(partition);
       const value = this.#encoded(partition);
-      this.#creditBytes -= PAGE_BYTES + value.length;
+      this.#creditBytes -= PAGE_BYTES.value + value.length;
       ops.push({ type: 'put', table: 'meta', key: rowName(partition), value });
     }
     this.#creditBytes = Math.min(this.#creditBytes, 0);

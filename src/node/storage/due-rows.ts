@@ -1,5 +1,6 @@
 /** Reads the leaves of some partitions that the index names as due, and corrects their times (RULES A21). */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { excessFromIn } from '../../core/record/record-bytes.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { Due, DueIndex } from './due-index.ts';
@@ -23,7 +24,7 @@ export type DueStep = {
 };
 
 /** A step reads small leaves together, until it has the weight of this many rows. */
-const STEP_ROWS = 256;
+const STEP_ROWS = knob('due.stepRows', 256, [1, 4]);
 /** Beginning a page weighs as much as this many rows, and so many bytes as much as one. */
 const PAGE_WEIGHT = 2;
 const BYTES_PER_WEIGHT = 8192;
@@ -53,7 +54,7 @@ export class DueRows {
   }
 
   step(step: DueStep): void {
-    for (let weight = 0; weight < STEP_ROWS && !this.isDone;) weight += this.#readPage(step);
+    for (let weight = 0; weight < STEP_ROWS.value && !this.isDone;) weight += this.#readPage(step);
   }
 
   /** Returns the weight of the page. */
@@ -68,7 +69,7 @@ export class DueRows {
     }
     if (after === undefined) index.beginReading(due, { partition, leaf });
     const bounds = within(leafRange(partition, leaf, ring.inForce.partitions), after);
-    const { rows, last } = rowsWithin(this.#dependencies, partition, bounds, STEP_ROWS);
+    const { rows, last } = rowsWithin(this.#dependencies, partition, bounds, STEP_ROWS.value);
     let bytes = 0;
     for (const { key, place, held } of rows) {
       // A damaged row is left to the scrub.

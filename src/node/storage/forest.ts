@@ -12,6 +12,7 @@
  * the notes in order.
  */
 import { ByteWriter } from '../../core/base/byte-writer.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { BRANCHES, LEAVES, MerkleTree, NO_HASH, branchOf } from '../../core/merkle/merkle.ts';
 import { partitionId } from '../../core/base/ids.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
@@ -22,14 +23,14 @@ import { eachEntry } from './stored.ts';
 /** No branch has this prefix. */
 const NOTE_PREFIX = new Uint8Array([0xff, 0xff, 0xff]);
 /** Keeps a note short enough for LMDB to store it within a page. */
-const LEAVES_PER_NOTE = 150;
+const LEAVES_PER_NOTE = knob('forest.noteLeaves', 150, [1, 2]);
 const LEAF_BYTES = 12;
 /** One branch is written for this many changed leaves … */
-const LEAVES_PER_WRITTEN_BRANCH = 8;
+const LEAVES_PER_WRITTEN_BRANCH = knob('forest.leavesPerBranch', 8, [2]);
 /** … but up to this many neighbours at once, since they share a page of the file. */
-const SIDE_BY_SIDE = 16;
+const SIDE_BY_SIDE = knob('forest.adjacentBranches', 16, [1, 2]);
 /** Replacements that may wait to be made together. */
-const WAITING_MAX = 256;
+const WAITING_MAX = knob('forest.waitingChanges', 256, [1, 3]);
 
 /** Of a hash in the leaf `at`, counted through all partitions. */
 type Replacement = { readonly at: number; readonly before: bigint; readonly after: bigint };
@@ -81,7 +82,7 @@ export class Forest {
   replace(partition: PartitionId, leaf: number, before: bigint, after: bigint): void {
     if (before === after) return;
     this.#waiting.push({ at: partition * LEAVES + leaf, before, after });
-    if (this.#waiting.length === WAITING_MAX) this.#catchUp();
+    if (this.#waiting.length === WAITING_MAX.value) this.#catchUp();
   }
 
   #catchUp(): void {
@@ -102,10 +103,10 @@ export class Forest {
     // Not cleared: V8 links each table that a set has outgrown to the next (core/number-map.ts).
     this.#changed = new Set();
     const ops: StorageOp[] = [];
-    for (let at = 0; at < changed.length; at += LEAVES_PER_NOTE) {
-      ops.push(this.#note(changed.slice(at, at + LEAVES_PER_NOTE)));
+    for (let at = 0; at < changed.length; at += LEAVES_PER_NOTE.value) {
+      ops.push(this.#note(changed.slice(at, at + LEAVES_PER_NOTE.value)));
     }
-    this.#owed += changed.length / LEAVES_PER_WRITTEN_BRANCH;
+    this.#owed += changed.length / LEAVES_PER_WRITTEN_BRANCH.value;
     while (this.#owed >= 1 && this.#noted.size > 0) this.#writeOldest(ops);
     if (this.#noted.size === 0) this.#owed = 0;
     const [needed = this.#lastNote + 1] = this.#noted.values();
@@ -118,8 +119,8 @@ export class Forest {
   /** Writes the branch noted longest ago, and its noted neighbours. */
   #writeOldest(ops: StorageOp[]): void {
     const [oldest = 0] = this.#noted.keys();
-    const first = oldest - (oldest % SIDE_BY_SIDE);
-    for (let branch = first; branch < first + SIDE_BY_SIDE; branch++) {
+    const first = oldest - (oldest % SIDE_BY_SIDE.value);
+    for (let branch = first; branch < first + SIDE_BY_SIDE.value; branch++) {
       if (!this.#noted.delete(branch)) continue;
       this.#isNoted[Math.floor(branch / BRANCHES)]! ^= 1 << (branch % BRANCHES);
       ops.push(this.#branchOp(branch));

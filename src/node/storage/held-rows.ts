@@ -10,6 +10,7 @@
  */
 import { uint32At } from '../../core/base/bytes.ts';
 import { fnv1aOfBytes } from '../../core/base/fnv.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { LogEntry } from './log-rows.ts';
@@ -34,9 +35,9 @@ export class HeldRow extends LogEntry {
 type Group = { rows: HeldRow[]; sorted: number; held: number };
 
 /** Stale rows that a group may have beyond as many as it holds. */
-const STALE_ROWS_MAX = 8;
+const STALE_ROWS_MAX = knob('log.staleRows', 8, [0]);
 /** Up to so many new rows are inserted one by one, since a sort would compare all the others. */
-const INSERTED_ROWS_MAX = 64;
+const INSERTED_ROWS_MAX = knob('log.insertedRows', 64, [0, 1]);
 
 export class HeldRows {
   /** One row of each hash, linked to the others. */
@@ -93,7 +94,7 @@ export class HeldRows {
       group = { rows: [], sorted: 0, held: 0 };
       this.#groups.set(prefix, group);
     }
-    if (group.rows.length > 2 * group.held + STALE_ROWS_MAX) this.#dropStale(group);
+    if (group.rows.length > 2 * group.held + STALE_ROWS_MAX.value) this.#dropStale(group);
     const row = this.#spare ?? new HeldRow();
     this.#spare = row.next;
     row.isHeld = true;
@@ -163,7 +164,7 @@ export class HeldRows {
     if (group === undefined) return [];
     if (group.held < group.rows.length) this.#dropStale(group);
     const { rows, sorted } = group;
-    if (rows.length - sorted > INSERTED_ROWS_MAX) rows.sort(byKey);
+    if (rows.length - sorted > INSERTED_ROWS_MAX.value) rows.sort(byKey);
     else for (const row of rows.splice(sorted)) rows.splice(placeIn(rows, row.key), 0, row);
     group.sorted = rows.length;
     return rows;

@@ -3,6 +3,7 @@
  * replicas compare when their trees differ (paper § 4.7). Neighbouring leaves are read together.
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { leafOf } from '../../core/merkle/merkle.ts';
 import { RowCursor, upTo } from './row-cursor.ts';
 import type { FoundRow, RowParts } from './row-cursor.ts';
@@ -35,11 +36,11 @@ export type SpanRows = RowHashes & { readonly last: Uint8Array | undefined };
 export type LeafParts = RowParts & { readonly hasSpans: () => boolean };
 
 /** A leaf that takes more work than this many small rows is not read in one step. */
-const LEAF_WORK_MAX = 1024;
+const LEAF_WORK_MAX = knob('leaves.largeFrom', 1024, [1, 3]);
 
 /** Whether a leaf is large, if so much `work` on it has not led to its end. */
 export const isLargeLeaf = ({ hasSpans }: LeafParts, work: number): boolean =>
-  work >= LEAF_WORK_MAX && hasSpans();
+  work >= LEAF_WORK_MAX.value && hasSpans();
 
 /**
  * Reads ascending `leaves`. It stops at the end of a leaf after the work of `rowsMax` small rows,

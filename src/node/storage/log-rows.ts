@@ -10,6 +10,7 @@
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { kept } from '../../core/base/bytes.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
 import type { LogMemory, Room } from './log-memory.ts';
@@ -19,7 +20,7 @@ import type { LogMemory, Room } from './log-memory.ts';
  * header. LMDB gives such a row a page of its own. Larger ones need adjacent pages, and finding
  * those among its free pages costs more than the random writes that the log spares.
  */
-const LOG_ROW_BYTES = 4096 - 24;
+const LOG_ROW_BYTES = knob('log.rowBytes', 4096 - 24, [200, 1000]);
 /** Of a row at most, besides its records: their count and the CRC-32. */
 const ROW_FRAME_BYTES = 6;
 /** Of a record at most, besides its key and value: its kind, and the lengths of both. */
@@ -97,7 +98,7 @@ export class LogWriter {
   add(op: StorageOp, how: 'logged' | 'placed'): void {
     const kind = how === 'placed' ? KIND.placed : KIND[op.type === 'put' ? 'put' : 'removed'];
     const bytes = RECORD_FRAME_BYTES + op.key.length + valueBytesOf(op, kind);
-    if (this.#bytes + bytes > LOG_ROW_BYTES) this.end();
+    if (this.#bytes + bytes > LOG_ROW_BYTES.value) this.end();
     this.#bytes += bytes;
     this.#ops.push(op);
     this.#kinds.push(kind);

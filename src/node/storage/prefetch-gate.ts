@@ -3,6 +3,7 @@
  * into memory (RULES A22). The reads that follow stay synchronous.
  */
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { Watch } from '../../ports/watch.ts';
@@ -33,7 +34,7 @@ export type Held = {
 type Queue = { readonly held: Held[]; isReleased: boolean; isRunning: boolean };
 
 /** Beyond this the oldest key goes on at once. Its read then holds the thread, and so all senders. */
-const HELD_BYTES_MAX = 16 * 1024 * 1024;
+const HELD_BYTES_MAX = knob('prefetch.heldBytes', 16 * 1024 * 1024, [1, 10_000]);
 /** What each request counts for besides. */
 const ENTRY_BYTES = 4096;
 
@@ -73,7 +74,7 @@ export class PrefetchGate {
       this.#queues.set(key, queue);
       this.#prefetchRows(key, () => this.#advance(key, queue));
     }
-    this.#releaseAbove(HELD_BYTES_MAX);
+    this.#releaseAbove(HELD_BYTES_MAX.value);
   }
 
   /** Runs all that waits, whether or not its rows have come. */

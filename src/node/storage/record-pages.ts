@@ -6,6 +6,7 @@
 import { hasBytesAt, kept } from '../../core/base/bytes.ts';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { PACKED_HEAD_BYTES } from '../../core/base/row-keys.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import { RowCursor, byName, upTo } from './row-cursor.ts';
@@ -24,7 +25,7 @@ export type RecordPage = {
 };
 
 /** Bytes after which a page ends: values may be large. */
-const PAGE_BYTES = 4 * 2 ** 20;
+const PAGE_BYTES = knob('records.pageBytes', 4 * 2 ** 20, [1, 500]);
 /** Offset of the group or the name in a storage key that is packed. */
 const GROUP_AT = KEY_AT + PACKED_HEAD_BYTES;
 
@@ -67,7 +68,7 @@ export const rowsWithin = (
   for (const [{ key: name, value }, row] of cursor.stored(bounds)) {
     if (row !== undefined) stored.push(row);
     bytes += value.length;
-    if (++count < limit && bytes < PAGE_BYTES) continue;
+    if (++count < limit && bytes < PAGE_BYTES.value) continue;
     last = name;
     break;
   }

@@ -4,6 +4,7 @@
  * buffered. Each key is given once. A cursor must be used up before the next write.
  */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { Storage, StorageEntry } from '../../ports/storage.ts';
@@ -23,7 +24,7 @@ export type RowParts = {
 export type FoundRow = Slot & { readonly held: Row | 'corrupt' };
 
 /** Rows in one read transaction, at most. */
-const READ_ROWS_MAX = 128;
+const READ_ROWS_MAX = knob('cursor.readRows', 128, [1, 3]);
 
 export class RowCursor {
   readonly #parts: RowParts;
@@ -48,7 +49,13 @@ export class RowCursor {
    * removed, unwanted or given already. The first read takes `first` rows, and later ones more.
    */
   *stored(bounds: Bounds, first?: number): Generator<[StorageEntry, FoundRow | undefined]> {
-    for (const entry of eachEntry(this.#parts.storage, 'records', bounds, READ_ROWS_MAX, first)) {
+    for (const entry of eachEntry(
+      this.#parts.storage,
+      'records',
+      bounds,
+      READ_ROWS_MAX.value,
+      first,
+    )) {
       yield [entry, this.#rowOf(entry)];
     }
   }

@@ -6,6 +6,7 @@
  */
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
@@ -55,7 +56,7 @@ type Reader = {
 };
 
 /** So many segments are prefetched one by one, and then all of the record. */
-const SINGLE_PREFETCHES_MAX = 4;
+const SINGLE_PREFETCHES_MAX = knob('segments.singlePrefetches', 4, [0, 1]);
 
 const NO_IDS: ReadonlySet<SegmentId> = new Set();
 
@@ -224,7 +225,8 @@ export class SegmentStore {
   }
 
   #cold(key: Key, id: SegmentId, { record, prefetched }: Reader): ColdSegment {
-    const ids = prefetched.size < SINGLE_PREFETCHES_MAX ? [id] : [id, ...segmentIdsIn(record)];
+    const ids =
+      prefetched.size < SINGLE_PREFETCHES_MAX.value ? [id] : [id, ...segmentIdsIn(record)];
     for (const each of ids) prefetched.add(each);
     return new ColdSegment((done) => this.prefetch(key, ids, done) || done());
   }

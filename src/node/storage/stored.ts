@@ -20,6 +20,7 @@ import {
   partitionId,
 } from '../../core/base/ids.ts';
 import type { ActorId, Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import {
   isPackedKey,
   needsPacking,
@@ -52,12 +53,12 @@ export const KEY_AT = POSITION_AT + POSITION_BYTES;
 const REACH_BYTES = 6;
 const HASH_BYTES = 8;
 export const CHECKSUM_BYTES = 4;
-const PAGE = 1000;
+const PAGE = knob('entries.pageRows', 1000, [1, 3]);
 /** The first page is short, and none grows once one has reached so many bytes: values may be large. */
 const ROWS_AT_FIRST = 8;
-const PAGE_BYTES = 2 ** 20;
+const PAGE_BYTES = knob('entries.pageBytes', 2 ** 20, [1, 500]);
 /** Rows of so many bytes take about twice as long to read and check as the smallest. */
-const SMALL_ROW_BYTES = 16 * 1024;
+const SMALL_ROW_BYTES = knob('entries.smallRowBytes', 16 * 1024, [100]);
 const utf8 = new TextEncoder();
 
 /** A record as this replica stores it: with its own living actor, which never leaves the node (A4). */
@@ -192,7 +193,7 @@ export function* eachEntry(
   storage: Storage,
   table: StorageTable,
   bounds: Bounds,
-  pageMax = PAGE,
+  pageMax = PAGE.value,
   first = ROWS_AT_FIRST,
 ): Generator<StorageEntry> {
   let rest = bounds;
@@ -203,13 +204,13 @@ export function* eachEntry(
     if (last === undefined || page.length < limit) return;
     rest = rest.reverse ? { ...rest, to: last.key } : { ...rest, from: successorOf(last.key) };
     const bytes = page.reduce((sum, { value }) => sum + value.length, 0);
-    limit = bytes < PAGE_BYTES ? Math.min(2 * limit, pageMax) : Math.max(limit >> 1, 1);
+    limit = bytes < PAGE_BYTES.value ? Math.min(2 * limit, pageMax) : Math.max(limit >> 1, 1);
   }
 }
 
 /** As how many small rows a row counts where the work of one turn is limited. */
 export const workOf = (row: Uint8Array): number =>
-  1 + Math.floor(fullSizeOfRow(row) / SMALL_ROW_BYTES);
+  1 + Math.floor(fullSizeOfRow(row) / SMALL_ROW_BYTES.value);
 
 /** A record's hash in the Merkle tree: it covers the key and all causal facts, not the values. */
 export const hashOfForm = (digest: Digest, key: Key, form: RecordForm): bigint => {

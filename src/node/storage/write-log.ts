@@ -17,6 +17,7 @@
  */
 import { kept, sameBytes } from '../../core/base/bytes.ts';
 import { byteString as nameOf } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { LOG_TABLE, checkStorageKey } from '../../ports/storage.ts';
@@ -78,7 +79,7 @@ const HELD_BACK = { ofFile: 1 / 32, least: 1 / 128, most: 1 / 8 };
 /** Pages of a table may be half empty, so records take up to twice their size in their places. */
 const PLACED_SIZE_FACTOR = 2;
 /** Obsolete log rows that a commit removes, besides four for each new one. */
-const TRIMMED_ROWS = 64;
+const TRIMMED_ROWS = knob('log.trimmedRows', 64, [2, 8]);
 /** Held records that are looked up to count the records. In a large table each may wait for the disk. */
 const COUNTED_ROWS = { max: 1000, inLargeTable: 32, largeFrom: 100_000 } as const;
 
@@ -263,7 +264,7 @@ class WriteLog {
     // While space is short, a pass does not wait for new records to set its pace.
     const slice = this.#slice(isShort ? this.#limits.sliceRows / PASS_PACE : entries.length);
     const forgetSlice = this.#held.forgetLater(slice);
-    const trimmed = this.#trimmed(logged.length + (isShort ? TRIMMED_ROWS : 0));
+    const trimmed = this.#trimmed(logged.length + (isShort ? TRIMMED_ROWS.value : 0));
     const [forgotten, obsolete] = [this.#forgotten, this.#placed];
     this.#base.commit([...direct, ...logged, ...slice.map(opOf), ...trimmed], (result) => {
       for (const name of placed) this.#countPlaced(name, -1);
@@ -407,7 +408,7 @@ class WriteLog {
   #isPassDue(): boolean {
     const { logBytes, heldRows, logRows } = this.#limits;
     const rows = this.#durable - this.#placed;
-    if (this.#spareBytes !== undefined && (this.#held.size > 0 || rows >= TRIMMED_ROWS))
+    if (this.#spareBytes !== undefined && (this.#held.size > 0 || rows >= TRIMMED_ROWS.value))
       return true;
     const heldBackMax = Math.max(logBytes * HELD_BACK.least, this.#fileBytes * HELD_BACK.ofFile);
     return (
@@ -427,7 +428,7 @@ class WriteLog {
 
   /** Removes obsolete log rows, faster than new ones arrive. */
   #trimmed(incoming: number): readonly StorageOp[] {
-    const last = Math.min(this.#placed, this.#first + TRIMMED_ROWS + 4 * incoming - 1);
+    const last = Math.min(this.#placed, this.#first + TRIMMED_ROWS.value + 4 * incoming - 1);
     const ops: StorageOp[] = [];
     for (; this.#first <= last; this.#first++) {
       ops.push({ type: 'remove', table: LOG_TABLE, key: logKey(this.#first) });

@@ -2,9 +2,10 @@
  * What streams have learned of the link to one source. Requests and pings share that link and wait
  * behind pages, so pages begin small and grow only while they arrive quickly.
  */
+import { knob } from '../../core/base/knobs.ts';
 
-const FIRST_PAGE_BYTES = 64 * 1024;
-const PAGE_BYTES_MIN = 4 * 1024;
+const FIRST_PAGE_BYTES = knob('streams.firstPageBytes', 64 * 1024, [200, 2000]);
+const PAGE_BYTES_MIN = knob('streams.pageBytesMin', 4 * 1024, [100]);
 /**
  * What a page may take beyond the quickest round trip, ms: less than a request is waited for, or
  * without clients a ping. After a slower page the next is smaller; after half of it, larger.
@@ -14,7 +15,7 @@ const TRANSFER_MS_MAX = { amongClients: 200, alone: 600 } as const;
 const TIMEOUT_FACTOR_MAX = 32;
 
 export class SourceLink {
-  #pageBytes = FIRST_PAGE_BYTES;
+  #pageBytes = FIRST_PAGE_BYTES.value;
   #roundTripMs = Infinity;
   #timeoutFactor = 1;
   #avoidedUntilMs = -Infinity;
@@ -42,7 +43,7 @@ export class SourceLink {
     // After a slow page the next may be as slow, and would be sent in vain. An empty one says
     // nothing: a stream that starts again passes over its known rows on the way to the slow one.
     if (weight > 0 && transferMs <= transferMsMax) this.#timeoutFactor = 1;
-    if (transferMs > transferMsMax) this.#pageBytes = Math.max(PAGE_BYTES_MIN, bytesMax / 2);
+    if (transferMs > transferMsMax) this.#pageBytes = Math.max(PAGE_BYTES_MIN.value, bytesMax / 2);
     else if (transferMs < transferMsMax / 2)
       this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
   }
@@ -50,7 +51,7 @@ export class SourceLink {
   /** The source has not answered in time, so others are preferred until `untilMs`. */
   silent(untilMs: number): void {
     this.#timeoutFactor = Math.min(2 * this.#timeoutFactor, TIMEOUT_FACTOR_MAX);
-    this.#pageBytes = Math.min(this.#pageBytes, FIRST_PAGE_BYTES);
+    this.#pageBytes = Math.min(this.#pageBytes, FIRST_PAGE_BYTES.value);
     this.#avoidedUntilMs = untilMs;
   }
 }

@@ -9,6 +9,7 @@
 import type { EpochChangesPorts, Waits } from '../../../actors/epoch-changes.ts';
 import type { After, Change, Reply, ShardChangeEvent } from '../../../actors/shard-change.ts';
 import type { NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { homeOfShard, isAmong, nextAcceptors, successorOf } from '../../core/strong/epochs.ts';
 import type { Acceptor, Epoch, ShardId } from '../../core/strong/epochs.ts';
 import * as forms from '../../wire/strong-forms.ts';
@@ -25,7 +26,9 @@ export type EpochChangesDependencies = CopyDependencies &
   Pick<NodeBasics, 'send' | 'tell'> & { readonly calls: Calls; readonly requests: StrongRequests };
 
 /** A shard pauses from its seal until its rows are copied, so only a few are changed at a time. */
-const CHANGES_MAX = { propose: 8, copy: 32, leave: 8, clear: 32 };
+const CHANGES_MAX = knob('epochs.changes', 8, [1, 2]);
+/** So many shards are copied at a time, and as many cleared. */
+const COPIES_MAX = knob('epochs.copies', 32, [1, 2]);
 const REQUEST_MS = 3000;
 
 export class EpochChanges implements EpochChangesPorts {
@@ -116,7 +119,9 @@ export class EpochChanges implements EpochChangesPorts {
     if (this.#isStopping) return;
     this.#unchecked ??= new Set(rows.epochs.keys());
     const skipped = new Set([...resting, ...busy.map(({ shard }) => shard)]);
-    const [overdue, room] = [{ ...before }, { ...CHANGES_MAX }];
+    const overdue = { ...before };
+    const [few, many] = [CHANGES_MAX.value, COPIES_MAX.value];
+    const room = { propose: few, copy: many, leave: few, clear: many };
     for (const { kind } of busy) room[kind] -= 1;
     const changes: Change[] = [];
     const begin = (change: Change): void => {
@@ -175,7 +180,7 @@ export class EpochChanges implements EpochChangesPorts {
   deletePage({ shard }: Change, reply: Reply): void {
     const { rows } = this.#dependencies;
     if (this.#isStopping) return reply({ type: 'change.failed' });
-    const stored = rows.page(shard, undefined, PAGE_ROWS);
+    const stored = rows.page(shard, undefined, PAGE_ROWS.value);
     for (const each of stored) rows.remove(shard, each);
     reply({ type: stored.length === 0 ? 'rows.none' : 'rows.deleted' });
   }

@@ -1,5 +1,6 @@
 /** A member's search for live values under a prefix that is proposed as strong (RULES S1). */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { isDead } from '../../core/record/reap.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
 import type { CallAnswer } from '../../wire/strong-messages.ts';
@@ -27,7 +28,7 @@ type Search = {
   readonly changed: Set<Key>;
 };
 
-const PAGE_ROWS = 1000;
+const PAGE_ROWS = knob('prefixSearch.pageRows', 1000, [1, 3]);
 
 export class PrefixSearches {
   readonly #dependencies: SearchDependencies;
@@ -81,7 +82,7 @@ export class PrefixSearches {
     const isOver = this.#searches.get(search.id) !== search || search.hasFound;
     if (partition === undefined || isOver || state() === 'draining' || state() === 'stopped')
       return;
-    const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS, search.prefix);
+    const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS.value, search.prefix);
     search.hasFound = entries.some(({ record }) => record === 'corrupt' || this.#isLive(record));
     if (next === undefined) search.done += 1;
     clock.setTimeout(() => this.#step(search, next), 0);

@@ -3,6 +3,7 @@
  * for: to replace a damaged row, publish a state, delete an expired value, and reap (RULES S6–S9).
  */
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { compareStamps } from '../../core/strong/ballots.ts';
 import type { Stamp } from '../../core/strong/ballots.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';
@@ -33,8 +34,8 @@ export type SweepDependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | '
 };
 
 /** In one gossip round. */
-const ROWS_MAX = 2000;
-const WRITE_BACKS_MAX = 256;
+const ROWS_MAX = knob('rowSweep.rows', 2000, [2, 8]);
+const WRITE_BACKS_MAX = knob('rowSweep.writeBacks', 256, [1, 2]);
 const WRITE_BACK_MS = 3000;
 
 export class RowSweep {
@@ -66,9 +67,9 @@ export class RowSweep {
         if (times.isDue(shard, passedMs, latestMs)) this.#ahead.set(shard, undefined);
       }
     }
-    let left = ROWS_MAX;
+    let left = ROWS_MAX.value;
     for (const [shard, after] of this.#ahead) {
-      if (left <= 0 || this.#writeBacks >= WRITE_BACKS_MAX) break;
+      if (left <= 0 || this.#writeBacks >= WRITE_BACKS_MAX.value) break;
       const isVoting = shards.standingIn(shard) === 'voting';
       if (after === undefined) times.beginReading(shard, latestMs);
       if (!isVoting || (after === undefined && !rows.isDurable(shard))) times.changed(shard);
@@ -134,7 +135,7 @@ export class RowSweep {
   #writeBack({ shard, key }: InShard): void {
     const { acceptor, requests, shards } = this.#dependencies;
     if (shards.standingIn(shard) !== 'voting') return;
-    if (this.#writeBacks >= WRITE_BACKS_MAX) return acceptor.unsettle(shard, key);
+    if (this.#writeBacks >= WRITE_BACKS_MAX.value) return acceptor.unsettle(shard, key);
     this.#writeBacks += 1;
     const asked = requests.firstTry({ shard, key }, { type: 'write-back' });
     requests.ask(asked, WRITE_BACK_MS, ({ type }) => {

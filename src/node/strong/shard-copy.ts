@@ -189,7 +189,7 @@ export class ShardCopy implements Copy {
     const partition = partitionOfShard(this.#shard);
     const isRefilling = ring.isOwner(partition) && !completeness.isComplete(partition);
     if (!this.#isWanted || isRefilling || state() !== 'serving') return FAILED;
-    const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS);
+    const { entries, next } = store.recordsFrom(partition, after, PAGE_ROWS.value);
     for (const { ringKey, record } of entries) {
       const key = keyOfRingKey(ringKey);
       const published = record === 'corrupt' ? undefined : publishedIn(record);

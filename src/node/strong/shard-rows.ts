@@ -1,4 +1,6 @@
 /** Hands out the rows of a shard in pages (RULES S6). */
+import { knob } from '../../core/base/knobs.ts';
+import type { Knob } from '../../core/base/knobs.ts';
 import { DAMAGED_ROW, NO_FLOOR } from '../../core/strong/acceptor.ts';
 import { SUCCESSOR } from '../../wire/strong-messages.ts';
 import type { Call, CallAnswer, KeyedRow } from '../../wire/strong-messages.ts';
@@ -7,7 +9,7 @@ import type { StrongStore } from './strong-store.ts';
 
 type Dependencies = { readonly rows: StrongStore; readonly shards: Shards };
 
-export const PAGE_ROWS = 1000;
+export const PAGE_ROWS: Knob = knob('shards.pageRows', 1000, [1, 2]);
 
 /** A source first learns the new epoch, and so is durably sealed before it answers. */
 export const servePage = (
@@ -22,7 +24,7 @@ export const servePage = (
     if (rows.disk !== disk || rows.votes.get(shard)?.epoch !== votes?.epoch) {
       return answer({ type: 'not now' });
     }
-    const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS);
+    const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS.value);
     if (shards.giveUpIfMisnamed(shard, stored)) return answer({ type: 'not now' });
     const found = stored.flatMap(({ key, row }): readonly KeyedRow[] =>
       key === undefined || key === SUCCESSOR

@@ -5,6 +5,7 @@
 import { latestOf } from '../../core/base/deadline.ts';
 import type { Deadline } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Outcome, StrongCommand } from '../../core/strong/commands.ts';
 import type { InShard } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -25,7 +26,7 @@ type Waiting = Omit<StateRead, 'hear'> & { readonly deadline: Deadline; readonly
 /** The requests for one key that are under way, and the reads that wait for one of them to end. */
 type Reads = { underWay: number; readonly waiting: Waiting[] };
 
-const UNDER_WAY_MAX = 2;
+const UNDER_WAY_MAX = knob('strong.readsUnderWay', 2, [1]);
 const TIMED_OUT = failed('TIMEOUT', 'the key could not be read in time');
 
 export class SharedReads {
@@ -40,7 +41,7 @@ export class SharedReads {
     const { clock } = this.#dependencies;
     const reads = this.#keys.get(target.key) ?? { underWay: 0, waiting: [] };
     this.#keys.set(target.key, reads);
-    if (reads.underWay < UNDER_WAY_MAX) {
+    if (reads.underWay < UNDER_WAY_MAX.value) {
       reads.underWay += 1;
       return this.#ask(target, reads, command, deadline, hear);
     }

@@ -13,6 +13,7 @@ import { uint32At } from '../../core/base/bytes.ts';
 import { fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { bytesOfString, hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Row, Votes } from '../../core/strong/acceptor.ts';
 import type { Ballot } from '../../core/strong/ballots.ts';
 import type { Epoch, ShardId } from '../../core/strong/epochs.ts';
@@ -73,7 +74,7 @@ const head = object<Head>({
     }),
   ),
 });
-const PAGE_BYTES = 512 * 1024;
+const PAGE_BYTES = knob('shards.pageBytes', 512 * 1024, [1, 500]);
 
 export class StrongStore {
   readonly #dependencies: StrongStoreDependencies;
@@ -192,7 +193,7 @@ export class StrongStore {
     for (const { key: name, value } of eachEntry(this.#dependencies.storage, 'strong', bounds)) {
       rows.push({ name, key: keyIn(shard, name), row: this.#decode(forms.row, name, value) });
       bytes += name.length + value.length;
-      if (rows.length === rowsMax || bytes >= PAGE_BYTES) break;
+      if (rows.length === rowsMax || bytes >= PAGE_BYTES.value) break;
     }
     return rows;
   }

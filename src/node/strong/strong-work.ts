@@ -1,5 +1,6 @@
 /** Runs the commands of strong keys within the budget of turns (RULES A19). */
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import { NO_FLOOR } from '../../core/strong/acceptor.ts';
@@ -26,7 +27,7 @@ export type StateRead = {
 };
 
 /** A larger typed value takes much memory once it is decoded, so one is worked on at a time. */
-const SMALL_BYTES = 4096;
+const SMALL_BYTES = knob('strong.smallValueBytes', 4096, [0]);
 
 export class StrongWork {
   readonly #dependencies: WorkDependencies;
@@ -44,7 +45,8 @@ export class StrongWork {
       trace.log('error', 'coordinator.crashed', { error: String(error) });
       crashed();
     };
-    if (value?.isTyped !== true || value.bytes.length <= SMALL_BYTES) turns.run(slices, failed);
+    if (value?.isTyped !== true || value.bytes.length <= SMALL_BYTES.value)
+      turns.run(slices, failed);
     else this.#large.add(() => slices, failed);
   }
 

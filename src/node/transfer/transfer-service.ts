@@ -4,6 +4,7 @@
  * The actor holds the open batch and counts the confirmations. The owners' side answers offers.
  */
 import type { TransferBatch, TransferEvent, TransferPorts } from '../../../actors/transfer.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { NOTHING_CARRIED, carriedOf } from '../../core/load/admission.ts';
 import type { Carried } from '../../core/load/admission.ts';
 import { partitionId } from '../../core/base/ids.ts';
@@ -23,11 +24,11 @@ export type TransferDependencies = DeskParts & {
 };
 
 /** Records in one offer. */
-const BATCH_MAX = 64;
+const BATCH_MAX = knob('transfer.batchRecords', 64, [1, 3]);
 /** Partitions searched in vain in one round, since each search reads all rows. */
-const SEARCHES_MAX = 16;
+const SEARCHES_MAX = knob('transfer.searches', 16, [1, 2]);
 /** With more hints for an owner the handoff comes first, since it delivers the same records. */
-const HINTED_ROWS_MAX = 1000;
+const HINTED_ROWS_MAX = knob('transfer.hintedRows', 1000, [0, 2]);
 
 export class TransferService implements TransferPorts {
   readonly #dependencies: TransferDependencies;
@@ -65,7 +66,8 @@ export class TransferService implements TransferPorts {
     for (const partition of this.#comparedFirst(this.departing())) {
       const owners = ring.ownersIn(partition);
       if (passedOver.has(partition) || !this.#canOfferTo(owners)) continue;
-      if (searches++ === SEARCHES_MAX) return tell({ type: 'batch.none', isScanComplete: false });
+      if (searches++ === SEARCHES_MAX.value)
+        return tell({ type: 'batch.none', isScanComplete: false });
       if (this.#deleteEqualLeaves(partition)) return;
       // Without hints every row is to be given away, so there is no need to look first.
       if (store.hints.total === 0 && this.#compareLeaves(partition)) return;
@@ -233,14 +235,14 @@ export class TransferService implements TransferPorts {
   #canOfferTo(owners: readonly NodeId[]): boolean {
     const { ring, store } = this.#dependencies;
     const isReady = (owner: NodeId): boolean =>
-      ring.healthOf(owner) !== 'down' && store.hints.countOf(owner) <= HINTED_ROWS_MAX;
+      ring.healthOf(owner) !== 'down' && store.hints.countOf(owner) <= HINTED_ROWS_MAX.value;
     return owners.length > 0 && owners.every(isReady);
   }
 
   #entriesOf(partition: PartitionId, owners: readonly NodeId[]): TransferBatch['entries'] {
     const { store, replica, config } = this.#dependencies;
     // The records must fit one message, in case an owner lacks them all.
-    const most = { records: BATCH_MAX, bytes: config.hintBatchBytesMax };
+    const most = { records: BATCH_MAX.value, bytes: config.hintBatchBytesMax };
     return store.someOf(partition, most, {
       // The handoff delivers the records that have a hint.
       wanted: (key) => !owners.some((owner) => store.hints.find(owner, key)),

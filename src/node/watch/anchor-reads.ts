@@ -2,16 +2,18 @@
  * The reads that an owner serves as the anchor of watches (RULES W3). It answers only with its own
  * records, after it has merged into them whatever a quorum knows.
  */
+import { RANGE_PAGE_BYTES } from '../../../actors/range.ts';
 import { Deadline } from '../../core/base/deadline.ts';
 import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { boundAfter, narrowed } from '../../core/base/sort-range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import { encodeRecord, fullSizeOf } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD, merge, sameRecord } from '../../core/record/record.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import { RANGE_LIMIT_MAX, RANGE_PAGE_BYTES } from '../../wire/client-messages.ts';
+import { RANGE_LIMIT_MAX } from '../../wire/client-messages.ts';
 import type { FailedReply, KeyedRecord, RequestId } from '../../wire/peer-messages.ts';
 import type { WatchAnswer, WatchRead } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
@@ -40,7 +42,7 @@ export type AnchorDependencies = Pick<NodeBasics, 'self' | 'config'> & {
 type Found = { readonly key: Key; readonly record: RecordOfKey };
 
 /** Rows with a value in a page. With deleted ones, an answer has up to RANGE_LIMIT_MAX. */
-const PAGE_ROWS = 256;
+const PAGE_ROWS = knob('watch.pageRows', 256, [1, 3]);
 const NO_RECORD = new Uint8Array(0);
 
 export class AnchorReads {
@@ -75,7 +77,7 @@ export class AnchorReads {
     const { group, from, to } = read;
     const range = { from, to, reverse: false };
     const request = nursery.upcoming;
-    ranges.read({ ...read, range, limit: PAGE_ROWS }, read.timeoutMs, (page) => {
+    ranges.read({ ...read, range, limit: PAGE_ROWS.value }, read.timeoutMs, (page) => {
       if (page.type === 'failed') return answer(page);
       const found = page.rows.map(({ sort, record }) => ({ key: rowKey(group, sort), record }));
       const rows =
@@ -88,7 +90,7 @@ export class AnchorReads {
   /** Not just the rows of the page: this owner may have more, and may not have been among the R. */
   #heldIn(group: Key, range: SortRange): WatchAnswer {
     const { replica, store } = this.#dependencies;
-    const most = { records: RANGE_LIMIT_MAX, bytes: RANGE_PAGE_BYTES };
+    const most = { records: RANGE_LIMIT_MAX, bytes: RANGE_PAGE_BYTES.value };
     const { rows, last } = store.rowsOfGroup(group, range, most);
     const entries: KeyedRecord[] = [];
     for (const { sort, record } of rows) {
@@ -110,7 +112,7 @@ export class AnchorReads {
     const entries: KeyedRecord[] = [];
     let bytes = 0;
     for (const key of keys) {
-      if (bytes >= RANGE_PAGE_BYTES) break;
+      if (bytes >= RANGE_PAGE_BYTES.value) break;
       const held = this.#dependencies.replica.answerOf(key, 'with-values');
       if (held === 'not-ready' || held.role !== 'owner') return this.#notServed();
       const { record = NO_RECORD } = held;

@@ -5,6 +5,7 @@
 import { Deadline } from '../../core/base/deadline.ts';
 import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Router } from '../coordinator/router.ts';
@@ -20,8 +21,8 @@ export type LagRepairDependencies = Pick<NodeBasics, 'clock' | 'config'> & {
 type Reports = Map<Key, Map<NodeId, bigint>>;
 
 /** In each period of `patienceMs`: the keys that are compared, and those that are repaired. */
-const KEYS_MAX = 1024;
-const REPAIRS_MAX = 16;
+const KEYS_MAX = knob('watch.comparedKeys', 1024, [1, 3]);
+const REPAIRS_MAX = knob('watch.repairs', 16, [1]);
 
 export class LagRepair {
   readonly #dependencies: LagRepairDependencies;
@@ -37,7 +38,7 @@ export class LagRepair {
   heard(owner: NodeId, key: Key, hash: bigint): void {
     const hashes = this.#due.get(key) ?? this.#recent.get(key);
     if (hashes !== undefined) hashes.set(owner, hash);
-    else if (this.#recent.size < KEYS_MAX) this.#recent.set(key, new Map([[owner, hash]]));
+    else if (this.#recent.size < KEYS_MAX.value) this.#recent.set(key, new Map([[owner, hash]]));
     this.#timer ??= this.#later();
   }
 
@@ -64,7 +65,7 @@ export class LagRepair {
         [...hashes.values()].some((hash) => hash !== hashes.get(anchor)),
       ),
     );
-    for (const [key] of lagging.slice(0, REPAIRS_MAX)) {
+    for (const [key] of lagging.slice(0, REPAIRS_MAX.value)) {
       router.repair(key, new Deadline(stalls, config.requestTimeoutMs), () => undefined);
     }
   }

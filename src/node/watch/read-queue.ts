@@ -2,6 +2,7 @@
  * Reads that wait for their turn at one owner. Only a few are under way at once, since each answer
  * may be large. Watchers that need the same read share it.
  */
+import { knob } from '../../core/base/knobs.ts';
 import type { RequestId } from '../../wire/peer-messages.ts';
 import type { WatchRead } from '../../wire/watch-messages.ts';
 
@@ -17,7 +18,7 @@ export type ReadQueueOptions = {
   readonly send: (request: RequestId, read: WatchRead) => void;
 };
 
-const SENT_MAX = 8;
+const SENT_MAX = knob('watch.sentReads', 8, [1, 2]);
 
 export class ReadQueue<Answer> {
   readonly #options: ReadQueueOptions;
@@ -68,7 +69,7 @@ export class ReadQueue<Answer> {
     this.#isSending = true;
     try {
       for (const shared of this.#waiting.values()) {
-        if (this.#sent.size >= SENT_MAX) break;
+        if (this.#sent.size >= SENT_MAX.value) break;
         const request = nextRequest();
         this.#waiting.delete(shared.name);
         this.#sent.set(request, shared);

@@ -4,6 +4,7 @@
  */
 import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { Key, NodeId, PartitionId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { NO_HASH } from '../../core/merkle/merkle.ts';
 import { decodeRecord } from '../../core/record/record-bytes.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
@@ -71,7 +72,7 @@ type WatchedPartition = {
   readonly topics: Set<Key>;
 };
 
-const TOPICS_IN_MESSAGE_MAX = 512;
+const TOPICS_IN_MESSAGE_MAX = knob('watch.messageTopics', 512, [1, 2]);
 
 export class Subscriptions {
   readonly #dependencies: SubscriptionsDependencies;
@@ -214,8 +215,8 @@ export class Subscriptions {
 
   #askForAll(owner: NodeId, type: 'subscribe' | 'unsubscribe', watched: WatchedPartition): void {
     const all = [...watched.topics];
-    for (let at = 0; at < all.length; at += TOPICS_IN_MESSAGE_MAX) {
-      this.#ask(owner, { type, topics: all.slice(at, at + TOPICS_IN_MESSAGE_MAX) });
+    for (let at = 0; at < all.length; at += TOPICS_IN_MESSAGE_MAX.value) {
+      this.#ask(owner, { type, topics: all.slice(at, at + TOPICS_IN_MESSAGE_MAX.value) });
     }
   }
 

@@ -4,6 +4,7 @@
  */
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
 import { hasTyped, keyStateOf, shownSiblings, withoutExpired } from '../../core/record/record.ts';
 import type { Mint, RecordOfKey, Sibling } from '../../core/record/record.ts';
@@ -37,7 +38,7 @@ export type WatcherDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config'> 
 
 type Hear = (reply: ChangesReply | FailedReply) => void;
 
-const BATCH_ROWS_MAX = 256;
+const BATCH_ROWS_MAX = knob('watch.batchRows', 256, [1, 3]);
 /** What an unread change costs to keep, roughly. */
 const CHANGE_BYTES = 128;
 
@@ -183,7 +184,7 @@ export class Watcher implements Listener, WatcherPorts {
       if (this.#changed.size <= changedRowsMax / 2) return unlisted;
     }
     const keys: Key[] = [];
-    for (const key of this.#changed) if (keys.push(key) === BATCH_ROWS_MAX) break;
+    for (const key of this.#changed) if (keys.push(key) === BATCH_ROWS_MAX.value) break;
     return { type: 'held', keys };
   }
 

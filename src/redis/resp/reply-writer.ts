@@ -92,7 +92,7 @@ export class ReplyWriter {
         yield* this.writeList(item, protocol, isPushes ? PUSH_SIGNS[protocol] : undefined);
       else this.write(item, protocol);
       steps += item instanceof Uint8Array ? ITEM_STEPS + item.length / BYTES_PER_STEP : ITEM_STEPS;
-      if (steps < SLICE_STEPS) continue;
+      if (steps < SLICE_STEPS.value) continue;
       yield steps;
       steps = 0;
     }

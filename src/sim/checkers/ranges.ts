@@ -3,6 +3,7 @@
  * clients wrote there. Within the bounds that a page covers, every row must account for each write
  * that a get would have to show, and a row that is left out must have been deleted.
  */
+import { DEAD_ROWS_MAX, RANGE_PAGE_BYTES } from '../../../actors/range.ts';
 import type { SortRange } from '../../core/base/sort-range.ts';
 import type { RowsReply } from '../../wire/client-messages.ts';
 import { demand } from '../runtime/invariants.ts';
@@ -20,6 +21,12 @@ export type PageFate = {
 
 /** A row's key in the history. */
 export const rowText = (group: string, sort: string): string => `${group}/${sort}`;
+
+/** A page also ends with its range, at its size in bytes, and after too many deleted rows. */
+const mayBeShort = ({ next, rows, deadRows = 0 }: RowsReply): boolean => {
+  const bytes = rows.flatMap(({ values }) => values).reduce((sum, { length }) => sum + length, 0);
+  return next === undefined || bytes >= RANGE_PAGE_BYTES.value || deadRows >= DEAD_ROWS_MAX.value;
+};
 
 export class RangeModel {
   readonly #history: History;
@@ -51,9 +58,8 @@ export class RangeModel {
       group,
       () => `a page lists ${listed.join()}, and covers ${covered.join() || 'nothing'}`,
     );
-    // No run of deletes here is long enough to end a page early.
     demand(
-      listed.length === limit || (listed.length < limit && reply.next === undefined),
+      listed.length === limit || (listed.length < limit && mayBeShort(reply)),
       'pages are full',
       group,
       () => `a page of ${limit} has ${listed.length} rows, and more may follow`,

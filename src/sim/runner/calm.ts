@@ -290,6 +290,9 @@ const readAll = (
 const earliestMs = (world: World): number =>
   Math.min(...servingHosts(world).map(({ clock }) => clock.wallMs()));
 
+/** A scan whose pages never end is given up, and counts as unanswered. */
+const SCAN_WAITS_MAX = 20;
+
 /** Scans must list exactly the keys with a value, except that a value may expire meanwhile. */
 const scanAll = (
   { world }: Stepper,
@@ -300,14 +303,25 @@ const scanAll = (
   const listed = new Map<PartitionId, readonly string[]>();
   const living = servingHosts(world);
   const partitions = [...new Set(keys.map((key) => world.partitionOf(key)))];
-  for (const [i, partition] of partitions.entries()) {
+  let hasAsked = false;
+  const list = (host: Host, partition: PartitionId, before: string[], after?: Uint8Array): void => {
     const request = { type: 'scan', partition, limit: SCAN_LIMIT_MAX, timeoutMs: 5000 } as const;
-    world.ask(living[i % living.length]!, request, (reply) => {
-      if (reply.type === 'keys') listed.set(partition, reply.keys.map(showKey));
+    hasAsked = true;
+    world.ask(host, { ...request, ...(after && { after }) }, (reply) => {
+      if (reply.type !== 'keys') return;
+      const found = [...before, ...reply.keys.map(showKey)];
+      if (reply.next === undefined) listed.set(partition, found);
+      else list(host, partition, found, reply.next);
     });
+  };
+  for (const [i, partition] of partitions.entries()) {
+    list(living[i % living.length]!, partition, []);
     if (i % living.length === living.length - 1) world.clock.advance(READ_MS);
   }
-  world.clock.advance(READ_MS);
+  for (let waits = 0; hasAsked && waits < SCAN_WAITS_MAX; waits++) {
+    hasAsked = false;
+    world.clock.advance(READ_MS);
+  }
   for (const key of keys) {
     const found = listed.get(world.partitionOf(key));
     const asked = living[partitions.indexOf(world.partitionOf(key)) % living.length];

@@ -3,8 +3,9 @@
  * the operations of the clients. The world skips what does not apply, so any part can be left out
  * without changing the rest: that is how a story is shrunk.
  */
-import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { DEFAULT_CONFIG, LIMITS } from '../../node/config/config.ts';
 import type { Config } from '../../node/config/config.ts';
+import { valueIn, valuesOf } from '../../node/config/limits.ts';
 import type { PutCommand } from '../../wire/peer-messages.ts';
 import type { FaultName } from './fault-names.ts';
 import { DRIFT_MAX, FAULT_NAMES } from './faults.ts';
@@ -14,7 +15,7 @@ import { siteLayoutOf } from './site-layout.ts';
 import type { SiteLayout } from './site-layout.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
-import { fullOrNone, networkOf, someOf, strikesOf } from './swarm.ts';
+import { fullOrNone, loweredOf, networkOf, someOf, strikesOf } from './swarm.ts';
 import type { Strike } from './swarm.ts';
 
 /** One operation of a client. */
@@ -186,7 +187,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
   const { ttlMsMax, paddingBytes } = drawn;
   const streams = streamsOf(seed, paddingBytes);
   const usual = { ...configOf(seed, limits, calm, forgets), ...quorums, streams };
-  const config = forgets ? { ...usual, ...FORGETFUL } : usual;
+  const config = withSmallBatches(seed, forgets ? { ...usual, ...FORGETFUL } : usual);
   const possible = FAULT_NAMES.filter(
     (kind) =>
       mayStrike(options, kind) &&
@@ -357,6 +358,23 @@ const configOf = (
     turnStepsMax: pick(random, [DEFAULT_CONFIG.turnStepsMax, 20_000, 1000, 100]),
   };
 };
+
+/** These settings are lowered as knobs are. */
+const SMALL_BATCHES: Readonly<Record<string, readonly number[]>> = {
+  hintBatchBytesMax: [1, 1024],
+  looksMax: [1, 3],
+  readRepairsPerSecondMax: [1, 5],
+  scrubIntervalMs: [10_000],
+  'reap.batchMax': [1, 3],
+  'reap.candidatesMax': [2, 8],
+  'watches.changedRowsMax': [2, 6],
+};
+
+const withSmallBatches = (seed: number, config: Config): Config =>
+  valuesOf(LIMITS, (name) => {
+    const values = SMALL_BATCHES[name];
+    return (values && loweredOf(seed, name, values)) ?? valueIn(config, name);
+  });
 
 /** Mostly a page holds one row or two. A low rate keeps streams open while faults strike. */
 const streamsOf = (seed: number, paddingBytes: number): Config['streams'] => {

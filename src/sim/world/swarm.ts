@@ -43,16 +43,24 @@ export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly K
 /** A seed lowers none of the limits that split or batch work, or this share of them. */
 const LOWERED_SHARES = [0, 0.25, 0.5, 0.5, 0.9];
 
-/** The knobs that a seed lowers. Each has a random stream of its own, so a new one moves no other. */
-export const knobsOf = (seed: number): Readonly<Record<string, number>> => {
+/** The value to which a seed lowers a limit, if it does. A new limit moves no other. */
+export const loweredOf = (
+  seed: number,
+  name: string,
+  values: readonly number[],
+): number | undefined => {
   const share = pick(randomStream(seed, 'knobs'), LOWERED_SHARES);
-  return Object.fromEntries(
+  const random = randomStream(seed, `knob ${name}`);
+  return random.fraction() < share ? pick(random, values) : undefined;
+};
+
+export const knobsOf = (seed: number): Readonly<Record<string, number>> =>
+  Object.fromEntries(
     allKnobs().flatMap(({ name, lowered }) => {
-      const random = randomStream(seed, `knob ${name}`);
-      return random.fraction() < share ? [[name, pick(random, lowered)]] : [];
+      const value = loweredOf(seed, name, lowered);
+      return value === undefined ? [] : [[name, value]];
     }),
   );
-};
 
 /** Each kind has a random stream of its own, so that a new kind moves no strike of another. */
 export const strikesOf = (

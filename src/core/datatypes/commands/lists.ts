@@ -1,5 +1,6 @@
 /** The commands of lists. */
 import { sameBytes } from '../../base/bytes.ts';
+import { knob } from '../../base/knobs.ts';
 import { ENTRY_STEPS, eachOf } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import type { Draft } from '../draft.ts';
@@ -24,7 +25,7 @@ import {
 import type { Args, CommandSpec, CommandSpecs, Span } from './spec.ts';
 
 /** A search reads so many elements at a time. */
-const SEARCH_PAGE = 128;
+const SEARCH_PAGE = knob('lists.searchPage', 128, [1, 2]);
 
 const ZERO_RANK =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
@@ -88,7 +89,7 @@ function* search(
   const [list, size] = [draft.list(), draft.count('list')];
   const matches: Match[] = [];
   for (let at = 0; at < Math.min(size, depth) && matches.length < count;) {
-    const page = list.slice(at, Math.min(at + SEARCH_PAGE, depth), end);
+    const page = list.slice(at, Math.min(at + SEARCH_PAGE.value, depth), end);
     yield* eachOf(page, ([position, { value: found }]) => {
       draft.charge(ENTRY_STEPS + (found.length === value.length ? value.length : 0));
       if (sameBytes(found, value))

@@ -3,6 +3,7 @@
  * segments. Only a draft changes one, and only its own copy. Any method may throw MissingSegment.
  */
 import type { ByteReader } from '../../base/byte-reader.ts';
+import { knob } from '../../base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf, sorted, whole } from '../../base/slices.ts';
 import type { Slices } from '../../base/slices.ts';
 import type { Dotted } from '../state.ts';
@@ -31,7 +32,7 @@ export type EntryKind<T> = {
 export const REMOVED_FIELDS_MAX = 1000;
 
 /** A larger range is split when one write changes it again, since each change copies all of it. */
-const REWRITTEN_BYTES_MAX = 64 * 1024;
+const REWRITTEN_BYTES_MAX = knob('segments.rewrittenBytes', 64 * 1024, [40, 100]);
 
 export class SegmentedMap<T> {
   readonly kind: EntryKind<T>;
@@ -261,7 +262,7 @@ export class SegmentedMap<T> {
       excess -= Math.max(0, forgotten);
       const range = changedRange(from, yield* this.#changed(entries, yield* sorted(sortKeys)));
       if (isRewritten !== true) ranges[index] = { isRewritten: true, ...range };
-      else ranges.splice(index, 1, ...(yield* balanced([range], REWRITTEN_BYTES_MAX)));
+      else ranges.splice(index, 1, ...(yield* balanced([range], REWRITTEN_BYTES_MAX.value)));
     }
     this.#ranges = ranges;
     this.#changes.clear();
