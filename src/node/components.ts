@@ -13,6 +13,7 @@ import type { Random } from '../ports/random.ts';
 import type { Storage } from '../ports/storage.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
 import { AdmissionDesk } from './background/admission-desk.ts';
+import { Overload } from './background/overload.ts';
 import type { MessageHandler, NodeBasics } from './capability/capability.ts';
 import { Stalls } from './client-api/stalls.ts';
 import { CoordinatorPorts } from './coordinator/coordinator-ports.ts';
@@ -101,6 +102,7 @@ export type Components = NodeBasics &
     readonly rounds: ReapRounds;
     readonly replica: Replica;
     readonly admission: AdmissionDesk;
+    readonly overload: Overload;
     readonly nursery: Nursery;
     readonly forwarded: ForwardedRequests;
     readonly coordinators: CoordinatorPorts;
@@ -184,10 +186,12 @@ export const composeComponents = (
     host: parts.actorHost,
   });
   const inFlight = () => nursery.alive;
+  const overload = new Overload(config);
   const admission = new AdmissionDesk({
     clock,
     limits: config.admission,
     floor: config.streams,
+    overload,
     inFlight,
   });
   const rounds = new ReapRounds({
@@ -343,6 +347,7 @@ export const composeComponents = (
     rounds,
     replica,
     admission,
+    overload,
     nursery,
     forwarded: new ForwardedRequests(deadlines),
     readRepairs,

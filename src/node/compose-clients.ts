@@ -44,6 +44,7 @@ export const composeClients = (
   const handler: ClientHandler = {
     ...metered(inner, {
       ...{ meters, clock, digest, trace, keys: logKeys },
+      answered: (request, reply, ms) => components.overload.answered(request, reply, ms),
       slowRequestMs: () => config.slowRequestMs,
       named: () => {
         const { answering } = nursery;

@@ -159,7 +159,11 @@ const message = variants<PeerMessage>({
     askedAtMs: optional(finite),
     clockMs: optional(finite),
     load: optional(
-      object<PeerLoad>({ pressure: oneOf('alone', 'easy', 'close', 'pressed'), isWorking: flag }),
+      object<PeerLoad>({
+        pressure: oneOf('alone', 'easy', 'close', 'pressed'),
+        isWorking: flag,
+        isOverloaded: optional(flag),
+      }),
     ),
   },
   write: { form: write },

@@ -337,6 +337,82 @@ stories('a join keeps its floor rate among slow clients, and follows it when it 
   assert.ok(first > 900_000 && second > 0 && second < 700_000, `${first}, and then ${second}`);
 });
 
+const FLOOR = 40_000;
+
+/** Fills three nodes. Each read of n1's clients takes 11 ms, and n4 has no clients. */
+const withFloors = () => {
+  const floors = { pageBytes: 4000, bytesPerSecondMin: FLOOR, moveBytesPerSecondMin: FLOOR };
+  const admission = { ...DEFAULT_CONFIG.admission, thresholdMs: 5, slicesMin: 1 };
+  const c = withSlowClients({ streams: { ...streams, ...floors }, admission, patienceMs: 40 });
+  const { world, serve } = c;
+  for (let i = 0; i < 400; i++) c.put(0, 'x'.repeat(2000), { key: keyOfText(`k${i}`) }, 60);
+  const setTimeoutMs = (value) => {
+    const args = { name: 'requestTimeoutMs', value };
+    const reply = c.ask(0, { type: 'admin', command: 'config.set', args, timeoutMs: 99 }, 10);
+    assert.notEqual(reply.type, 'failed', reply.message);
+  };
+  /** Whether `host` receives at the floor rate, once it has had time to hear of the clients. */
+  const paceOf = (host, clients = serve) => {
+    clients(3000);
+    const before = host.node.status().streams.bytes;
+    clients(1000);
+    const share = (host.node.status().streams.bytes - before) / FLOOR;
+    return share > 0.9 ? 'floor' : share > 0 && share < 0.6 ? 'yields' : share;
+  };
+  const join = () => {
+    serve(2000);
+    world.hosts[0].node.changeMembership({ type: 'join', node: 'n4', zone: 'default', weight: 1 });
+    return world.hosts[3];
+  };
+  return { ...c, setTimeoutMs, paceOf, join };
+};
+
+stories('the floor of a join gives way while requests wait a fifth of their timeout', () => {
+  const { serve, setTimeoutMs, paceOf, join } = withFloors();
+  const newcomer = join();
+  setTimeoutMs(45);
+  assert.equal(paceOf(newcomer), 'yields');
+  setTimeoutMs(70);
+  serve(3000);
+  assert.equal(paceOf(newcomer), 'floor');
+});
+
+stories('the floor of a join gives way while requests fail, unless by their own fault', () => {
+  const { ask: request, serve, paceOf, join } = withFloors();
+  const newcomer = join();
+  const failing = (code, terms) => (ms) => {
+    for (let left = ms; left > 0; left -= 250) {
+      const get = { type: 'get', key: keyOfText('k'), strict: false, ...terms };
+      assert.equal(request(0, get, 50).code, code);
+      serve(200);
+    }
+  };
+  assert.equal(paceOf(newcomer, failing('BAD_QUORUM', { r: 9, timeoutMs: 3000 })), 'floor');
+  assert.equal(paceOf(newcomer, failing('QUORUM_NOT_MET', { r: 2, timeoutMs: 5 })), 'yields');
+});
+
+stories('the floor of a leave gives way at a node whose own clients wait', () => {
+  const { world, serve, setTimeoutMs, paceOf, join } = withFloors();
+  const leaver = join();
+  world.clock.advance(40_000);
+  setTimeoutMs(45);
+  serve(2000);
+  leaver.node.changeMembership({ type: 'leave', node: leaver.id });
+  assert.equal(paceOf(world.hosts[0]), 'yields');
+});
+
+stories('missing copies keep their floor however long requests wait', () => {
+  const { world, serve, setTimeoutMs, paceOf } = withFloors();
+  const wiped = world.hosts[2];
+  setTimeoutMs(45);
+  world.crash(wiped);
+  wiped.disk.wipe();
+  serve(2000);
+  world.start(wiped);
+  serve(2000);
+  assert.equal(paceOf(wiped), 'floor');
+});
+
 stories('a backup gets small pages with rests among clients, and whole ones without', () => {
   const { world, serve, fill } = withSlowClients();
   fill(20, 10_000);

@@ -60,6 +60,8 @@ export type PeerLoad = {
   readonly pressure: Pressure;
   /** Whether its background work takes more than the floor. Only older releases read it. */
   readonly isWorking: boolean;
+  /** Whether its clients' requests near their timeout or fail. Older releases do not say. */
+  readonly isOverloaded?: boolean;
 };
 
 /** A 99th percentile above this share of the threshold counts as slow. */

@@ -29,12 +29,15 @@ import type {
 import { LatencyWindow } from '../../core/collections/latency-window.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { AdmissionReport } from '../telemetry/status.ts';
+import type { Overload } from './overload.ts';
 import { PeerLoads } from './peer-loads.ts';
 
 /** The part that background tasks see. */
 export type Admission = {
   /** Whether no client has needed this node or its peers of late. */
   readonly isAlone: boolean;
+  /** Whether the requests of this node, or of a peer, near their timeout or fail. */
+  readonly isOverloaded: boolean;
   /** The most that one step may carry now. */
   readonly stepBytes: number;
   /** The same for hints and repairs, which restore missing copies. */
@@ -72,6 +75,7 @@ export type AdmissionDeskParts = {
   readonly limits: AdmissionLimits;
   /** The floor rate at which missing copies are restored; 0 for none. */
   readonly floor: { readonly bytesPerSecondMin: number };
+  readonly overload: Overload;
   /** Coordinators alive that have not answered yet, or linger. */
   readonly inFlight: () => number;
 };
@@ -144,7 +148,7 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
   }
 
   load(): ForegroundLoad {
-    const { clock, limits, inFlight } = this.#parts;
+    const { clock, limits, inFlight, overload } = this.#parts;
     const nowMs = clock.monotonicMs();
     const hasClients = this.#asked > 0;
     this.#every = Math.max(1, Math.floor(this.#asked / TIMED_MAX));
@@ -159,7 +163,9 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
     this.#hasServed = false;
     const load = { p99Ms, used, busy, ofPeers: this.#peers.pressure(nowMs) };
     const pressure = hasClients ? ownPressureOf(load, limits) : 'alone';
-    this.#told = hasClients || isWorking ? { pressure, isWorking } : undefined;
+    const isOverloaded = overload.check(nowMs);
+    this.#told =
+      hasClients || isWorking || isOverloaded ? { pressure, isWorking, isOverloaded } : undefined;
     return load;
   }
 
@@ -176,6 +182,10 @@ export class AdmissionDesk implements AdmissionPorts, Admission {
 
   get isAlone(): boolean {
     return this.#pressureNow() === 'alone';
+  }
+
+  get isOverloaded(): boolean {
+    return this.#told?.isOverloaded === true || this.#peers.isAnyOverloaded;
   }
 
   get stepBytes(): number {

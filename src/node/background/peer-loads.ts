@@ -17,6 +17,12 @@ export class PeerLoads {
     else this.#heard.set(from, { load, atMs });
   }
 
+  /** One peer is enough, since a move may fill the machine of just one of its sources. */
+  get isAnyOverloaded(): boolean {
+    for (const { load } of this.#heard.values()) if (load.isOverloaded === true) return true;
+    return false;
+  }
+
   /**
    * The median of the peers that have clients. The highest would stop all work in
    * a large cluster, where some node is always slow.

@@ -1,6 +1,7 @@
 /**
  * When the next page may be asked for. Clients come first, on both nodes (paper § 6.5). Partitions move
- * at a floor rate even so, which is another for those that are short of a copy. An operator's limits always hold.
+ * at a floor rate even so, unless clients are overloaded. Those that are short of a copy have another
+ * floor, which never gives way. An operator's limits always hold.
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
@@ -125,8 +126,9 @@ export class StreamPace {
   }
 
   #floorOf(isShortOfCopy: boolean): number {
-    const { streams } = this.#parts.config;
-    return isShortOfCopy ? streams.bytesPerSecondMin : streams.moveBytesPerSecondMin;
+    const { admission, config } = this.#parts;
+    if (isShortOfCopy) return config.streams.bytesPerSecondMin;
+    return admission.isOverloaded ? 0 : config.streams.moveBytesPerSecondMin;
   }
 }
 

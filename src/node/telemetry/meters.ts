@@ -161,6 +161,8 @@ export type MeteringParts = {
   readonly clock: Clock;
   readonly digest: Digest;
   readonly trace: Trace;
+  /** Hears of each answer, and how long it took. */
+  readonly answered?: Meters['answered'];
   readonly slowRequestMs: () => number;
   readonly keys: KeyDisplay;
   /** The request that is being answered right now, as `coterie story` names it; its story is kept. */
@@ -199,6 +201,7 @@ export const metered = (inner: ClientHandler, parts: MeteringParts): ClientHandl
         const ms = clock.monotonicMs() - beganMs;
         const [asked, answer] = partOf(request, whole);
         meters.answered(asked, answer, ms);
+        parts.answered?.(asked, answer, ms);
         if (ms >= slowRequestMs() || deadRowsIn(answer) >= SLOW_DEAD_ROWS) tell(asked, answer, ms);
         reply(whole);
       };

@@ -2,6 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { NOTHING_CARRIED, pressureOf } from '../../../src/core/load/admission.ts';
 import { AdmissionDesk } from '../../../src/node/background/admission-desk.ts';
+import { Overload } from '../../../src/node/background/overload.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { suite } from '../../suite.ts';
@@ -10,6 +11,7 @@ const desks = suite('the admission desk');
 const limits = DEFAULT_CONFIG.admission;
 
 const floor = { bytesPerSecondMin: 0 };
+const overload = new Overload(DEFAULT_CONFIG);
 
 const busyDesk = (bytesPerSecondMin = 0) => {
   const world = new WorldClock();
@@ -17,6 +19,7 @@ const busyDesk = (bytesPerSecondMin = 0) => {
     clock: new LifeClock(world),
     limits,
     floor: { bytesPerSecondMin },
+    overload,
     inFlight: () => 1,
   });
   desk.publish(limits.slicesMin, 'pressed');
@@ -79,7 +82,7 @@ desks('work has all the time only until a client waits, here or for this replica
   const world = new WorldClock();
   let inFlight = 0;
   const desk = new AdmissionDesk({
-    ...{ clock: new LifeClock(world), limits, floor },
+    ...{ clock: new LifeClock(world), limits, floor, overload },
     inFlight: () => inFlight,
   });
   const seen = () => [desk.report().pressure, desk.load().busy];
@@ -103,7 +106,13 @@ desks('a step that held the event loop for longer than its estimate rests for th
 
 desks('a node without clients follows most of its peers, and forgets silent ones', () => {
   const world = new WorldClock();
-  const desk = new AdmissionDesk({ clock: new LifeClock(world), limits, floor, inFlight: () => 0 });
+  const desk = new AdmissionDesk({
+    clock: new LifeClock(world),
+    limits,
+    floor,
+    overload,
+    inFlight: () => 0,
+  });
   const hearing = (...pressures) => {
     pressures.forEach((pressure, i) => desk.heard(`n${i}`, { pressure, isWorking: false }));
     return pressureOf(desk.load(), limits);
@@ -112,8 +121,11 @@ desks('a node without clients follows most of its peers, and forgets silent ones
   assert.equal(hearing('pressed', 'easy', 'easy'), 'easy');
   assert.equal(hearing('pressed', 'easy', 'pressed'), 'pressed');
   assert.equal(desk.told, undefined, 'it does not repeat what it has heard');
+  desk.heard('n1', { pressure: 'pressed', isWorking: false, isOverloaded: true });
+  hearing();
+  assert.deepEqual([desk.isOverloaded, desk.told], [true, undefined]);
   world.advance(5000);
-  assert.equal(hearing(), 'alone');
+  assert.deepEqual([hearing(), desk.isOverloaded], ['alone', false]);
 });
 
 desks('requests that are slower than usual press nobody, and slow ones only for seconds', () => {
