@@ -14,6 +14,7 @@ import { EPOCH_MS } from '../runtime/clock.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { WriteFate } from '../world/history.ts';
 import { TRIES_MAX } from '../world/scenario.ts';
+import type { Host } from '../world/world.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS, Tries } from './tries.ts';
@@ -57,23 +58,29 @@ export class RowWorkload implements SideWorkload {
 
   /** In calm, a range accounts for every applied write that the faults were not allowed to lose. */
   checkFinal(stepper: Stepper): void {
-    const { world, history } = this.#dependencies;
     for (const [at, group] of GROUP_NAMES.entries()) {
-      const host = servingHosts(world).at(-at)!;
-      const range = { ...EVERYTHING, reverse: at === 1 };
-      const r = livingOwners(world, group, host).length;
-      let reply: HandledReply | undefined;
-      const request = { ...rangeRequest(group, range, SORTS.length), r };
-      world.ask(host, request, (answer) => (reply = answer));
-      stepper.advanceUntil('a range is answered', () => reply !== undefined);
-      demand(reply?.type === 'rows', 'calm reads succeed', group, () => JSON.stringify(reply));
-      this.#model.check({
-        ...request,
-        group,
-        reply: reply as RowsReply,
-        isDue: (write) => write.outcome === 'applied' && !history.isForgiven(write),
-      });
+      const host = servingHosts(stepper.world).at(-at)!;
+      this.#checkPages(stepper, host, group, { ...EVERYTHING, reverse: at === 1 });
     }
+  }
+
+  #checkPages(stepper: Stepper, host: Host, group: string, range: SortRange, page = 0): void {
+    const { world, history } = this.#dependencies;
+    demand(page <= SORTS.length, 'progress', group, () => `page ${page} of a range in calm`);
+    const r = livingOwners(world, group, host).length;
+    let reply: HandledReply | undefined;
+    const request = { ...rangeRequest(group, range, SORTS.length), r };
+    world.ask(host, request, (answer) => (reply = answer));
+    stepper.advanceUntil('a range is answered', () => reply !== undefined);
+    demand(reply?.type === 'rows', 'calm reads succeed', group, () => JSON.stringify(reply));
+    this.#model.check({
+      ...request,
+      group,
+      reply: reply as RowsReply,
+      isDue: (write) => write.outcome === 'applied' && !history.isForgiven(write),
+    });
+    const { next } = reply as RowsReply;
+    if (next !== undefined) this.#checkPages(stepper, host, group, restOf(range, next), page + 1);
   }
 
   #next(): void {
