@@ -284,6 +284,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/strong/sweep-times', 'if (this.#times.delete(shard))', 'if (false)']],
     story: ['test/sim/cold-stories', 'only those shards'],
   },
+  // No invariant bounds the rate of a move.
+  {
+    name: 'a floor of moves that never gives way',
+    changes: [['src/node/streaming/stream-pace', 'admission.isOverloaded', 'false']],
+    story: ['test/sim/admission-stories', 'the floor of a'],
+  },
+  {
+    name: 'a floor of missing copies that gives way',
+    changes: [['src/node/streaming/stream-pace', 'if (isShortOfCopy)', 'if (false)']],
+    story: ['test/sim/admission-stories', 'missing copies keep their floor'],
+  },
   // The seeds' clients have no tokens.
   {
     name: "a holder's context with only the seal of the nodes (A3, A23)",
