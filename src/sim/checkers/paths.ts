@@ -84,6 +84,7 @@ export const PATHS = [
   'record written to its place',
   'log trimmed',
   'log replayed',
+  'leaf compared in spans',
   'page streamed',
   'stream of many pages',
   'stream resumed',
@@ -185,6 +186,8 @@ export class Paths {
       case 'page':
         if (message.next !== undefined) this.add('stream of many pages');
         return this.add('page streamed');
+      case 'span':
+        return this.add('leaf compared in spans');
       case 'compared':
         if (message.leaves !== undefined) this.add('leaves compared');
         return;

@@ -33,7 +33,7 @@ import type { SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import type { Watchers } from './watchers.ts';
 import type { Workload } from './workload.ts';
-import type { World } from '../world/world.ts';
+import type { Host, World } from '../world/world.ts';
 import { SCAN_LIMIT_MAX } from '../../wire/client-messages.ts';
 
 /** If the cluster has not settled after this long, an operator removes the dead nodes. */
