@@ -20,6 +20,10 @@ const MAP_BYTES = { ample: 256 * GiB, scarce: 128 * GiB } as const;
 const GROWTH_BYTES_MIN = 64 * MiB;
 /** Under a limit, even the smallest map must leave this much for the memory of the process. */
 const MEMORY_BYTES_MIN = { serve: 64 * MiB, read: 128 * MiB, fill: 128 * MiB } as const;
+/** A node takes this much after it has opened its file, mostly the 64 MiB of glibc for each thread. */
+const STARTUP_BYTES = 352 * MiB;
+/** A smaller map would leave next to nothing above the default free-space floor. */
+const USEFUL_BYTES = 112 * MiB;
 /** V8 reserves 10 GiB for the WebAssembly that runs scripts, and the heap needs room beside it. */
 const SCRIPT_BYTES = 11 * GiB;
 
@@ -63,9 +67,13 @@ const wantedBytes = (
     return Math.max(Math.min(2 * blocks * bsize, usual), 4 * fileBytes);
   }
   if (purpose === 'fill') return allowedBytes - MEMORY_BYTES_MIN.fill;
+  const half = Math.max(
+    (allowedBytes - STARTUP_BYTES) / 2,
+    Math.min(USEFUL_BYTES, allowedBytes / 2),
+  );
   const besideScripts = allowedBytes - SCRIPT_BYTES;
-  if (besideScripts < GiB) return allowedBytes / 2;
-  return Math.min(allowedBytes / 2, Math.max(besideScripts, 2 * fileBytes));
+  if (besideScripts < GiB) return half;
+  return Math.min(half, Math.max(besideScripts, 2 * fileBytes));
 };
 
 /**

@@ -40,7 +40,8 @@ maps('a file of 130 GiB opens in 39 bits, with half of the possible room or more
 });
 
 maps('under a limit, memory and scripts keep their share until the file needs it', () => {
-  assert.equal(mapOf({ allowed: 4 }).size, 2);
+  assert.equal(mapOf({ allowed: 4 + 352 / 1024 }).size, 2);
+  assert.equal(mapOf({ allowed: 0.5 }).size, 112 / 1024);
   assert.equal(mapOf({ allowed: 4, file: 3 }).size, 3 + 1 / 16);
   assert.equal(mapOf({ allowed: 14 }).size, 3);
   assert.equal(mapOf({ allowed: 14, file: 3 }).size, 6);

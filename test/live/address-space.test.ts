@@ -68,7 +68,7 @@ limited.after(async () => {
 });
 
 onLinux('a full map refuses puts with its reason, takes deletes, and loses nothing', async () => {
-  const node = under(512, startArgs('full'));
+  const node = under(864, startArgs('full'));
   await using db = await clientOf(node);
   const { count, error } = await fill(db);
   assert.equal(error.code, 'INSUFFICIENT_STORAGE', node.log());
