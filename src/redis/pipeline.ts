@@ -169,9 +169,8 @@ export class Pipeline {
       writer.write(result, protocol);
       return true;
     }
-    const isLong = this.#slots.first!.bytes > LARGE_REPLY_BYTES.value;
     const writing = (this.#writing ??= writer.writeList(result, protocol));
-    while (!(isLong && this.#flow.isBehind)) {
+    while (this.#slots.first!.bytes <= LARGE_REPLY_BYTES.value || !this.#flow.isBehind) {
       const next = writing.next();
       if (next.done === true) return true;
       if (!this.#flow.spend(next.value)) break;

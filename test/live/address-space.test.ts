@@ -124,7 +124,11 @@ onLinux(
 );
 
 onLinux('a script without address space gets an error or runs, and the node goes on', async () => {
-  const node = under(512, [...startArgs('scripts'), '--redis=127.0.0.1:0']);
+  const node = under(512, [
+    ...startArgs('scripts'),
+    '--redis=127.0.0.1:0',
+    '--suspicion-down-after-ms=60000',
+  ]);
   await using db = await clientOf(node);
   using redis = respClient((await db.status()).redis.url);
   const replies = await redis.pipeline(['EVAL return(1) 0', 'EVAL return(1) 1 k', 'INCR k']);

@@ -41,16 +41,21 @@ const hostOf =
     }
   };
 
+/** V8 collects all garbage several times before it gives up, so the next try waits this long. */
+const RETRY_MS = 60_000;
+let retryAtMs = 0;
+
 /** WebAssembly reserves gigabytes of address space, which a limit such as `ulimit -v` may refuse. */
 const newInterpreter = (limits: ScriptLimits): Interpreter => {
   try {
-    return new Interpreter(PRELUDE, limits);
+    if (performance.now() >= retryAtMs) return new Interpreter(PRELUDE, limits);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    throw new CommandError(
-      'ERR this node has no address space for scripts: raise ulimit -v, or start Node.js with --disable-wasm-trap-handler',
-    );
+    retryAtMs = performance.now() + RETRY_MS;
   }
+  throw new CommandError(
+    'ERR this node has no address space for scripts: raise ulimit -v, or start Node.js with --disable-wasm-trap-handler',
+  );
 };
 
 export const luaEngine = (limits: ScriptLimits = SCRIPT_LIMITS): ScriptEngine => {

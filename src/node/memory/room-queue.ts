@@ -1,6 +1,6 @@
 /** Lets large requests or replies into the memory for clients a few at a time, oldest first (RULES A20). */
 import { knob } from '../../core/base/knobs.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
 
 /** Memory that is reserved for one request or reply, or that it waits for. */
 export type Room = { readonly isGranted: boolean; release(): void };
@@ -34,7 +34,7 @@ export class RoomQueue {
   readonly #granted = new Set<Claim>();
   #reservedBytes = 0;
   #sinceMs = 0;
-  #timer: Timer | undefined;
+  #isPolling = false;
 
   constructor(clock: Clock, total: Total, terms: RoomTerms) {
     this.#clock = clock;
@@ -64,7 +64,7 @@ export class RoomQueue {
     if (!this.hasWaiters) this.#sinceMs = this.#clock.monotonicMs();
     this.waits += 1;
     this.#waiting.add(claim);
-    this.#timer ??= this.#clock.setTimeout(this.#poll, POLL_MS);
+    if (!this.#isPolling) this.#poll();
   }
 
   #grant(claim: Claim): void {
@@ -79,10 +79,14 @@ export class RoomQueue {
     if (this.hasWaiters) this.#clock.endOfTurn(this.#advance);
   }
 
-  readonly #poll = (): void => {
-    this.#advance();
-    this.#timer = this.hasWaiters ? this.#clock.setTimeout(this.#poll, POLL_MS) : undefined;
-  };
+  #poll(): void {
+    this.#isPolling = this.hasWaiters;
+    if (!this.#isPolling) return;
+    this.#clock.setTimeout(() => {
+      this.#advance();
+      this.#poll();
+    }, POLL_MS);
+  }
 
   readonly #advance = (): void => {
     const nowMs = this.#clock.monotonicMs();
