@@ -608,6 +608,22 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
 
 const TYPED_KEYS: readonly SeedMutant[] = [
   {
+    name: 'a round that removes an expired key after R answers (T1)',
+    changes: [['src/node/operations/round', 'open.holdsExpired &&', 'false &&']],
+    invariant: 'renewals in reach are heard',
+    options: { ...SPLITS, nodes: 5, n: 3, operations: 12 },
+    needs: withTypedKeys,
+  },
+  {
+    name: 'a DEL that leaves an expired copy alone (T2)',
+    changes: [
+      ['src/core/datatypes/draft', "isInRecord || datatypeOf(this.#state) !== 'none'", 'false'],
+    ],
+    invariant: 'removed stays removed',
+    options: { ...SPLITS, nodes: 5, n: 3, operations: 12 },
+    needs: withTypedKeys,
+  },
+  {
     name: 'a round that goes on without an owner in reach (T1)',
     changes: [
       [

@@ -10,6 +10,20 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/repair-stories', 'writes in flight are not repaired'],
   },
+  // The copy that has missed the renewal must have several siblings.
+  {
+    name: 'a DEL that looks for expired content only in the merged state (T2)',
+    changes: [['src/core/datatypes/draft', 'isInRecord ||', '']],
+    story: ['test/sim/expiry-stories', 'a DEL of expired siblings'],
+  },
+  // Another side must begin the key anew before the DEL, without having seen its expiry.
+  {
+    name: 'a DEL that keeps the expiry of an expired copy (T2)',
+    changes: [
+      ['src/core/datatypes/draft', 'if (isInRecord ||', 'if (isInRecord) this.clear(); else if ('],
+    ],
+    story: ['test/sim/expiry-stories', 'a DEL of an expired copy does not hide'],
+  },
   // Most coordinators hold the conflicting write.
   {
     name: 'a conditional put that does not read R first',

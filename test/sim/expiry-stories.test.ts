@@ -129,7 +129,7 @@ for (const [write, remove, result] of [
   });
 }
 
-stories('so does a DEL of expired siblings, whose merge has no content', () => {
+stories('a DEL of expired siblings beats a renewal, although their merge has no content', () => {
   const { world, run, cutOff } = setUp({ ...TWO_SITES, config: {} });
   cutOff([0, 1]);
   for (const at of [0, 2]) run(at, `sadd ${at}; pexpire 25000`);

@@ -63,6 +63,7 @@ export const PATHS = [
   'operation unknown',
   'operation refused',
   'operation on a degraded read',
+  'change of a copy that missed a renewal',
   'typed siblings merged',
   'typed key only read',
   ...SEGMENT_PATHS,

@@ -10,15 +10,10 @@ export type DegradedCheck = (applier: NodeId) => void;
 /** Call when an operation for the key `name` is sent. */
 export const degradedCheckOf = (world: World, name: string, defaultR: number): DegradedCheck => {
   const key = keyOfLabel(name);
-  const before = new Map(world.hosts.map((host) => [host.id, readableBy(world, host, key)]));
-  const firstLine = world.transcript.length;
+  const inReachOf = watchOwnersInReach(world, name);
   return (applier) => {
     const host = world.hostOf(applier);
-    const downs = world.transcript.slice(firstLine).filter((line) => line.includes(' peer.down '));
-    const readable = [...readableBy(world, host, key)]
-      .filter(([owner, state]) => before.get(applier)!.get(owner) === state)
-      .map(([owner]) => owner)
-      .filter((owner) => !downs.some((line) => line.endsWith(downLine(applier, owner))));
+    const readable = inReachOf(applier);
     const r = Math.min(defaultR, host.node?.ringView.ownersOf(key).length ?? defaultR);
     demand(
       readable.length < Math.max(1, r),
@@ -26,6 +21,24 @@ export const degradedCheckOf = (world: World, name: string, defaultR: number): D
       name,
       () => `${applier} went on with fewer than ${r} of the complete owners [${readable.join()}]`,
     );
+  };
+};
+
+/** The result gives the complete owners that a node has had in reach ever since this call. */
+export const watchOwnersInReach = (
+  world: World,
+  name: string,
+): ((applier: NodeId) => readonly NodeId[]) => {
+  const key = keyOfLabel(name);
+  const before = new Map(world.hosts.map((host) => [host.id, readableBy(world, host, key)]));
+  const firstLine = world.transcript.length;
+  return (applier) => {
+    const host = world.hostOf(applier);
+    const downs = world.transcript.slice(firstLine).filter((line) => line.includes(' peer.down '));
+    return [...readableBy(world, host, key)]
+      .filter(([owner, state]) => before.get(applier)!.get(owner) === state)
+      .map(([owner]) => owner)
+      .filter((owner) => !downs.some((line) => line.endsWith(downLine(applier, owner))));
   };
 };
 

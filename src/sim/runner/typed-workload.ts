@@ -2,7 +2,6 @@
  * Simulated clients of counters, collections and sessions. They meet on a few keys, each through any
  * node and either port. A key that has had its share of changes gives way to a new one.
  */
-import { showKey } from '../../core/base/ids.ts';
 import { contentOf } from '../../core/datatypes/content.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
@@ -13,6 +12,7 @@ import type { HandledReply } from '../../wire/client-messages.ts';
 import { checkConvergence, livingOwners, rootsAreEqual, servingHosts } from '../checkers/checks.ts';
 import { MergedExpiries, checkRemoval, isSwept } from '../checkers/expired-keys.ts';
 import { checkSegments } from '../checkers/segments.ts';
+import { isSweepOf } from '../checkers/stale-copies.ts';
 import { checkFinalView } from '../checkers/typed-keys.ts';
 import type { Change } from '../checkers/typed-keys.ts';
 import { EPOCH_MS } from '../runtime/clock.ts';
@@ -20,6 +20,8 @@ import { demand } from '../runtime/invariants.ts';
 import { pick } from '../runtime/random.ts';
 import { keyOfLabel, labelAt } from '../world/key-labels.ts';
 import { hasTrueClocks } from '../world/scenario.ts';
+import { Renewals } from './renewals.ts';
+import type { PlannedChange } from './renewals.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
@@ -90,13 +92,17 @@ export class TypedWorkload implements SideWorkload {
     world.observe((event) => {
       if (event.type !== 'said' || !event.text.includes(' delete.expired ')) return;
       count('expired key removed');
-      const key = this.#keys.find(({ name }) =>
-        event.text.includes(shown(showKey(keyOfLabel(name)))),
-      )!;
+      const key = this.#keys.find((each) => isSweepOf(each, event.text))!;
       const w = Math.min(scenario.config.defaultW, scenario.n);
       if (hasTrueClocks(scenario)) judge.check(() => checkRemoval(key, w, history));
     });
     this.#keepChanging();
+    if (!hasTrueClocks(scenario)) return;
+    new Renewals(this.#dependencies, {
+      isEnding: () => this.#isEnding,
+      newKey: (dialect) => this.#newKey(dialect),
+      send: (key, planned, ended) => this.#send(key, planned, ended),
+    }).keepRenewing();
   }
 
   end(stepper: Stepper): void {
@@ -161,8 +167,7 @@ export class TypedWorkload implements SideWorkload {
     if (distinct[0] !== shown({ type: 'none' })) checkConvergence(world, [name]);
   }
 
-  #newKey(): Plan {
-    const kind = this.#pick(this.#kindsOfKey);
+  #newKey(kind = this.#pick(this.#kindsOfKey)): Plan {
     const dialect = kind === 'table' ? tableDialect(this.#random) : kind;
     const hasPlain = kind !== 'table' && this.#chance(0.25);
     const key: Plan = {
@@ -186,10 +191,7 @@ export class TypedWorkload implements SideWorkload {
     for (let left = this.#pick([1, 1, 1, 3]); left > 0; left--) {
       if (this.#open[slot]!.changes.length === CHANGES_MAX) this.#open[slot] = this.#newKey();
       const key = this.#open[slot]!;
-      const change = this.#drawn(key);
-      key.changes.push(change);
-      this.#unanswered += 1;
-      this.#requests.send(key, change, redisHost, () => (this.#unanswered -= 1));
+      this.#send(key, { ...this.#drawn(key), redisHost });
     }
     const pauseMs = this.#random.fraction() * PAUSE_MS_MAX;
     this.#dependencies.world.clock.schedule(() => this.#keepChanging(), pauseMs);
@@ -208,7 +210,7 @@ export class TypedWorkload implements SideWorkload {
     world.clock.schedule(() => this.#keepReading(random), random.fraction() * READ_PAUSE_MS_MAX);
   }
 
-  #drawn({ changes, dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): Change {
+  #drawn({ dialect, deletes, expiries, plainPuts, plainDeletes }: Plan): PlannedChange {
     let [kind, isPlain] = [this.#pick(dialect.kinds), false];
     if (this.#chance(deletes)) kind = 'delete';
     else if (this.#chance(expiries)) kind = 'expire';
@@ -217,9 +219,13 @@ export class TypedWorkload implements SideWorkload {
     // Most lifetimes are short, so that they end while the key still takes changes.
     const { ttlMsMax } = this.#dependencies.scenario;
     const shortMs = 1 + Math.floor(this.#random.fraction() ** 2 * ttlMsMax);
-    const ttlMs = kind === 'touch' ? DAY_MS : shortMs;
-    return {
-      id: changes.length,
+    return { kind, isPlain, ttlMs: kind === 'touch' ? DAY_MS : shortMs };
+  }
+
+  #send(key: KeyWithDialect, planned: PlannedChange, ended?: (change: Change) => void): void {
+    const { kind, isPlain = false, ttlMs = DAY_MS, redisHost } = planned;
+    const change: Change = {
+      id: key.changes.length,
       kind,
       isPlain,
       expiresAt: kind === 'expire' || kind === 'touch' ? this.#wallMs + ttlMs : Infinity,
@@ -230,6 +236,12 @@ export class TypedWorkload implements SideWorkload {
       durable: [],
       saw: undefined,
     };
+    key.changes.push(change);
+    this.#unanswered += 1;
+    this.#requests.send(key, change, redisHost, () => {
+      this.#unanswered -= 1;
+      ended?.(change);
+    });
   }
 
   get #wallMs(): number {

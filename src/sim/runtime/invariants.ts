@@ -44,6 +44,8 @@ export const INVARIANTS = {
     'an operation is applied on a degraded read only if fewer than R complete owners were in reach',
   'expiries survive a merge':
     'undeleted siblings that all have an expiry merge into a state that has one',
+  'renewals in reach are heard':
+    'no write in a site with fallbacks finds a key expired that an owner in reach holds renewed',
   'renewed keys stay': 'no sweep deletes a key whose renewal is on W disks',
   'no change counts twice': 'a counter holds each increment at most once',
   'removed stays removed': 'what a SET, a remove, a delete or the latest expiry saw is gone',
