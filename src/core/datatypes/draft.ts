@@ -2,7 +2,7 @@
  * A typed key while the commands of one write read and change it. The state that it was made from
  * stays as it is. A method that throws a CommandError has changed nothing.
  */
-import { ENTRY_STEPS, eachOf, settled, whole } from '../base/slices.ts';
+import { ENTRY_STEPS, eachOf, settled } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
 import {
   datatypeOf,
@@ -22,19 +22,12 @@ import {
   withoutRuns,
 } from './counter.ts';
 import { FIELDS, MEMBERS, prefixOfHash } from './entry-bytes.ts';
-import { integerIn, isInRange } from './integers.ts';
-import {
-  NO_LIMITS,
-  checkEntry,
-  checkGrowth,
-  checkReply,
-  checkString,
-  fitsReply,
-} from './limits.ts';
+import { sumOf } from './integers.ts';
+import { checkEntry, checkGrowth, checkReply, checkString, fitsReply } from './limits.ts';
 import type { DatatypeLimits } from './limits.ts';
 import { EMPTY_LIST } from './list.ts';
 import type { List } from './list.ts';
-import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, OVERFLOW, WRONG_TYPE } from './results.ts';
+import { CommandError, FIELD_NO_INTEGER, NO_INTEGER, WRONG_TYPE } from './results.ts';
 import { REMOVED_FIELDS_MAX, SegmentedMap, setOrDelete } from './segments/segmented-map.ts';
 import { EMPTY_SORTED_SET, SortedSet } from './sorted-set.ts';
 import { NO_ENTRIES, NO_FIELD, compareStamps, isLive } from './state.ts';
@@ -542,19 +535,5 @@ export class Draft {
   }
 }
 
-/** The state after a delete by nobody, which leaves the writers as they are. */
-export const withoutContent = (state: State): State => {
-  const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits: NO_LIMITS });
-  draft.clear();
-  return whole(draft.finish());
-};
-
 const copyOf = <T>(entries: Collection<T>): OwnCollection<T> =>
   entries instanceof SegmentedMap ? entries.copy() : new Map(entries);
-
-const sumOf = (before: Uint8Array | undefined, by: bigint, noInteger: string): bigint => {
-  const value = before === undefined ? 0n : integerIn(before);
-  if (value === undefined) throw new CommandError(noInteger);
-  if (!isInRange(value + by)) throw new CommandError(OVERFLOW);
-  return value + by;
-};

@@ -14,8 +14,9 @@ import {
 import type { Mint, RecordOfKey, Sibling } from '../record/record.ts';
 import { contentInSlices, contentTypeOf, datatypeOf, expiryOf } from './content.ts';
 import type { Content } from './content.ts';
-import { withoutContent } from './draft.ts';
+import { Draft } from './draft.ts';
 import { bytesOfInteger } from './integers.ts';
+import { NO_LIMITS } from './limits.ts';
 import { NO_SEGMENTS, orMissing } from './segments/segment.ts';
 import type { SegmentSource } from './segments/segment.ts';
 import { decodeState } from './state-bytes.ts';
@@ -53,6 +54,13 @@ export const beginningOf = ({ siblings }: RecordOfKey, state: State, nowMs: numb
   datatypeOf(state) === 'none' || expiryOf(state) <= nowMs
     ? nowMs
     : Math.min(nowMs, ...siblings.map(({ writtenAt }) => writtenAt));
+
+/** The state after a delete by nobody, which leaves the writers as they are. */
+export const withoutContent = (state: State): State => {
+  const draft = new Draft(state, { nowMs: 0, id: '', writer: '', mark: '', limits: NO_LIMITS });
+  draft.clear();
+  return whole(draft.finish());
+};
 
 const isTyped = (sibling: Sibling): boolean => sibling.isTyped === true;
 

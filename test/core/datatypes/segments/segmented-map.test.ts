@@ -1,6 +1,6 @@
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
-import { withoutContent } from '../../../../src/core/datatypes/draft.ts';
+import { withoutContent } from '../../../../src/core/datatypes/record-state.ts';
 import { hashOfName } from '../../../../src/core/datatypes/entry-bytes.ts';
 import { mergeStates } from '../../../../src/core/datatypes/state-merge.ts';
 import { EMPTY_STATE } from '../../../../src/core/datatypes/state.ts';
