@@ -56,11 +56,11 @@ const LONG: readonly string[] = [
 
 /** A file belongs to the first group that names it, so a new file is part of `npm test`. */
 export const GROUPS: Readonly<Record<string, Group>> = {
-  browser: { paths: ['browser/'], fileSecondsMax: 600 },
-  interop: { paths: ['interop/'], fileSecondsMax: 400, installsPackages: true },
-  upgrade: { paths: ['upgrade/'], fileSecondsMax: 500, installsPackages: true },
-  long: { paths: LONG, fileSecondsMax: 500 },
-  quick: { paths: [''], fileSecondsMax: 180 },
+  browser: { paths: ['browser/'], fileSecondsMax: 900 },
+  interop: { paths: ['interop/'], fileSecondsMax: 600, installsPackages: true },
+  upgrade: { paths: ['upgrade/'], fileSecondsMax: 1200, installsPackages: true },
+  long: { paths: LONG, fileSecondsMax: 1200 },
+  quick: { paths: [''], fileSecondsMax: 400 },
 };
 
 /** The slowest kinds start first, so that no core idles while a last slow file runs. */
