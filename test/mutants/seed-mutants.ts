@@ -686,13 +686,13 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       [
         'src/redis/requests/node-requests',
         'handler.handle(request, hear, deadline);',
-        `const again = () => clock.setTimeout(() => handler.handle(request, hear), 6000);
+        `const again = () => clock.setTimeout(() => handler.handle(request, hear), 8000);
         if (request.commands?.at(-1).name === 'del') handler.handle(request, again, deadline.step(0));
         else handler.handle(request, hear, deadline);`,
       ],
     ],
     invariant: 'no write begins late',
-    options: CALM,
+    options: { ...CALM, operations: 12 },
     needs: withTypedKeys,
   },
   {

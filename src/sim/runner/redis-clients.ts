@@ -114,9 +114,11 @@ const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>):
   const handle: ClientHandler['handle'] = (request, reply, deadline) => {
     if (request.type === 'operate' && !seen.has(request.commands)) {
       seen.add(request.commands);
-      const sent = new Set(request.commands.map(lineOf));
+      const sent = new Set(request.commands.map(argumentsOf));
+      // Names are not compared, since the port replaces some, such as UNLINK.
+      const isSent = (line: string): boolean => sent.has(line.replace(/^\S+ ?/, ''));
       for (const { key, lines, startTime } of unanswered) {
-        if (key === request.key && lines.every((line) => sent.has(line))) startTime();
+        if (key === request.key && lines.every(isSent)) startTime();
       }
     }
     handler.handle(request, reply, deadline);
@@ -124,8 +126,7 @@ const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>):
   return { ...handler, handle };
 };
 
-const lineOf = ({ name, args }: Command): string =>
-  [name, ...args.map((arg) => byteString(arg))].join(' ');
+const argumentsOf = ({ args }: Command): string => args.map((arg) => byteString(arg)).join(' ');
 
 const ignore = (): void => undefined;
 
