@@ -692,7 +692,8 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ],
     ],
     invariant: 'no write begins late',
-    options: { ...CALM, operations: 12 },
+    // One client makes the run long enough.
+    options: { ...CALM, nodes: 3, sites: false, clients: 1, operations: 600 },
     needs: withTypedKeys,
   },
   {

@@ -229,7 +229,14 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // It must share a round with a longer one, and time out before it is taken up.
   {
     name: 'an operation that is taken into a long round after its time (L7)',
-    changes: [['src/node/operations/round', '&& isOver(next)', '&& false']],
+    changes: [
+      ['src/node/operations/round', '&& isOver(next)', '&& false'],
+      [
+        'src/node/operations/round',
+        'next.value; if (round.some(isOver))',
+        'next.value; if (false)',
+      ],
+    ],
     story: ['test/sim/slice-stories', 'behind a long one in its round'],
   },
   // Nothing but its time forbids it, and its client was told that the outcome is unknown.
@@ -272,7 +279,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   {
     name: 'a late operation that is sent again with less time than it had (A17)',
     changes: [['src/node/operations/operations', 'withinMs < tooShortMs ||', '']],
-    story: ['test/sim/late-write-stories', 'told to send less'],
+    story: ['test/sim/late-write-stories', 'with less time than it had'],
   },
   // Two writes of one client must meet at a node just as its reads stop missing the page cache.
   {

@@ -89,6 +89,14 @@ stories('an operation that comes late is sent again, and counts once', () => {
   assert.equal(run(second, 'get'), '1');
 });
 
+stories('an operation that comes late is not sent again with less time than it had', () => {
+  const { world, ask, run, first, second } = typed();
+  world.hosts[first].clock.pause(1280);
+  const { details } = ask(second, requestOf('incr', { timeoutMs: 1500 }), 1300);
+  assert.deepEqual(details, { outcome: 'refused', retryable: false });
+  assert.equal(run(second, 'get', { r: 3 }), null);
+});
+
 stories('an operation whose read takes longer than its begin-by time is still applied', () => {
   const { world, run, first, second } = typed();
   world.hosts[3 - first - second].clock.pause(900);
