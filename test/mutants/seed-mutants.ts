@@ -11,10 +11,12 @@ const MOVES: ScenarioOptions = {
   faults: ['kill', 'power-loss', 'disk-wipe', 'join', 'leave', 'set-n', 'network'],
 };
 const SITES: ScenarioOptions = { ...CALM, sites: true };
+const STALE_OWNERS: ScenarioOptions = { faults: ['partition'], nodes: 5, n: 3, operations: 12 };
 const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
 
 const withRows = ({ side }: Scenario): boolean => side === 'rows';
 const withTypedKeys = ({ side }: Scenario): boolean => side === 'typed';
+const withLongLifetimes = (it: Scenario): boolean => withTypedKeys(it) && it.ttlMsMax > 2000;
 const withStrongKeys = ({ side }: Scenario): boolean => side === 'strong';
 const withSites = ({ layout }: Scenario): boolean => layout !== undefined;
 const withReaping = ({ forgets }: Scenario): boolean => forgets;
@@ -611,8 +613,8 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     name: 'a round that removes an expired key after R answers (T1)',
     changes: [['src/node/operations/round', 'open.holdsExpired &&', 'false &&']],
     invariant: 'renewals in reach are heard',
-    options: { ...SPLITS, nodes: 5, n: 3, operations: 12 },
-    needs: withTypedKeys,
+    options: STALE_OWNERS,
+    needs: withLongLifetimes,
   },
   {
     name: 'a DEL that leaves an expired copy alone (T2)',
@@ -620,8 +622,8 @@ const TYPED_KEYS: readonly SeedMutant[] = [
       ['src/core/datatypes/draft', "isInRecord || datatypeOf(this.#state) !== 'none'", 'false'],
     ],
     invariant: 'removed stays removed',
-    options: { ...SPLITS, nodes: 5, n: 3, operations: 12 },
-    needs: withTypedKeys,
+    options: STALE_OWNERS,
+    needs: withLongLifetimes,
   },
   {
     name: 'a round that goes on without an owner in reach (T1)',
