@@ -188,7 +188,9 @@ export class Pipeline {
     if (plan === undefined || (plan.type === 'ordered' && this.#unanswered > 1)) return;
     if (before && (plan.type === 'barrier' || before.isSubscribing !== slot.isSubscribing)) return;
     slot.room ??= this.#sizes.reserve(slot.name, plan);
-    if (this.#lacksRoom(slot)) return;
+    // A pop that began only after its client had given up would lose its elements.
+    if (slot.room?.isGranted === false)
+      return this.#flow.isClosed ? this.#fill(slot, null) : undefined;
     slot.plan = undefined;
     if (slot.isSubscribing) this.#blocker = undefined;
     if (arrival.hasStalled && changesData(plan)) this.#fill(slot, failureOf(STALLED, 'write'));
@@ -196,11 +198,6 @@ export class Pipeline {
       this.#answer(slot, () => plan.run({ arrival, hold: (bytes) => this.#gathered(slot, bytes) }));
     } else if (plan.begin === undefined) this.#beginBatch(slot, plan);
     else this.#run(slot, plan.begin, () => this.#beginBatch(slot, plan));
-  }
-
-  /** The replies of a closed connection are dropped, so they need no room. */
-  #lacksRoom({ room }: Slot): boolean {
-    return room?.isGranted === false && !this.#flow.isClosed;
   }
 
   /** Runs a step of a command, and gives `done` its outcome. If it throws, that answers the command. */
@@ -231,7 +228,7 @@ export class Pipeline {
     statistics.countCall(slot.name, clock.monotonicMs() - slot.beganMs);
     this.#hold(slot, sizeOf(result) - slot.bytes);
     slot.result = result;
-    slot.room?.release();
+    if (slot.room !== undefined && slot.room !== NO_ROOM) this.#flow.release(slot.room);
     this.#unanswered -= 1;
     if (this.#blocker === slot) this.#blocker = this.#batch = undefined;
     if (isError(result)) this.#parts.failed(result.text);
@@ -294,7 +291,8 @@ export class Pipeline {
     const { repeat } = slot;
     if (repeat === undefined) return;
     slot.room ??= this.#flow.reserve('large reply', slot.peakBytes);
-    if (this.#lacksRoom(slot)) return;
+    // The replies of a closed connection are dropped, so they need no room.
+    if (!slot.room.isGranted && !this.#flow.isClosed) return;
     slot.repeat = undefined;
     this.#repeats -= 1;
     repeat();

@@ -1,4 +1,5 @@
 /** Predicts how much room the replies of one connection need, so that commands wait for it before they run (RULES A20). */
+import type { Key } from '../core/base/ids.ts';
 import type { Command } from '../core/datatypes/operation.ts';
 import type { Config } from '../node/config/config.ts';
 import { LARGE_REPLY_BYTES } from '../node/memory/flow-control.ts';
@@ -15,6 +16,7 @@ export class ReplySizes {
   readonly #flow: FlowControl;
   /** By the name of a command, the most memory that its last reply took. */
   readonly #lastBytes = new Map<string, number>();
+  #lastKey: Key | undefined;
 
   constructor(config: Config, flow: FlowControl) {
     this.#config = config;
@@ -31,6 +33,13 @@ export class ReplySizes {
     }
     const firstBytes = this.#firstBytesOf(plan);
     if (firstBytes === undefined) return undefined;
+    const { key, commands } = plan.parts[0]!;
+    if (plan.parts.length === 1 && !commands.some(isWrite)) {
+      // A read of one key can be put off once its size is known, so it need not guess from other keys.
+      const isKnown = key === this.#lastKey && this.#lastBytes.has(name);
+      this.#lastKey = key;
+      if (!isKnown) return NO_ROOM;
+    }
     const lastBytes = this.#lastBytes.get(name);
     const bytes = lastBytes ?? firstBytes;
     if (bytes <= LARGE_REPLY_BYTES.value) return NO_ROOM;
@@ -41,10 +50,7 @@ export class ReplySizes {
     this.#lastBytes.set(name, bytes);
   }
 
-  /**
-   * The first command of a name reserves the most that its reply may take. A read of one key reserves
-   * nothing, since it can be put off once its size is known. Neither does a script, which seldom lists.
-   */
+  /** The first command of a name reserves the most that its reply may take. A script seldom lists. */
   #firstBytesOf({ parts }: Plan & { readonly type: 'keys' }): number | undefined {
     const { clientBufferBytesMax, collections, valueBytesMax } = this.#config;
     let [values, listings] = [0, 0];
@@ -56,7 +62,6 @@ export class ReplySizes {
     }
     if (listings === 0 && values <= 1)
       return parts[0]?.commands[0]?.name.startsWith('eval') ? 0 : undefined;
-    if (parts.length === 1 && !parts[0]!.commands.some(isWrite)) return 0;
     return Math.min(clientBufferBytesMax, values * valueBytesMax + listings * collections.bytesMax);
   }
 }

@@ -5,7 +5,7 @@
  *   serving ──QUIT, end of input, bad input, drain──▶ finishing ──all answered──▶ ended ──▶ closed
  *      └──────────── HTTP, an invalid token, lack of memory, a failed SUBSCRIBE ───────────────▶┘
  *
- * A command that was taken runs to its end, also if the connection is lost.
+ * A command that was taken runs to its end, also if the connection is lost, unless it waits for room.
  */
 import { Arrival } from '../core/base/deadline.ts';
 import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';

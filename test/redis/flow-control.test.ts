@@ -109,6 +109,40 @@ flow('a GET and a small listing wait for no other connection', () => {
   assert.deepEqual([client.heard().length, served() < 20], [3, true]);
 });
 
+flow('replies that need room go on one after another while slow GETs hold the memory', () => {
+  const world = portWith(SMALL_NODE);
+  world.budget.record({ cut: assert.fail }, { held: 110 * MiB, reserved: 0 });
+  const readers = slowClients(world, 10, ['MGET a b', 'HGETALL large']);
+  run(world, { seconds: 3, resultOf: bySize, readers });
+  assert.deepEqual(
+    readers.map(({ readBytes }) => readBytes > 5e6),
+    times(10, true),
+  );
+});
+
+/** Returns a crowded node, and a client of it that has had a large reply to `command`. */
+const crowdedAfter = (command) => {
+  const world = portWith(SMALL_NODE);
+  const [client] = slowClients(world, 1, [command]);
+  run(world, { seconds: 1, resultOf: bySize, readers: [client] });
+  return { ...crowded(world), client };
+};
+
+flow('a read waits before it runs only if that very key was large', () => {
+  const [same, other] = times(2, 'HGETALL large').map(crowdedAfter);
+  same.client.send('HGETALL large');
+  other.client.send('HGETALL small');
+  assert.deepEqual([same.texts(), other.texts()], [[], ['small: hgetall']]);
+});
+
+flow('a command that waits for room is dropped with its connection', () => {
+  const { client, texts, time } = crowdedAfter('LPOP large 50');
+  client.send('LPOP mine 50');
+  client.events.closed();
+  time.advance(100_000);
+  assert.ok(!texts().includes('mine: lpop'));
+});
+
 flow('the oldest waiter goes on after five seconds', () => {
   const world = crowded();
   const before = world.served();
@@ -117,10 +151,7 @@ flow('the oldest waiter goes on after five seconds', () => {
 });
 
 flow('a command whose last reply was large waits before it runs, and later ones behind it', () => {
-  const world = portWith(SMALL_NODE);
-  const [client] = slowClients(world, 1, ['LPOP large 50']);
-  run(world, { seconds: 1, resultOf: bySize, readers: [client] });
-  const { stuck, texts, time } = crowded(world);
+  const { client, stuck, texts, time } = crowdedAfter('LPOP large 50');
   client.send('LPOP mine 50', 'INCR b');
   assert.deepEqual(texts(), []);
   for (const { events } of stuck) events.closed();

@@ -54,8 +54,8 @@ export class LargeReads {
       if (this.#flow.mayKeep(bytes) || !isRead(request, reply)) return answer(reply);
       const room = this.#flow.reserve('large reply', bytes);
       const end: Answer = (last) => {
-        room.release();
-        answer(last);
+        this.#flow.guard(() => answer(last));
+        this.#flow.release(room);
       };
       if (room.isGranted) return end(reply);
       const timer = this.#clock.setTimeout(

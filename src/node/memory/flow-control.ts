@@ -173,6 +173,12 @@ export class FlowControl implements Holder {
     return this.#parts.budget.rooms[kind].reserve(bytes, this.advance);
   }
 
+  /** Ends the reservation for a reply, once that is held. */
+  release(room: Room): void {
+    room.release();
+    this.#record(Math.max(this.#usage.held, this.#replyBytes), true);
+  }
+
   /** Counts more bytes of replies that are not written yet, or fewer if negative. */
   holdReply(bytes: number): void {
     this.#replyBytes += bytes;
@@ -269,10 +275,12 @@ export class FlowControl implements Holder {
     return unread <= config.clientBufferBytesMax / 2 && !budget.isTooMuch(this.#usage.held);
   }
 
-  #record(bytes: number): void {
+  #record(bytes: number, hadRoom = false): void {
     const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
-    if (this.#isClosed || (held === this.#usage.held && reserved === this.#usage.reserved)) return;
-    this.#parts.budget.record(this, (this.#usage = { held, reserved }));
+    const isSame = held === this.#usage.held && reserved === this.#usage.reserved && !hadRoom;
+    if (this.#isClosed || isSame) return;
+    const isGranted = (hadRoom || this.#usage.isGranted === true) && held > LARGE_REPLY_BYTES.value;
+    this.#parts.budget.record(this, (this.#usage = { held, reserved, isGranted }));
   }
 
   readonly #resume = (): void => {

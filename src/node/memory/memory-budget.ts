@@ -11,7 +11,12 @@ import type { Config } from '../config/config.ts';
 import { allClientsBytesOf } from '../config/memory.ts';
 import { RoomQueue } from './room-queue.ts';
 
-export type Usage = { readonly held: number; readonly reserved: number };
+/** A holder `isGranted` from a large reply that had room until its client has caught up. */
+export type Usage = {
+  readonly held: number;
+  readonly reserved: number;
+  readonly isGranted?: boolean;
+};
 
 export type Holder = {
   /** Ends the holder, which records within this call that it holds nothing. */
@@ -51,6 +56,7 @@ const NO_USAGE: Usage = { held: 0, reserved: 0 };
 
 export class MemoryBudget {
   readonly rooms: Readonly<Record<RoomKind, RoomQueue>>;
+  grantedBytes = 0;
   readonly #config: BudgetConfig;
   readonly #usages = new Map<Holder, Usage>();
   readonly #pools: Pool[] = [];
@@ -61,9 +67,14 @@ export class MemoryBudget {
 
   constructor(clock: Clock, config: BudgetConfig) {
     this.#config = config;
-    const ofReplies = { patienceMs: REPLY_PATIENCE_MS.value, lapses: false };
+    const ofReplies = { shareMin: 1 / 16, patienceMs: REPLY_PATIENCE_MS.value, lapses: false };
     this.rooms = {
-      request: new RoomQueue(clock, this, { share: 5 / 8, patienceMs: 200, lapses: true }),
+      request: new RoomQueue(clock, this, {
+        share: 5 / 8,
+        shareMin: 0,
+        patienceMs: 200,
+        lapses: true,
+      }),
       'large reply': new RoomQueue(clock, this, { share: SHORT_FROM, ...ofReplies }),
       'unknown reply': new RoomQueue(clock, this, { share: 3 / 4, ...ofReplies }),
     };
@@ -102,6 +113,7 @@ export class MemoryBudget {
   record(holder: Holder, usage: Usage): void {
     const before = this.#usages.get(holder) ?? NO_USAGE;
     this.#held += usage.held - before.held;
+    this.grantedBytes += (usage.isGranted ? usage.held : 0) - (before.isGranted ? before.held : 0);
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);
@@ -111,7 +123,9 @@ export class MemoryBudget {
   allowanceOf(own: Usage, shareBytes: number, limit: 'own share' | 'may borrow'): number {
     const others = this.heldBytes + this.#reserved - own.held - own.reserved;
     const share = Math.min(shareBytes, this.bytesMax - others);
-    return limit === 'own share' ? share : Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
+    return limit === 'own share'
+      ? share
+      : Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
   }
 
   /** Whether memory is short, and would be if all holders had `heldBytes`. */

@@ -8,13 +8,15 @@ export type Room = { readonly isGranted: boolean; release(): void };
 export type RoomTerms = {
   /** Room is granted while less than this part of the total is held, or reserved in this queue. */
   readonly share: number;
+  /** Whatever others hold, it is also granted while granted replies take less than this part. */
+  readonly shareMin: number;
   /** If none was granted for so long, the oldest waiter goes on in any case. */
   readonly patienceMs: number;
   /** The earlier reservations then count no more, since their clients may never use them. */
   readonly lapses: boolean;
 };
 
-type Total = { readonly bytesMax: number; readonly heldBytes: number };
+type Total = Readonly<Record<'bytesMax' | 'heldBytes' | 'grantedBytes', number>>;
 type Claim = { isGranted: boolean; readonly bytes: number; readonly granted: () => void };
 
 /** How often the queue checks whether holders have freed memory. */
@@ -56,6 +58,8 @@ export class RoomQueue {
 
   #fits({ bytes }: Claim): boolean {
     const bytesMax = TOTAL_SCALE.value * this.#total.bytesMax;
+    if (this.#total.grantedBytes + this.#reservedBytes < this.#terms.shareMin * bytesMax)
+      return true;
     const needed = Math.min(bytes, NEEDED_MAX * bytesMax);
     return this.#total.heldBytes + this.#reservedBytes + needed <= this.#terms.share * bytesMax;
   }

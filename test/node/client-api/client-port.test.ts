@@ -709,6 +709,9 @@ port('puts off a large read until there is room or its time is up, but no plain 
   };
   const large = operated({ type: 'array', items: [new Uint8Array(300_000)] });
   const answers = () => short(inbox.splice(0).filter(([id]) => id !== 0));
+  leaveUnread(450_000);
+  holders[0].say(2, HGETALL);
+  handled.pop().reply(large);
   leaveUnread(700_000);
   say(2, HGETALL);
   say(3, { ...HGETALL, timeoutMs: 1000 });
