@@ -85,13 +85,18 @@ export const NO_ATTEMPTS: Attempts = { passedOver: [] };
 
 /** How long another node has to compute and begin an operation, and as long again for so many arguments. */
 const [WINDOW_MS, WINDOW_ARGUMENTS] = [1000, 10_000];
+/** A transaction has as long again for so many commands, since each may rewrite a segment. */
+const WINDOW_COMMANDS = 2000;
 /** The work of a window that was too short is lost, so the next one is far longer. */
 const WINDOW_GROWTH = 4;
 
 const firstWindowMsOf = ({ commands }: OperationCommand): number => {
   let count = 0;
   for (const { args } of commands) count += args.length;
-  return WINDOW_MS * (1 + Math.floor(count / WINDOW_ARGUMENTS));
+  return (
+    WINDOW_MS *
+    (1 + Math.floor(count / WINDOW_ARGUMENTS) + Math.floor(commands.length / WINDOW_COMMANDS))
+  );
 };
 
 /** Not overload: were a busy owner passed over, two nodes would order the key's operations. */

@@ -32,7 +32,7 @@ export type EntryKind<T> = {
 export const REMOVED_FIELDS_MAX = 1000;
 
 /** A larger range is split when one write changes it again, since each change copies all of it. */
-const REWRITTEN_BYTES_MAX = knob('segments.rewrittenBytes', 64 * 1024, [40, 100]);
+const REWRITTEN_BYTES_MAX = knob('segments.rewrittenBytes', 16 * 1024, [40, 100]);
 
 export class SegmentedMap<T> {
   readonly kind: EntryKind<T>;
