@@ -1,6 +1,8 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
+import { OPERATION_STEPS_MAX } from '../../src/core/datatypes/operation.ts';
 import { hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
+import { knobsOf } from '../../src/sim/world/swarm.ts';
 import type { SeedMutant } from './mutant.ts';
 
 const CALM: ScenarioOptions = { faults: 'none' };
@@ -28,6 +30,10 @@ const withExpiries = ({ operations }: Scenario): boolean =>
   operations.some(({ ttlMs }) => ttlMs !== undefined);
 const withMoves = ({ strikes }: Scenario): boolean =>
   strikes.some(({ kind }) => ['join', 'leave', 'replace', 'set-n', 'weigh'].includes(kind));
+const withFewSteps =
+  (wanted: Scenario['transactions']) =>
+  ({ seed, transactions }: Scenario): boolean =>
+    transactions === wanted && OPERATION_STEPS_MAX.name in knobsOf(seed);
 
 const RECORD = 'src/core/record/record';
 const REPLICA = 'src/node/replica/replica';
@@ -869,6 +875,27 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     invariant: 'one type everywhere',
     options: CALM,
     needs: withTypedKeys,
+  },
+  {
+    name: 'a transaction joins a batch whatever steps that may take (T10)',
+    changes: [['src/redis/requests/batches', 'steps += stepsBoundOf(command);', '']],
+    invariant: 'transactions are whole',
+    options: CALM,
+    needs: withFewSteps('without feature'),
+  },
+  {
+    name: 'a lone transaction stops halfway at a limit (T10)',
+    changes: [['src/core/datatypes/operation', 'abortsAtLimit === true', 'false']],
+    invariant: 'transactions are whole',
+    options: CALM,
+    needs: withFewSteps('with feature'),
+  },
+  {
+    name: 'an aborted transaction keeps its changes (T10)',
+    changes: [['src/core/datatypes/operation', 'draft = new Draft(state, write); at = -1;', '']],
+    invariant: 'transactions are whole',
+    options: CALM,
+    needs: withFewSteps('with feature'),
   },
 ];
 

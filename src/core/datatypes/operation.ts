@@ -56,7 +56,7 @@ const RESULTS_TOO_LARGE: ErrorResult = {
 const COMMAND_STEPS = 2 * ENTRY_STEPS;
 
 /** This bounds how long one operation keeps the later ones of its key waiting. */
-export const OPERATION_STEPS_MAX: Knob = knob('operation.steps', 50_000_000, [100_000, 300_000]);
+export const OPERATION_STEPS_MAX: Knob = knob('operation.steps', 50_000_000, [100_000]);
 
 /** Only a transaction has more commands than this, and its steps grow in proportion. */
 export const OPERATION_COMMANDS_MAX = 1000;

@@ -1,5 +1,6 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
 import type { Deadline } from '../../core/base/deadline.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { applying } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
@@ -15,7 +16,7 @@ import type { Found } from './round.ts';
 type Hear = (reply: OperationReply) => void;
 
 /** So many segments are fetched one by one, before a second get fetches them all. */
-const SINGLE_FETCHES_MAX = 8;
+const SINGLE_FETCHES_MAX = knob('operation.singleFetches', 8, [1, 2]);
 
 export const readOnly = (
   dependencies: Dependencies,
@@ -114,7 +115,7 @@ const fetchTouched = (
         compute(dependencies, operation, found, (reply) => {
           if (isOver) return;
           if (!(reply instanceof MissingSegment)) end(reply);
-          else if (ids.length < SINGLE_FETCHES_MAX) fetch([...ids, reply.id]);
+          else if (ids.length < SINGLE_FETCHES_MAX.value) fetch([...ids, reply.id]);
           else end(undefined);
         });
       },

@@ -8,6 +8,7 @@ import type {
 } from '../../../actors/consensus.ts';
 import type { Deadline } from '../../core/base/deadline.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
+import { knob } from '../../core/base/knobs.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { joinFloors } from '../../core/strong/acceptor.ts';
 import type { Objection } from '../../core/strong/acceptor.ts';
@@ -95,7 +96,7 @@ type Round = {
 };
 
 /** The commands of a round all fit the list of recent writes (S5). */
-const MEMBERS_MAX = 128;
+const MEMBERS_MAX = knob('strong.roundCommands', 128, [1, 2]);
 const PHASE_MS_MAX = 2000;
 /** After a failed round the proposer waits up to this long, doubled for each failure before, ms. */
 const BACKOFF_MS = { first: 8, most: 250 } as const;
@@ -232,7 +233,7 @@ export class Proposer {
       own?.isDoubtful === false &&
       own.stamp.epoch === term.epoch &&
       compareBallots(own.stamp, term) === 0;
-    const members = queue.waiting.splice(0, MEMBERS_MAX);
+    const members = queue.waiting.splice(0, MEMBERS_MAX.value);
     const acceptors = shards.inReach(epoch);
     const round: Round = { request: 0, queue, epoch, term, acceptors, members };
     const ports: ConsensusPorts = {

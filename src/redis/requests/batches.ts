@@ -37,7 +37,7 @@ export type BatchTerms = {
   readonly hasCollections: boolean;
 };
 
-const COMMANDS_MAX = knob('batch.commands', OPERATION_COMMANDS_MAX, [2, 5]);
+const COMMANDS_MAX = knob('batch.commands', OPERATION_COMMANDS_MAX, [4, 100]);
 /** This bounds the work of one operation, and how much is sent again if its reply is full. */
 const LARGE_REPLIES_MAX = knob('batch.largeReplies', 8, [1, 2]);
 /** The other steps of an operation are kept for removing what the key held, up to 375,000 entries. */

@@ -70,6 +70,7 @@ export const PATHS = [
   'stamped SET',
   "client's set repeated",
   'command of the table',
+  'transaction applied',
   'keys taken back',
   'strong read',
   'strong write',

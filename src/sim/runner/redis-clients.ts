@@ -23,7 +23,7 @@ type Transaction = {
   /** Each is a command without its key. */
   readonly lines: readonly string[];
   /** It is called whenever such commands leave their key's queue (RULES A17). */
-  readonly startTime: () => void;
+  readonly startTime?: () => void;
 };
 
 type Connection = {
@@ -118,7 +118,7 @@ const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>):
       // Names are not compared, since the port replaces some, such as UNLINK.
       const isSent = (line: string): boolean => sent.has(line.replace(/^\S+ ?/, ''));
       for (const { key, lines, startTime } of unanswered) {
-        if (key === request.key && lines.every(isSent)) startTime();
+        if (key === request.key && lines.every(isSent)) startTime?.();
       }
     }
     handler.handle(request, reply, deadline);

@@ -5,7 +5,7 @@
 import type { ActorHost } from '../../node/coordinator/nursery.ts';
 import { keyOfText } from '../../core/base/ids.ts';
 import { withKnobs } from '../../core/base/knobs.ts';
-import { FEATURES } from '../../core/ring/features.ts';
+import { FEATURES, TRANSACTIONS } from '../../core/ring/features.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import type { Digest } from '../../ports/digest.ts';
 import { Baskets } from '../checkers/baskets.ts';
@@ -29,6 +29,7 @@ import { RowWorkload } from './row-workload.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideWorkload } from './side-workload.ts';
 import { StrongWorkload } from './strong-workload.ts';
+import { TransactionWorkload } from './transaction-workload.ts';
 import { TypedWorkload, withEagerSweeps } from './typed-workload.ts';
 import { World } from '../world/world.ts';
 import type { WatchOf } from '../world/world.ts';
@@ -89,7 +90,10 @@ const run = (options: RunOptions): RunResult => {
     hasSecondAddresses: scenario.hasSecondAddresses,
     strong: scenario.strong === 'founded' ? [prefix] : [],
   });
-  const featureSupport = { features: FEATURES, holdsFeatures: scenario.holdsFeatures };
+  const features = FEATURES.filter(
+    (each) => each !== TRANSACTIONS || scenario.transactions !== 'without feature',
+  );
+  const featureSupport = { features, holdsFeatures: scenario.holdsFeatures };
   for (const host of world.hosts) host.featureSupport = featureSupport;
   if (observe !== undefined) world.observe(observe);
   const paths = new Paths(world);
@@ -102,6 +106,7 @@ const run = (options: RunOptions): RunResult => {
   const count = (path: string): void => paths.add(path);
   const side: SideWorkload | undefined =
     Side && new Side({ world, scenario, history, judge, digest, count });
+  const transactions = new TransactionWorkload({ world, scenario, history, judge, digest, count });
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -117,6 +122,7 @@ const run = (options: RunOptions): RunResult => {
     world.usualNetwork = network;
     workload.start();
     side?.start();
+    transactions.start();
     watchers.start();
     pubsub.start();
     for (const strike of scenario.strikes) {
@@ -128,6 +134,7 @@ const run = (options: RunOptions): RunResult => {
     }
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
     side?.end(stepper);
+    transactions.end();
     pubsub.end();
     endFaults(world);
     killForGood(world, scenario);

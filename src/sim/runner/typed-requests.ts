@@ -3,11 +3,12 @@ import { marksOf } from '../../core/base/errors.ts';
 import { bytesOfString, hexOf, putId } from '../../core/base/ids.ts';
 import type { PutId } from '../../core/base/ids.ts';
 import { DATA_COMMANDS } from '../../core/datatypes/commands/data.ts';
-import { isReadOnly } from '../../core/datatypes/operation.ts';
+import { OPERATION_STEPS_MAX, isReadOnly } from '../../core/datatypes/operation.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { resultBytesMaxOf } from '../../node/config/datatype-limits.ts';
 import type { Random } from '../../ports/random.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import { checkResults } from '../checkers/command-results.ts';
@@ -44,6 +45,8 @@ const UNNOTICED_STALL_MS = DEFAULT_CONFIG.detectorTickMs + DEFAULT_CONFIG.suspic
 const BEHIND_MS_MAX = 300;
 /** The members and fields of one key together are far larger than a plain value. */
 const PADDING_FACTOR = 4;
+/** One operation of these clients reads fewer entries than this, and must reach no limit. */
+const ENTRIES_READ_MAX = 200;
 
 export class TypedRequests {
   readonly #dependencies: SideDependencies;
@@ -59,7 +62,10 @@ export class TypedRequests {
     this.#random = random;
     this.#redis = new RedisClients(dependencies);
     this.#tries = new Tries({ world, random, count, timeoutMs: scenario.timeoutMs });
-    this.#padding = '_'.repeat(PADDING_FACTOR * scenario.paddingBytes);
+    const limit = Math.min(OPERATION_STEPS_MAX.value, resultBytesMaxOf(scenario.config.replica));
+    this.#padding = '_'.repeat(
+      Math.min(PADDING_FACTOR * scenario.paddingBytes, limit / ENTRIES_READ_MAX),
+    );
   }
 
   /** Clients mostly know which nodes serve, and so do not spend the run waiting for dead ones. */

@@ -57,6 +57,8 @@ export const INVARIANTS = {
   'a list has one order': 'all readers see any two elements of a list in the same order',
   'commands agree with the value':
     'a command answers, and changes its key, as it would a new key with the same value',
+  'transactions are whole':
+    'a key holds all of a transaction or nothing, and no limit of its batch makes one fail',
   'one type everywhere': 'all owners of a typed key end with the same type and value',
   'strong keys are linearizable':
     'the operations on a strong key have one order, and its records show only states of that order',

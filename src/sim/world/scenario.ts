@@ -79,6 +79,8 @@ export type Scenario = {
   readonly strong: 'founded' | 'added' | undefined;
   /** The other kind of key, whose clients work beside those of plain keys. */
   readonly side: 'strong' | 'rows' | 'typed' | undefined;
+  /** A further client may pipeline transactions, in a cluster with or without their feature. */
+  readonly transactions: 'with feature' | 'without feature' | undefined;
   readonly network: NetworkFaults;
   /** Whether the seeds are other addresses than those that their nodes advertise. */
   readonly hasSecondAddresses: boolean;
@@ -226,6 +228,7 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     config: hintsOnly ? withHintsOnly(config) : config,
     strong,
     side,
+    transactions: side === 'typed' || side === 'strong' ? transactionsOf(seed) : undefined,
     holdsFeatures,
     network: networkOf(seed, mayStrike(options, 'network') ? networkShare : 0),
     hasSecondAddresses: !calm && randomStream(seed, 'addresses').fraction() < 0.3,
@@ -254,6 +257,9 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     removesDead: drawn.removesDead || strong !== undefined,
   };
 };
+
+const transactionsOf = (seed: number): Scenario['transactions'] =>
+  pick(randomStream(seed, 'transactions'), ['with feature', 'without feature', undefined] as const);
 
 const strongOf = (seed: number, options: ScenarioOptions): Scenario['strong'] => {
   const random = randomStream(seed, 'strong');

@@ -1,4 +1,8 @@
 import * as assert from 'node:assert/strict';
+import { NO_LIMITS } from '../../../src/core/datatypes/limits.ts';
+import { applyOperations, isAborted } from '../../../src/core/datatypes/operation.ts';
+import { EMPTY_STATE } from '../../../src/core/datatypes/state.ts';
+import { commandIn } from '../../../src/sim/runner/typed-requests.ts';
 import { suite } from '../../suite.ts';
 import { oneKey, plain } from './commands/one-key.ts';
 
@@ -53,6 +57,24 @@ operations('a thousand scans of the largest set run, unless each must search all
     lastOf((at) => `*b${at}*`),
     /^-TOOLARGE not run/,
   );
+});
+
+operations('a round keeps the operations around those that it aborts, each once', () => {
+  const id = '0'.repeat(16);
+  const limits = { ...NO_LIMITS, resultBytesMax: 20 };
+  const [short, long] = [2, 9].map((length) => ({
+    commands: listOf(length, () => commandIn('hincrby a 1')),
+    abortsAtLimit: true,
+  }));
+  const apply = (...round) =>
+    applyOperations(EMPTY_STATE, round, { nowMs: 1, id, writer: id, mark: '', limits }, {});
+  const { state, results } = apply(short, long, short, long, short);
+  assert.deepEqual(
+    results.map((own) => (own.every(isAborted) ? own.length : own)),
+    [[1n, 2n], 9, [3n, 4n], 9, [5n, 6n]],
+  );
+  assert.deepEqual(state, apply(short, short, short).state);
+  assert.equal(apply(long).state, EMPTY_STATE);
 });
 
 operations.run();
