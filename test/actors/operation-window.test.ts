@@ -7,7 +7,7 @@ const test = suite('the first window of an operation');
 
 test('a long transaction gets more time to begin, and a full batch does not', () => {
   const windows = [];
-  const ports = { submit: (_input, _to, windowMs) => windows.push(windowMs) };
+  const ports = { submit: ({ windowMs }) => windows.push(windowMs) };
   for (const length of [1000, 4000]) {
     const commands = Array.from({ length }, () => ({ name: 'lpop', args: [] }));
     const input = { operation: { commands }, timeoutMs: 5000, route: { node: 'n2' }, ports };
