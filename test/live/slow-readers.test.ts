@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sentBytesOf } from '../../src/adapters/sent-bytes.ts';
+import { WsConnection } from '../../src/adapters/ws-connection.ts';
 import { eventually } from '../eventually.ts';
 import { startNodes } from '../redis/nodes.ts';
 import { encoded } from '../redis/resp-client.ts';
@@ -60,6 +61,27 @@ slow('show their progress within one large write', async () => {
     for (const each of [socket, client]) each.destroy();
     server.close();
   }
+});
+
+slow('outlast the heartbeats of the client port for as long as they take bytes', () => {
+  let isCut = false;
+  const ws = {
+    readyState: 1,
+    bufferedAmount: 1000,
+    on() {},
+    ping() {},
+    terminate: () => (isCut = true),
+  };
+  const socket = { bytesWritten: 1000, writableLength: 1000 };
+  const connection = new WsConnection(ws, 'client:1', 10);
+  connection.writeTo({ socket, end: 'accepted', pace: 'by-turn' });
+  for (let beats = 0; beats < 20; beats++) {
+    socket.writableLength -= 1;
+    connection.beat();
+  }
+  assert.equal(isCut, false);
+  connection.beat();
+  assert.equal(isCut, true);
 });
 
 slow.run();
