@@ -53,8 +53,11 @@ import { SITE_SHAPES } from './site-messages.ts';
 import { strongShapes } from './strong-messages.ts';
 import { watchAsk, watchTell } from './watch-forms.ts';
 
-/** Only a frame of a single message is larger. */
-const FRAME_BYTES_WANTED = knob('peerFrames.bytes', 1024 * 1024, [100, 1000]);
+/**
+ * Only a frame of a single message is larger.
+ * Any other lowered size would split a recorded run differently, since its messages are longer.
+ */
+const FRAME_BYTES_WANTED = knob('peerFrames.bytes', 1024 * 1024, [1]);
 
 const errorCode = textOf('an error code', isErrorCode);
 const putId = textOf('a put id', isPutId);
