@@ -160,5 +160,7 @@ export const carriedBy = (message: PeerMessage): Carried | undefined =>
 export const payloadBytesOf = (part: unknown): number => {
   if (part instanceof Uint8Array || typeof part === 'string') return part.length;
   if (typeof part !== 'object' || part === null) return 0;
-  return Object.values(part).reduce<number>((sum, each) => sum + payloadBytesOf(each), 0);
+  // Only a recorded request has a cause, and recording must not change when it runs.
+  const bytes = 'cause' in part ? -payloadBytesOf(part.cause) : 0;
+  return Object.values(part).reduce<number>((sum, each) => sum + payloadBytesOf(each), bytes);
 };
