@@ -5,10 +5,15 @@ import { CLOSED, respClient } from '../redis/resp-client.ts';
 
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => at + 1);
 
+/** A set that crossed the goodbye of a stopping node is not repeated over a later one (RULES T7). */
+const unlessOvertaken = (error) => {
+  if (error.code !== 'RETRY_TOO_OLD') throw error;
+};
+
 /** Two sets are under way at once, and the later one must stay. */
 const string = (db, key) => ({
   step: async (count) => {
-    await Promise.all([db.set(key, 'earlier'), db.set(key, `${count}`)]);
+    await Promise.all([db.set(key, 'earlier').catch(unlessOvertaken), db.set(key, `${count}`)]);
     assert.equal((await db.get(key)).text(), `${count}`);
   },
   check: async (reader, steps) => assert.equal((await reader.get(key)).text(), `${steps}`),

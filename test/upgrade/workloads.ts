@@ -20,6 +20,17 @@ const unlessLost = (error) => {
   if (error.code !== 'CONNECTION_LOST' || error.outcome !== 'unknown') throw error;
 };
 
+/**
+ * A strong key remembers its writes for ten seconds. A client whose only node takes longer to restart
+ * cannot repeat a write that crossed that node's goodbye, and this then resolves to undefined.
+ */
+const unlessForgotten = (write) => {
+  const forgottenAtMs = Date.now() + 10_000;
+  return write.catch((error) => {
+    if (error.code !== 'RETRY_TOO_OLD' || Date.now() < forgottenAtMs) throw error;
+  });
+};
+
 /** Keeps the bounds of a counter. `increment` resolves to undefined if its outcome is unknown. */
 const counterOf = (key, increment, read = async (db) => (await db.get(key)).text()) => {
   let [acknowledged, sent] = [0, 0];
@@ -80,7 +91,9 @@ const lockedValue = (db, key) => {
       lastToken = lease.token;
       const read = await db.get(key);
       assert.equal(read.text() ?? '0', `${count - 1}`);
-      await db.put(key, `${count}`, { context: read.context });
+      const put = () => db.put(key, `${count}`, { context: read.context });
+      const isUnknown = (await unlessForgotten(put())) === undefined;
+      if (isUnknown && (await db.get(key)).text() !== `${count}`) await put();
     },
     check: async (reader, steps) => assert.equal((await reader.get(key)).text(), `${steps}`),
   };
@@ -91,7 +104,7 @@ export const clientWorkloads = (db, name) => [
   members(db, `${name}:set`),
   lockedValue(db, `${STRONG}${name}:value`),
   counterOf(name, () => db.increment(name, 1).catch(unlessLost)),
-  counterOf(STRONG + name, () => db.increment(STRONG + name, 1)),
+  counterOf(STRONG + name, () => unlessForgotten(db.increment(STRONG + name, 1))),
   counterOf(
     `${name}:map`,
     () => db.mapOf(`${name}:map`).increment('field', 1).catch(unlessLost),
