@@ -28,6 +28,8 @@ type Transaction = {
 
 type Connection = {
   readonly unanswered: Set<Transaction>;
+  /** A Redis reply does not name the node that applied it, so this has the last one of each key. */
+  readonly appliers: Map<Key, Host['id']>;
   readonly events: ByteStreamEvents;
   /** Who takes each of the replies to come, in order. */
   readonly waiting: ((result: Result) => void)[];
@@ -59,7 +61,8 @@ export class RedisClients {
     connection.unanswered.add(transaction);
     connection.waiting.push(...queued.map(() => ignore), (result) => {
       connection.unanswered.delete(transaction);
-      this.#dependencies.world.clock.schedule(() => hear(replyOf(result, id)), DELAY_MS);
+      const applier = connection.appliers.get(key) ?? id;
+      this.#dependencies.world.clock.schedule(() => hear(replyOf(result, applier)), DELAY_MS);
     });
     connection.unread += [...queued, 'exec'].map(encoded).join('');
     // The clock of the node holds this back while its process stands still.
@@ -72,8 +75,9 @@ export class RedisClients {
   #connect({ id, clock }: Host, node: Node): Connection {
     const { world, scenario, digest } = this.#dependencies;
     const unanswered = new Set<Transaction>();
+    const appliers: Connection['appliers'] = new Map();
     const port = new RedisPort({
-      handler: observed(node.handler, unanswered),
+      handler: observed(node.handler, { unanswered, appliers }),
       node: { ...factsOf(node, { self: id, clock, digest }), memory: notSimulated },
       config: { ...scenario.config, requestTimeoutMs: scenario.timeoutMs },
       clock,
@@ -102,14 +106,17 @@ export class RedisClients {
       end: close,
       terminate: close,
     });
-    const connection = { unanswered, events, waiting, unread: '' };
+    const connection = { unanswered, appliers, events, waiting, unread: '' };
     this.#connections.set(node, connection);
     return connection;
   }
 }
 
 /** Commands have left their queue when the node first sees them. A retry gives them no new time. */
-const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>): ClientHandler => {
+const observed = (
+  handler: ClientHandler,
+  { unanswered, appliers }: Pick<Connection, 'unanswered' | 'appliers'>,
+): ClientHandler => {
   const seen = new WeakSet<readonly Command[]>();
   const handle: ClientHandler['handle'] = (request, reply, deadline) => {
     if (request.type === 'operate' && !seen.has(request.commands)) {
@@ -121,7 +128,12 @@ const observed = (handler: ClientHandler, unanswered: ReadonlySet<Transaction>):
         if (key === request.key && lines.every(isSent)) startTime?.();
       }
     }
-    handler.handle(request, reply, deadline);
+    const hear: typeof reply = (answer) => {
+      if (request.type === 'operate' && answer.type === 'operated')
+        appliers.set(request.key, answer.node);
+      reply(answer);
+    };
+    handler.handle(request, hear, deadline);
   };
   return { ...handler, handle };
 };
