@@ -11,7 +11,7 @@ import type { NodePorts } from '../../actors/node.ts';
 import type { DeadlineClock } from '../core/base/deadline.ts';
 import type { Book } from '../core/ring/gossip.ts';
 import { hexOf, partitionId, startId } from '../core/base/ids.ts';
-import type { Key, NodeId, PartitionId } from '../core/base/ids.ts';
+import type { Key, NodeId, PartitionId, StartId } from '../core/base/ids.ts';
 import type { SegmentSource } from '../core/datatypes/segments/segment.ts';
 import { knownOf } from '../core/ring/members.ts';
 import type { Announcement, MembershipChange, MembershipEvent } from '../core/ring/members.ts';
@@ -50,6 +50,8 @@ import { createSupervisor } from './supervision.ts';
 import type { Supervisor } from './supervision.ts';
 
 export class Node {
+  /** Its hellos name this incarnation by this id. */
+  readonly startId: StartId;
   readonly handler: ClientHandler;
   readonly clientPort: ClientPort;
   readonly #parts: NodeParts;
@@ -77,7 +79,7 @@ export class Node {
       throw new Error(`this data directory belongs to node ${earlier.id}, not to ${self}`);
     }
     const incarnation = (earlier?.incarnation ?? 0) + 1;
-    const start = startId(hexOf(random.bytes(8)));
+    const start = (this.startId = startId(hexOf(random.bytes(8))));
     this.#components = composeComponents(
       parts,
       { start, incarnation },

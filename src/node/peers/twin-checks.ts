@@ -70,7 +70,7 @@ export class TwinChecks {
     return this.#ping(held, waitMs, (verdict) => {
       if (verdict === 'restart') return admit();
       if (known.twin !== start)
-        trace.log('warn', 'peer.twin', { peer: held.node, remote: connection.remote });
+        trace.log('warn', 'peer.twin', { peer: held.node, start, remote: connection.remote });
       known.twin = start;
       // The end of this text is part of the protocol: `refusedBy` reads the time from it.
       connection.close(PEER_CLOSE.twin, `another process has had this node id for ${knownMs} ms`);

@@ -362,8 +362,10 @@ export class OnlineJudge {
       const isTrue = clock.undisturbedForMs <= STALL_NOTICED_MS;
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && TWIN.test(event.text)) {
-      const [, own, refused] = TWIN.exec(event.text)!;
-      const isTrue = this.#world.hostOf(nodeId(own ?? refused!)).twin !== undefined;
+      const [, own, refused, start] = TWIN.exec(event.text)!;
+      const { twin, node } = this.#world.hostOf(nodeId(own ?? refused!));
+      // The hello of a process that has died may come after that of its successor.
+      const isTrue = twin !== undefined || (start !== undefined && start !== node?.startId);
       this.#try(() => demand(isTrue, 'no crash', '', () => `a false alarm: ${event.text}`));
     } else if (event.type === 'said' && isCrash(event.text)) {
       this.#try(() => demand(false, 'no crash', '', () => event.text));
@@ -436,7 +438,8 @@ const takesLittle = ({ disk }: Host, { config }: Scenario): boolean =>
 const RETIRED = /^(\S+) fails: .* with --gone| warn peer\.retired {"peer":"([^"]+)"/;
 
 /** A node has met its twin, or one of the two is refused (RULES D4). */
-const TWIN = /^(\S+) (?:error peer\.duplicate|warn node\.twin) | warn peer\.twin {"peer":"([^"]+)"/;
+const TWIN =
+  /^(\S+) (?:error peer\.duplicate|warn node\.twin) | warn peer\.twin {"peer":"([^"]+)","start":"(\w+)"/;
 
 /** Every warning and error of a node is one, except those that faults and limits must cause. */
 const isCrash = (line: string): boolean =>
