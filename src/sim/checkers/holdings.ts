@@ -108,7 +108,8 @@ export class Holdings {
     const strict = writes
       .filter((write) => write.strict && write.w >= w && isOwed(write))
       .filter((write) => !history.isForgiven(write) && !this.#isLeftToLeavers(write, site));
-    if (strict.length === 0) return;
+    // C9: owners that have not heard of the last step may lack what was acknowledged after it.
+    if (strict.length === 0 || rings.in(site).isLastStepUnheard(key)) return;
     const owners = rings.in(site).ownersNow(key);
     const ownersEver = rings.in(site).ownersEver(key);
     const ownersMost = Math.max(...ownersEver.map(({ length }) => length));

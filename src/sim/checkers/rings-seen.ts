@@ -5,6 +5,7 @@
  */
 import { partitionId } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
+import type { RingView } from '../../node/ring/ring-view.ts';
 import type { Ring } from '../../node/ring/rings.ts';
 import { servingHosts } from './checks.ts';
 import type { Host, World } from '../world/world.ts';
@@ -47,6 +48,7 @@ class SiteRingsSeen {
   readonly #site: string;
   readonly #seen = new Map<Host, Ring>();
   readonly #texts = new Map<Host, string>();
+  readonly #lastViews = new Map<Host, RingView>();
   /** Per partition, every list of owners that some node saw. */
   readonly #ever: Map<string, readonly NodeId[]>[] = [];
   /** Per partition, the owners that every node sees, and since when, virtual ms. */
@@ -72,6 +74,7 @@ class SiteRingsSeen {
     let isNew = false;
     for (const host of hosts) {
       const { inForce: ring } = host.node!.ringView;
+      this.#lastViews.set(host, host.node!.ringView);
       this.#lookAtWholes(host, nowMs);
       if (this.#seen.get(host) === ring) continue;
       this.#seen.set(host, ring);
@@ -106,6 +109,16 @@ class SiteRingsSeen {
     );
     const versions = views.map((view) => view.versionOf(partition));
     return views[versions.indexOf(Math.max(...versions))]?.inForce.table[partition] ?? [];
+  }
+
+  /** Whether only nodes that do not serve know of the last step of the partition of `key`. */
+  isLastStepUnheard(key: string): boolean {
+    const partition = this.#world.partitionOf(key);
+    const isAhead = (last: RingView, view: RingView): boolean =>
+      last.inForce.site.id === view.inForce.site.id &&
+      last.versionOf(partition) > view.versionOf(partition);
+    const views = this.#hosts().map(({ node }) => node!.ringView);
+    return [...this.#lastViews.values()].some((last) => views.every((view) => isAhead(last, view)));
   }
 
   /** Since when every node has seen `host` among the owners of `key`; undefined if not all do. */
