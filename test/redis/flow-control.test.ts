@@ -120,6 +120,15 @@ flow('replies that need room go on one after another while slow GETs hold the me
   );
 });
 
+flow('the rest of a long pipeline does not take the room of its own replies', () => {
+  const world = portWith(SMALL_NODE);
+  world.budget.record({ cut: assert.fail }, { held: 70 * MiB, reserved: 0 });
+  const [client] = slowClients(world, 1, times(5, 'LPOP large 50'));
+  for (const command of times(10, `ECHO ${'x'.repeat(1e6)}`)) client.send(command);
+  run(world, { seconds: 1, resultOf: bySize, readers: [client] });
+  assert.equal(Math.round(client.readBytes / 1e6), 35);
+});
+
 /** Returns a crowded node, and a client of it that has had a large reply to `command`. */
 const crowdedAfter = (command) => {
   const world = portWith(SMALL_NODE);

@@ -277,10 +277,13 @@ export class FlowControl implements Holder {
 
   #record(bytes: number, hadRoom = false): void {
     const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
-    const isSame = held === this.#usage.held && reserved === this.#usage.reserved && !hadRoom;
+    const isCounted = hadRoom || (this.#usage.granted ?? 0) > 0;
+    const isSame = held === this.#usage.held && reserved === this.#usage.reserved && !isCounted;
     if (this.#isClosed || isSame) return;
-    const isGranted = (hadRoom || this.#usage.isGranted === true) && held > LARGE_REPLY_BYTES.value;
-    this.#parts.budget.record(this, (this.#usage = { held, reserved, isGranted }));
+    // Input does not count as granted, since it may wait behind a command that needs room.
+    const unread = isCounted ? this.#socket.bufferedBytes() + this.#replyBytes : 0;
+    const granted = unread > LARGE_REPLY_BYTES.value ? unread : 0;
+    this.#parts.budget.record(this, (this.#usage = { held, reserved, granted }));
   }
 
   readonly #resume = (): void => {

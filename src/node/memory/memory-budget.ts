@@ -11,11 +11,11 @@ import type { Config } from '../config/config.ts';
 import { allClientsBytesOf } from '../config/memory.ts';
 import { RoomQueue } from './room-queue.ts';
 
-/** A holder `isGranted` from a large reply that had room until its client has caught up. */
 export type Usage = {
   readonly held: number;
   readonly reserved: number;
-  readonly isGranted?: boolean;
+  /** These bytes of replies are unread. They count from a reply that had room until few are left. */
+  readonly granted?: number;
 };
 
 export type Holder = {
@@ -113,7 +113,7 @@ export class MemoryBudget {
   record(holder: Holder, usage: Usage): void {
     const before = this.#usages.get(holder) ?? NO_USAGE;
     this.#held += usage.held - before.held;
-    this.grantedBytes += (usage.isGranted ? usage.held : 0) - (before.isGranted ? before.held : 0);
+    this.grantedBytes += (usage.granted ?? 0) - (before.granted ?? 0);
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);
