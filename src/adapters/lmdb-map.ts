@@ -67,13 +67,13 @@ const wantedBytes = (
     return Math.max(Math.min(2 * blocks * bsize, usual), 4 * fileBytes);
   }
   if (purpose === 'fill') return allowedBytes - MEMORY_BYTES_MIN.fill;
-  const half = Math.max(
+  const shareBytes = Math.max(
     (allowedBytes - STARTUP_BYTES) / 2,
     Math.min(USEFUL_BYTES, allowedBytes / 2),
   );
   const besideScripts = allowedBytes - SCRIPT_BYTES;
-  if (besideScripts < GiB) return half;
-  return Math.min(half, Math.max(besideScripts, 2 * fileBytes));
+  if (besideScripts < GiB) return shareBytes;
+  return Math.min(shareBytes, Math.max(besideScripts, 2 * fileBytes));
 };
 
 /**

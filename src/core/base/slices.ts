@@ -4,6 +4,7 @@
  */
 import { knob } from './knobs.ts';
 import type { Knob } from './knobs.ts';
+
 export type Slices<T> = Generator<number, T, void>;
 
 /** What it costs to decode, encode or look up one member, field, key or word. */
