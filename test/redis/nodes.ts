@@ -7,11 +7,19 @@ import { eventually } from '../eventually.ts';
 import { isSettled } from '../release/build.ts';
 import { respClient } from './resp-client.ts';
 
-/** On a busy machine, a request must not time out, nor a slow node count as down. */
+/**
+ * On a busy machine, a request must not time out, nor a slow node count as suspect or down. A
+ * publisher does not wait for a suspect, so the message behind a large one would be dropped (P4).
+ */
 const PATIENT = {
   requestTimeoutMs: 60_000,
   helloTimeoutMs: 60_000,
-  suspicion: { suspectAfterMs: 30_000, downAfterMs: 60_000 },
+  suspicion: {
+    unansweredMs: 30_000,
+    slowAtLeastMs: 30_000,
+    suspectAfterMs: 30_000,
+    downAfterMs: 60_000,
+  },
 };
 
 /** `options` are those of `startNode`. */
