@@ -8,6 +8,7 @@ import { MANY_MAX } from '../wire/client-messages.ts';
 import type { ClientHandler, HandledRequest } from '../wire/client-messages.ts';
 import type { CapabilitySet } from './capability/capability-set.ts';
 import type { ServedRequest } from './capability/client-requests.ts';
+import { answerCharges } from './client-api/answer-charges.ts';
 import { anyRequest, timeoutMsOf } from './client-api/client-handler.ts';
 import { ClientPort } from './client-api/client-port.ts';
 import { ringReply } from './client-api/ring-answer.ts';
@@ -64,6 +65,7 @@ export const composeClients = (
     config,
     prefixDefaults,
     isStrong,
+    chargeAnswer: answerCharges({ ...components, isStrong }),
     tokens: parts.signedTokens,
   });
   const clientPort = new ClientPort({

@@ -323,6 +323,21 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     story: ['test/sim/signed-requests', 'forged with the seal'],
   },
   {
+    name: 'pushes that spend the budget of requests (A23)',
+    changes: [['src/node/client-api/signed-connection', "#spend('pushes',", "#spend('requests',"]],
+    story: ['test/sim/signed-budgets', 'a large list'],
+  },
+  {
+    name: 'a MORE that is free without a batch (A23)',
+    changes: [['src/node/client-api/connection-watches', '?.isAsked === false', '!== undefined']],
+    story: ['test/sim/signed-budgets', 'any other MORE'],
+  },
+  {
+    name: 'a range whose dead rows cost its subject nothing (A23)',
+    changes: [['src/node/coordinator/ranges', 'stepsOfAnswer(answer)', '0']],
+    story: ['test/sim/signed-budgets', 'expired rows'],
+  },
+  {
     name: 'an option of a holder that is not on the list (A23)',
     changes: [['src/node/client-api/signed-requests', 'allowed.has(field) ||', 'true ||']],
     story: ['test/sim/signed-requests', 'other quorums'],

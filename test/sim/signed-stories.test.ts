@@ -143,7 +143,10 @@ stories('a subject and an issuer have so many connections and watches, and get t
       await after(50);
       assert.equal((await second.ask(subscribe)).type, 'changes');
       assert.equal((await raw(tokenOf('5'))).state.end, undefined);
-      const metrics = world.hosts[0].node.clientPort.metrics().flatMap(({ values }) => values);
+      const metrics = world.hosts[0].node.clientPort
+        .metrics()
+        .slice(0, 2)
+        .flatMap(({ values }) => values);
       assert.deepEqual(
         metrics.map(({ labels, value }) => `${Object.values(labels)} ${value}`),
         ['shop 3', 'token 0', 'subject 2', 'issuer 2'],

@@ -1,4 +1,5 @@
 /** The part of the tokens file that lets applications sign tokens for their users. */
+import { knob } from '../base/knobs.ts';
 import { parseOrigin } from '../input/addresses.ts';
 import { parseCount, parseDuration, parseSize } from '../input/quantities.ts';
 import { parseGrant } from './access.ts';
@@ -6,7 +7,10 @@ import type { Grant } from './access.ts';
 
 /** Of one node. Each channel of a subscription counts as a watch. */
 export type Limits = Readonly<
-  Record<'connections' | 'watches' | 'framesPerSecond' | 'bytesPerSecond', number>
+  Record<
+    'connections' | 'watches' | 'framesPerSecond' | 'bytesPerSecond' | 'stepsPerSecond',
+    number
+  >
 >;
 
 /** While its key is replaced, an issuer has two entries. */
@@ -32,19 +36,24 @@ export type Issuers = {
 
 export const DEFAULT_AUDIENCE = 'coterie';
 
-const PER_SUBJECT: Issuer['perSubject'] = {
+const SUBJECT_STEPS = knob('signed.subjectStepsPerSecond', 5_000_000, [100_000]);
+const TOTAL_STEPS = knob('signed.totalStepsPerSecond', 50_000_000, [300_000]);
+
+const usualPerSubject = (): Issuer['perSubject'] => ({
   connections: 8,
   watches: 100,
   framesPerSecond: 100,
   bytesPerSecond: 512 * 1024,
+  stepsPerSecond: SUBJECT_STEPS.value,
   valueBytes: 64 * 1024,
-};
-const TOTAL: Limits = {
+});
+const usualTotal = (): Limits => ({
   connections: 4000,
   watches: 40_000,
   framesPerSecond: 2000,
   bytesPerSecond: 16 * 1024 * 1024,
-};
+  stepsPerSecond: TOTAL_STEPS.value,
+});
 
 const FIELDS = ['name', 'key', 'audience', 'lifetime', 'roles', 'perSubject', 'total'];
 const SECRET_CHARACTERS_MIN = 32;
@@ -107,8 +116,8 @@ const issuerOf = (entry: Fields): Issuer => {
     audience: textAt(entry, 'audience', DEFAULT_AUDIENCE),
     lifetimeMs,
     grants,
-    perSubject: limitsAt(entry, 'perSubject', PER_SUBJECT),
-    total: limitsAt(entry, 'total', TOTAL),
+    perSubject: limitsAt(entry, 'perSubject', usualPerSubject()),
+    total: limitsAt(entry, 'total', usualTotal()),
   };
 };
 

@@ -12,6 +12,12 @@ export type DeadlineClock = {
   isCatchingUp(): boolean;
 };
 
+/** A client pays for its requests apart from its pushes, which other clients can cause. */
+export type Budget = 'requests' | 'pushes';
+
+/** Charges a client for steps of work, by default to its requests (RULES A23). */
+export type Charge = (steps: number, budget?: Budget) => void;
+
 /** A write begins only while it has this share of its timeout left, or else this many ms. */
 const [RESERVE_SHARE, RESERVE_MS_MAX] = [1 / 10, 250];
 
@@ -20,6 +26,8 @@ type Timed = { readonly timeoutMs: number; readonly beginByMs?: number | undefin
 export class Deadline {
   /** The time of its clock at which it passes. */
   readonly atMs: number;
+  /** It is set only for a request with a signed token, whose subject pays for the work. */
+  charge: Charge | undefined;
   readonly #clock: DeadlineClock;
   readonly #stalls: number;
   #beginByMs: number;

@@ -69,6 +69,19 @@ export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices
   }
 }
 
+/** The same slices, whose steps are also told to `charge`, if there is one. */
+export const charged = <T>(slices: Slices<T>, charge?: (steps: number) => void): Slices<T> =>
+  charge === undefined ? slices : charging(slices, charge);
+
+function* charging<T>(slices: Slices<T>, charge: (steps: number) => void): Slices<T> {
+  const count = { steps: 0 };
+  try {
+    return yield* counted(slices, count);
+  } finally {
+    charge(count.steps);
+  }
+}
+
 /** So many strings are sorted in one slice. */
 const SORTED_AT_ONCE = knob('slices.sortedAtOnce', 2048, [1, 3]);
 

@@ -135,7 +135,7 @@ export class ClientSession implements ConnectionEvents {
         this.#flow.guard(() => {
           // The first batch was counted as an answer.
           if (reply.type === 'changes' && reply.watch === undefined)
-            this.#token.signed?.count(reply);
+            this.#token.signed?.countPush(reply);
           this.#send(id, reply);
         }),
     });
@@ -152,8 +152,6 @@ export class ClientSession implements ConnectionEvents {
 
   received(frame: Uint8Array): void {
     if (this.#state === 'closing') return;
-    const flood = this.#token.signed?.received(frame.length);
-    if (flood !== undefined) return this.#close(CLIENT_CLOSE.limited, flood);
     const flow = this.#flow;
     // HELLO never waits, since a stranger may send only a few bytes.
     if (this.#state === 'serving' && (flow.nextInput !== undefined || !this.#mayDecode(frame)))
@@ -197,6 +195,13 @@ export class ClientSession implements ConnectionEvents {
     if (this.#state === 'closing') return;
     this.#flow.spend(REQUEST_STEPS + frame.length);
     const decoded = decodeClientRequest(frame, this.#parts.config);
+    const flood = this.#token.signed?.received(
+      frame.length,
+      'request' in decoded &&
+        decoded.request.type === 'more' &&
+        this.#watches.awaitsMore(decoded.id),
+    );
+    if (flood !== undefined) return this.#close(CLIENT_CLOSE.limited, flood);
     if (decoded.type === 'foreign') {
       this.#close(CLIENT_CLOSE.foreign, 'this endpoint is for clients, not for nodes');
     } else if (decoded.type === 'bad') {
@@ -353,6 +358,7 @@ export class ClientSession implements ConnectionEvents {
     this.#inFlight.set(id, request);
     const { signed } = this.#token;
     signed?.countRequest(1);
+    deadline.charge = signed?.charge;
     const answer = (reply: ServerReply): void => {
       if (reply.type !== 'part' && bytes > 0) {
         signed?.countRequest(-1);
@@ -376,7 +382,7 @@ export class ClientSession implements ConnectionEvents {
   readonly #ask: ClientHandler['handle'] = (request, answer, deadline) => {
     const guarded: typeof answer = (reply) =>
       this.#flow.guard(() => {
-        this.#token.signed?.count(reply);
+        this.#token.signed?.countAnswer(request, reply);
         answer(reply);
       });
     try {

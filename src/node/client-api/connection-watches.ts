@@ -42,6 +42,11 @@ export class ConnectionWatches {
     return this.#open.has(id);
   }
 
+  /** Whether `id` is a watch whose last batch no MORE has answered yet. */
+  awaitsMore(id: number): boolean {
+    return this.#open.get(id)?.isAsked === false;
+  }
+
   /** Takes over a watch, and sends its first batch. */
   add(id: number, request: HandledRequest, watch: OpenWatch, first: ChangesReply): void {
     const open = { request, watch, isAsked: false };

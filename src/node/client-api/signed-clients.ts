@@ -1,6 +1,7 @@
 /** Admits the holders of signed tokens, and keeps what their subjects and issuers use (RULES A23). */
 import { faultOf } from '../../core/access/claims.ts';
 import type { SignedToken } from '../../core/access/claims.ts';
+import type { Budget } from '../../core/base/deadline.ts';
 import { showBytes } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -12,6 +13,7 @@ import type { Config } from '../config/config.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { counter, gauge } from '../telemetry/metric-kinds.ts';
+import type { ChargeAnswer } from './answer-charges.ts';
 import { Usage } from './usage.ts';
 
 export type SignedClientsDependencies = {
@@ -22,6 +24,7 @@ export type SignedClientsDependencies = {
   readonly config: Pick<Config, 'requestTimeoutMs' | 'links'>;
   readonly prefixDefaults: PrefixDefaults;
   readonly isStrong: (key: Key) => boolean;
+  readonly chargeAnswer: ChargeAnswer;
   /** Absent if the node has no tokens file. */
   readonly tokens: SignedTokens | undefined;
 };
@@ -43,6 +46,11 @@ const UNUSED_MS = -1000;
 
 export class SignedClients {
   readonly dependencies: SignedClientsDependencies;
+  /** What all subjects have been charged so far. */
+  readonly charged: Record<'bytesOut' | 'steps', Record<Budget, number>> = {
+    bytesOut: { requests: 0, pushes: 0 },
+    steps: { requests: 0, pushes: 0 },
+  };
   readonly #issuers = new Map<string, Usage>();
   readonly #subjects = new Map<string, Usage>();
   readonly #refusals = { token: 0, subject: 0, issuer: 0 };
@@ -92,7 +100,7 @@ export class SignedClients {
   /** They take the limits of the token's issuer. */
   usagesOf({ issuer, claims }: SignedToken): Usages {
     const usageIn = (all: Map<string, Usage>, name: string, limits: Usage['limits']): Usage => {
-      const usage = all.get(name) ?? new Usage(limits, this.dependencies.clock.monotonicMs());
+      const usage = all.get(name) ?? new Usage(limits);
       all.set(name, usage);
       usage.limits = limits;
       return usage;
@@ -122,11 +130,22 @@ export class SignedClients {
     const nowMs = this.dependencies.clock.monotonicMs();
     for (const [name, usage] of this.#subjects) {
       const isIdle = usage.connections === 0 && usage.requests === 0;
-      if (isIdle && usage.debtMs(nowMs) <= UNUSED_MS) this.#subjects.delete(name);
+      if (!isIdle) continue;
+      const debtMs = Math.max(usage.debtMs('requests', nowMs), usage.debtMs('pushes', nowMs));
+      if (debtMs <= UNUSED_MS) this.#subjects.delete(name);
     }
   }
 
   metrics(): readonly Metric[] {
+    const byBudget = (name: string, help: string, amounts: Record<Budget, number>): Metric =>
+      counter(
+        name,
+        help,
+        Object.entries(amounts).map(([budget, sum]) => ({
+          labels: { budget },
+          value: Math.round(sum),
+        })),
+      );
     return [
       gauge(
         'coterie_signed_connections',
@@ -140,6 +159,16 @@ export class SignedClients {
         'coterie_signed_refusals_total',
         'Signed tokens that were not valid, and connections or requests refused at a limit of their subject or issuer.',
         Object.entries(this.#refusals).map(([reason, value]) => ({ labels: { reason }, value })),
+      ),
+      byBudget(
+        'coterie_signed_sent_bytes_total',
+        'Bytes that holders of signed tokens were charged for answers and batches, by budget: requests or pushes.',
+        this.charged.bytesOut,
+      ),
+      byBudget(
+        'coterie_signed_steps_total',
+        'Steps of work that holders of signed tokens were charged, by budget: requests or pushes.',
+        this.charged.steps,
       ),
     ];
   }

@@ -5,12 +5,16 @@
  *   any debt      the connection is not read, or its watches wait, until the debt is paid
  *   over 0.5 s    requests are refused
  *   over 10 s     of frames: the connection is closed
+ *
+ * Pushes have a budget of their own. A debt there makes watches wait, and does nothing else.
  */
 import { allows } from '../../core/access/access.ts';
 import type { Need } from '../../core/access/access.ts';
 import { EXPIRED, faultOf } from '../../core/access/claims.ts';
 import type { SignedToken } from '../../core/access/claims.ts';
+import type { Budget, Charge } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
+import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { resealed } from '../../core/record/context.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { HandledRequest, ServerReply } from '../../wire/client-messages.ts';
@@ -24,6 +28,10 @@ import type { Reseal } from './signed-requests.ts';
 const FLOOD_MS = 10_000;
 /** Of a subject. So few that a client which keeps to them is slowed down, and not refused. */
 const IN_FLIGHT_MAX = 32;
+/** A larger MORE carries something else too, so it is never free. */
+const MORE_BYTES_MAX = 32;
+/** What it costs to send a batch and to read its MORE. This bounds the number of small batches. */
+const BATCH_STEPS = 50 * ENTRY_STEPS;
 const BOTH = ['subject', 'issuer'] as const;
 
 /** The keys, commands or channels of a request. Each counts as a frame. */
@@ -95,8 +103,9 @@ export class SignedConnection {
     return new CoterieError('FORBIDDEN', `the token does not grant ${wanted} here`);
   }
 
-  /** Counts a frame. Returns why the connection has to be closed, if so. */
-  received(bytes: number): string | undefined {
+  /** Counts a frame, unless it is the MORE for a batch. Returns why to close the connection, if so. */
+  received(bytes: number, answersBatch: boolean): string | undefined {
+    if (answersBatch && bytes <= MORE_BYTES_MAX) return undefined;
     const { clock } = this.#clients.dependencies;
     const [{ subject }, nowMs] = [this.#usages, clock.monotonicMs()];
     const framesMs = subject.spend('frames', 1, nowMs);
@@ -141,20 +150,26 @@ export class SignedConnection {
 
   /** Whether its watches have to wait. */
   get isBehind(): boolean {
-    return BOTH.some((whose) => this.#sentDebtMs(whose) > 0);
+    const nowMs = this.#clients.dependencies.clock.monotonicMs();
+    return BOTH.some((whose) => this.#usages[whose].debtMs('pushes', nowMs) > 0);
   }
 
   countRequest(change: 1 | -1): void {
     this.#usages.subject.requests += change;
   }
 
-  /** Counts an answer or a batch, sent or not. The issuer does not pay for a subject in debt. */
-  count(reply: ServerReply): void {
-    const [{ subject, issuer }, bytes] = [this.#usages, bytesOfReply(reply)];
-    const nowMs = this.#clients.dependencies.clock.monotonicMs();
-    if (this.#sentDebtMs('subject') <= DEBT_MS_MAX) issuer.spend('bytesOut', bytes, nowMs);
-    subject.spend('bytesOut', bytes, nowMs);
+  /** Counts an answer, sent or not. The first batch of a watch is one. */
+  countAnswer(request: HandledRequest, reply: ServerReply): void {
+    this.#spend('requests', 'bytesOut', bytesOfReply(reply));
+    this.#clients.dependencies.chargeAnswer(request, reply, this.charge);
   }
+
+  countPush(batch: ServerReply): void {
+    this.#spend('pushes', 'bytesOut', bytesOfReply(batch));
+    this.charge(BATCH_STEPS, 'pushes');
+  }
+
+  readonly charge: Charge = (steps, budget = 'requests') => this.#spend(budget, 'steps', steps);
 
   shown(reply: ServerReply): ServerReply {
     if (reply.type !== 'welcome') return shownReply(reply, this.#reseal);
@@ -200,8 +215,13 @@ export class SignedConnection {
     this.#askAtMs = (nowMs + this.#token.claims.expiresAtMs) / 2;
   }
 
-  #sentDebtMs(whose: keyof Usages): number {
-    return this.#usages[whose].spend('bytesOut', 0, this.#clients.dependencies.clock.monotonicMs());
+  /** The issuer does not pay for a subject in debt. */
+  #spend(budget: Budget, unit: 'bytesOut' | 'steps', amount: number): void {
+    const [{ subject, issuer }, traffic] = [this.#usages, `${budget}.${unit}` as const];
+    const nowMs = this.#clients.dependencies.clock.monotonicMs();
+    if (subject.spend(traffic, 0, nowMs) <= DEBT_MS_MAX) issuer.spend(traffic, amount, nowMs);
+    subject.spend(traffic, amount, nowMs);
+    this.#clients.charged[unit][budget] += amount;
   }
 
   /** A frame is not refused for its own bytes, or a large one could never be served. */
@@ -212,10 +232,10 @@ export class SignedConnection {
     }
     const nowMs = this.#clients.dependencies.clock.monotonicMs();
     for (const whose of BOTH) {
-      const debtMs = this.#usages[whose].debtMs(nowMs, whose === 'subject' ? bytes : 0);
+      const debtMs = this.#usages[whose].debtMs('requests', nowMs, whose === 'subject' ? bytes : 0);
       if (debtMs <= DEBT_MS_MAX) continue;
-      const { framesPerSecond, bytesPerSecond } = this.#usages[whose].limits;
-      const why = `the token's ${whose} may use ${framesPerSecond} frames and ${bytesPerSecond} bytes a second`;
+      const { framesPerSecond, bytesPerSecond, stepsPerSecond } = this.#usages[whose].limits;
+      const why = `the token's ${whose} may use ${framesPerSecond} frames, ${bytesPerSecond} bytes and ${stepsPerSecond} steps of work a second`;
       this.#clients.count(whose, why, this.#token);
       return new CoterieError('OVERLOADED', why, { retryAfterMs: Math.ceil(debtMs) });
     }

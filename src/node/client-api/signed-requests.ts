@@ -32,18 +32,19 @@ const setOf = (words: string): ReadonlySet<string> => new Set(words.split(/\s+/)
 const fields = (words: string): ReadonlySet<string> => setOf(`type timeoutMs ${words}`);
 
 /** The fields that each request may have. */
-const FIELDS: Readonly<Partial<Record<HandledRequest['type'], ReadonlySet<string>>>> = {
-  get: fields('key degraded mode typed'),
-  put: fields('key value contexts putId writtenAt attempt mode onlyIf expiresAt ttlMs'),
-  'get-many': fields('requests'),
-  'put-many': fields('requests'),
-  range: fields('group range limit degraded mode'),
-  watch: fields('key degraded mode'),
-  'watch-group': fields('group range degraded mode'),
-  operate: fields('key commands stopsAtError putId writtenAt attempt stamped'),
-  publish: fields('channel payload'),
-  subscribe: fields('names'),
-};
+export const SIGNED_FIELDS: Readonly<Partial<Record<HandledRequest['type'], ReadonlySet<string>>>> =
+  {
+    get: fields('key degraded mode typed'),
+    put: fields('key value contexts putId writtenAt attempt mode onlyIf expiresAt ttlMs'),
+    'get-many': fields('requests'),
+    'put-many': fields('requests'),
+    range: fields('group range limit degraded mode'),
+    watch: fields('key degraded mode'),
+    'watch-group': fields('group range degraded mode'),
+    operate: fields('key commands stopsAtError putId writtenAt attempt stamped'),
+    publish: fields('channel payload'),
+    subscribe: fields('names'),
+  };
 
 /** A field with such a value asks for nothing special. */
 const USUAL: Readonly<Record<string, unknown>> = { strict: false, scope: 'site', kind: 'channel' };
@@ -79,7 +80,7 @@ export const signedRefusal = (
   request: HandledRequest,
   terms: RequestTerms,
 ): CoterieError | undefined => {
-  const allowed = FIELDS[request.type];
+  const allowed = SIGNED_FIELDS[request.type];
   if (allowed === undefined) return forbidden(`the request ${request.type}`);
   for (const [field, value] of Object.entries(request)) {
     if (allowed.has(field) || value === undefined || value === USUAL[field]) continue;

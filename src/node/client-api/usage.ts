@@ -1,14 +1,18 @@
 /** What one subject, or all subjects of an issuer, use of this node. */
 import type { Limits } from '../../core/access/issuers.ts';
+import type { Budget } from '../../core/base/deadline.ts';
 import { Rate } from '../../core/load/rate.ts';
-
-export type Traffic = 'frames' | 'bytesIn' | 'bytesOut';
 
 const LIMIT_OF = {
   frames: 'framesPerSecond',
   bytesIn: 'bytesPerSecond',
-  bytesOut: 'bytesPerSecond',
+  'requests.bytesOut': 'bytesPerSecond',
+  'requests.steps': 'stepsPerSecond',
+  'pushes.bytesOut': 'bytesPerSecond',
+  'pushes.steps': 'stepsPerSecond',
 } as const;
+
+export type Traffic = keyof typeof LIMIT_OF;
 
 export class Usage {
   /** A reload of the tokens file changes them. */
@@ -17,27 +21,24 @@ export class Usage {
   watches = 0;
   /** Those that the node works on, even if they were cancelled or their connection has closed. */
   requests = 0;
-  readonly #rates: Readonly<Record<Traffic, Rate>>;
+  readonly #rates: Partial<Record<Traffic, Rate>> = {};
 
-  /** `nowMs` is monotonic, here and below. */
-  constructor(limits: Limits, nowMs: number) {
+  constructor(limits: Limits) {
     this.limits = limits;
-    this.#rates = {
-      frames: new Rate(limits.framesPerSecond, nowMs),
-      bytesIn: new Rate(limits.bytesPerSecond, nowMs),
-      bytesOut: new Rate(limits.bytesPerSecond, nowMs),
-    };
   }
 
-  /** Counts `amount`, and returns the debt as `Rate.spend` does. */
+  /** Counts `amount`, and returns the debt as `Rate.spend` does. `nowMs` is monotonic, also below. */
   spend(traffic: Traffic, amount: number, nowMs: number): number {
-    return this.#rates[traffic].spend(this.limits[LIMIT_OF[traffic]], nowMs, amount);
+    const perSecond = this.limits[LIMIT_OF[traffic]];
+    return (this.#rates[traffic] ??= new Rate(perSecond, nowMs)).spend(perSecond, nowMs, amount);
   }
 
-  /** The ms until all traffic is within its limit again, but for the last `bytesIn`. */
-  debtMs(nowMs: number, bytesIn = 0): number {
+  /** The ms until all traffic of `budget` is within its limit again, but for the last `bytesIn`. */
+  debtMs(budget: Budget, nowMs: number, bytesIn = 0): number {
     const debtOf = (traffic: Traffic): number => this.spend(traffic, 0, nowMs);
+    const servedMs = Math.max(debtOf(`${budget}.bytesOut`), debtOf(`${budget}.steps`));
+    if (budget === 'pushes') return servedMs;
     const leftOutMs = (1000 * bytesIn) / this.limits.bytesPerSecond;
-    return Math.max(debtOf('frames'), debtOf('bytesIn') - leftOutMs, debtOf('bytesOut'));
+    return Math.max(debtOf('frames'), debtOf('bytesIn') - leftOutMs, servedMs);
   }
 }

@@ -1,7 +1,6 @@
 /** The replicas' side of a range: answers with the rows of a group that this node holds. */
 import { RANGE_PAGE_BYTES } from '../../../actors/range.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
-import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { asAnswer } from '../../core/record/record-bytes.ts';
 import type { Trace } from '../../ports/trace.ts';
 import { RANGE_LIMIT_MAX } from '../../wire/client-messages.ts';
@@ -15,6 +14,7 @@ import type { RecordStore } from '../storage/record-store.ts';
 import { TurnQueue } from '../turns/turn-queue.ts';
 import type { Turns } from '../turns/turns.ts';
 import type { Nursery } from './nursery.ts';
+import { BYTES_PER_ROW, ROW_STEPS } from './work-estimates.ts';
 
 export type RangeAnswersDependencies = {
   readonly turns: Turns;
@@ -30,11 +30,8 @@ export type RangeAnswersDependencies = {
 
 export type RowsOrRefusal = RowsAnswer | Extract<ReplicaReply, { readonly type: 'refused' }>;
 
-/** What it costs to read, decode and merge a row. */
-const ROW_STEPS = 5 * ENTRY_STEPS;
-/** A read costs as much as this many rows besides its own, and so do this many bytes as one. */
+/** A read costs as much as this many rows besides its own. */
 const ROWS_PER_READ = 10;
-const BYTES_PER_ROW = 1024;
 /** More would wait longer than their clients do. */
 const WAITING_MAX = 512;
 
@@ -58,7 +55,7 @@ export class RangeAnswers {
       // The storage may be closed by now.
       if (nursery.isStopped) return;
       const answer = this.#read(question);
-      turns.spend(ROW_STEPS * workOf(answer));
+      turns.spend(stepsOfAnswer(answer));
       reply(answer);
     };
     this.#reads.add(read, (error) => {
@@ -92,10 +89,10 @@ export class RangeAnswers {
   }
 }
 
-const workOf = (answer: RowsOrRefusal): number => {
+export const stepsOfAnswer = (answer: RowsOrRefusal): number => {
   let work = ROWS_PER_READ;
   if (answer.type === 'rows') {
     for (const { record } of answer.rows) work += 1 + record.length / BYTES_PER_ROW;
   }
-  return work;
+  return ROW_STEPS * work;
 };

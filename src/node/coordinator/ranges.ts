@@ -5,6 +5,7 @@
 import { rangeMachine } from '../../../actors/range.ts';
 import type { RangeInput, RangePorts, RangeReply } from '../../../actors/range.ts';
 import { sameBytes } from '../../core/base/bytes.ts';
+import type { Charge } from '../../core/base/deadline.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { turnAt } from '../../core/quorum/preference.ts';
@@ -21,7 +22,7 @@ import type { CoordinatorPorts } from './coordinator-ports.ts';
 import type { Nursery } from './nursery.ts';
 import { defaultsOf } from './prefix-defaults.ts';
 import type { PrefixDefaults } from './prefix-defaults.ts';
-import { RangeAnswers } from './range-answers.ts';
+import { RangeAnswers, stepsOfAnswer } from './range-answers.ts';
 import type { RangeAnswersDependencies, RowsOrRefusal } from './range-answers.ts';
 import { overloaded, quorumRefusal, reachRefusal } from './refusals.ts';
 import { Replies } from './replies.ts';
@@ -52,15 +53,24 @@ export class Ranges {
   readonly #answers: RangeAnswers;
   /** The latest answer to each page that has no reply yet. */
   readonly #latest = new NumberMap<Decoded>();
+  readonly #charges = new NumberMap<Charge>();
 
   constructor(dependencies: RangesDependencies) {
     this.#dependencies = dependencies;
-    this.#replies = new Replies(dependencies.nursery, (request) => this.#latest.delete(request));
+    this.#replies = new Replies(dependencies.nursery, (request) => {
+      this.#latest.delete(request);
+      this.#charges.delete(request);
+    });
     this.#answers = new RangeAnswers(dependencies);
   }
 
   /** Reads one page, and calls `reply` once. The cluster feature `groups` must be enabled. */
-  read(command: RangeCommand, timeoutMs: number, reply: (reply: RangeReply) => void): void {
+  read(
+    command: RangeCommand,
+    timeoutMs: number,
+    reply: (reply: RangeReply) => void,
+    charge?: Charge,
+  ): void {
     const { clock, clocks, config, nursery, prefixDefaults, ring } = this.#dependencies;
     if (nursery.isFull) return reply(overloaded(nursery.alive));
     if (this.#replies.size >= PAGES_MAX) return reply(overloaded(this.#replies.size));
@@ -84,19 +94,22 @@ export class Ranges {
           { downTo: 'one-owner', owners: inReach },
         )
       : startRead(inReach, { r, strict });
-    const inputOf = (request: RequestId): RangeInput => ({
-      request,
-      key: group,
-      range,
-      limit,
-      mode: command.mode ?? defaults.mode ?? 'causal',
-      nowMs: clocks.nowMs(),
-      tally,
-      ports: this.#ports,
-      limits: config.replica.record,
-      timeoutMs,
-      patienceMs: config.patienceMs,
-    });
+    const inputOf = (request: RequestId): RangeInput => {
+      if (charge !== undefined) this.#charges.set(request, charge);
+      return {
+        request,
+        key: group,
+        range,
+        limit,
+        mode: command.mode ?? defaults.mode ?? 'causal',
+        nowMs: clocks.nowMs(),
+        tally,
+        ports: this.#ports,
+        limits: config.replica.record,
+        timeoutMs,
+        patienceMs: config.patienceMs,
+      };
+    };
     this.#replies.start({ logic: rangeMachine, inputOf, hear: reply, outcome: 'refused' });
   }
 
@@ -111,6 +124,7 @@ export class Ranges {
     const { nursery, rounds } = this.#dependencies;
     const { request } = answer;
     if (!this.#replies.isExpected(request)) return;
+    this.#charges.get(request)?.(stepsOfAnswer(answer));
     const rows = answer.type === 'rows' ? this.#decoded(answer) : undefined;
     if (answer.type !== 'rows' || rows === undefined) {
       return nursery.deliver(request, { type: 'replica.refused', node });

@@ -1,6 +1,7 @@
 /** The client requests that read or write plain records, and what their replies show of them. */
 import type { GetReply } from '../../../actors/get.ts';
 import type { RangeReply } from '../../../actors/range.ts';
+import type { Charge } from '../../core/base/deadline.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { rowKey } from '../../core/base/row-keys.ts';
 import { isCollection, whyNoGet } from '../../core/datatypes/collections.ts';
@@ -25,6 +26,7 @@ import { RecordViewer, viewOf } from './record-viewer.ts';
 import type { RecordViewerDependencies, View } from './record-viewer.ts';
 import { failed } from './refusals.ts';
 import type { Router } from './router.ts';
+import { stepsOfRecord } from './work-estimates.ts';
 
 export type RecordRequestsDependencies = RecordViewerDependencies & {
   readonly self: NodeId;
@@ -41,7 +43,9 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
     get: {
       needs: ({ key }) => roleOn('read', key),
       handle: (get, answer, deadline) =>
-        router.get(get, deadline, (read) => answerGet(dependencies, viewer, get, read, answer)),
+        router.get(get, deadline, (read) =>
+          answerGet(dependencies, viewer, get, read, answer, deadline.charge),
+        ),
     },
     put: {
       needs: ({ key }) => roleOn('write', key),
@@ -49,9 +53,12 @@ export const recordRequests = (dependencies: RecordRequestsDependencies): Served
     },
     range: {
       needs: ({ group }) => roleOn('read', group),
-      handle: (range, answer, { leftMs }) =>
-        ranges.read(range, leftMs, (page) =>
-          answerRange(dependencies, viewer, range, page, answer),
+      handle: (range, answer, { leftMs, charge }) =>
+        ranges.read(
+          range,
+          leftMs,
+          (page) => answerRange(dependencies, viewer, range, page, answer, charge),
+          charge,
         ),
     },
     'replica-get': {
@@ -74,9 +81,11 @@ const answerGet = (
   { key, mode = router.readingModeOf(key), typed }: GetRequest,
   reply: GetReply,
   answer: Answer,
+  charge: Charge | undefined,
 ): void => {
   if (reply.type === 'failed') return answer(reply);
   const { record, fastest } = reply;
+  charge?.(stepsOfRecord(record));
   const nowMs = clocks.nowMs();
   const context = replica.contexts.ofRecord(key, record, fastest);
   const show = ({ values, content, untilMs }: View): void => {
@@ -99,7 +108,7 @@ const answerGet = (
     if (found instanceof MissingSegment) return answer(failedReply(found));
     if (isCollection(found)) return answer(failed('WRONG_TYPE', whyNoGet(key, found), { found }));
   }
-  viewer.show({ rows: [{ key, record }], mode, nowMs }, (views) =>
+  viewer.show({ rows: [{ key, record }], mode, nowMs, charge }, (views) =>
     'type' in views ? answer(views) : show(views[0]!),
   );
 };
@@ -110,6 +119,7 @@ const answerRange = (
   { group, mode = router.readingModeOf(group) }: RangeRequest,
   page: RangeReply,
   answer: Answer,
+  charge: Charge | undefined,
 ): void => {
   if (page.type === 'failed') return answer(page);
   const nowMs = clocks.nowMs();
@@ -118,7 +128,7 @@ const answerRange = (
     const key = rowKey(group, sort);
     return { key, sort, record, context: replica.contexts.ofRecord(key, record, page.fastest) };
   });
-  viewer.show({ rows: read, mode, nowMs }, (views) => {
+  viewer.show({ rows: read, mode, nowMs, charge }, (views) => {
     if ('type' in views) return answer(views);
     const rows = views.flatMap(({ values, content }, at) => {
       const { sort, context } = read[at]!;

@@ -2,9 +2,10 @@
  * Turns records into what readers are shown, within the budget of turns (RULES A19). A collection is
  * decoded and encoded in slices, from segments that it holds, and once for all who wait for it.
  */
+import type { Charge } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
-import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
+import { BYTES_PER_STEP, ENTRY_STEPS, charged } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { shownInSlices, shownOf, shownUntil } from '../../core/datatypes/record-state.ts';
 import type { Shown } from '../../core/datatypes/record-state.ts';
@@ -20,6 +21,7 @@ import type { NodeBasics } from '../capability/capability.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import { TurnQueue } from '../turns/turn-queue.ts';
 import { failed } from './refusals.ts';
+import { TYPED_BYTE_STEPS } from './work-estimates.ts';
 
 export type RecordViewerDependencies = Pick<NodeBasics, 'clock' | 'trace' | 'turns'> & {
   readonly store: Pick<RecordStore, 'segments'>;
@@ -29,6 +31,8 @@ export type Viewing = {
   readonly rows: readonly { readonly key: Key; readonly record: RecordOfKey }[];
   readonly mode: Mint['mode'];
   readonly nowMs: number;
+  /** Of readers that share a decoding, the first pays for it. */
+  readonly charge?: Charge | undefined;
 };
 
 /** `untilMs` is when it stops being shown, if ever. */
@@ -54,8 +58,8 @@ const TINY_BYTES = knob('viewer.tinyBytes', 4096, [0, 100]);
 const SHORT_BYTES = knob('viewer.shortBytes', 128 * 1024, [0, 300]);
 /** Beyond this, a record's segments are loaded only when its turn comes, and may be gone by then. */
 const HELD_BYTES_MAX = knob('viewer.heldBytes', 32 * 1024 * 1024, [1, 1000]);
-/** What it costs to handle a row, and to decode a byte of a tiny typed one. */
-const [ROW_STEPS, TINY_BYTE_STEPS] = [2 * ENTRY_STEPS, 8];
+/** What it costs to handle a row. */
+const ROW_STEPS = 2 * ENTRY_STEPS;
 
 export class RecordViewer {
   readonly #dependencies: RecordViewerDependencies;
@@ -106,11 +110,16 @@ export class RecordViewer {
     });
   }
 
-  #atOnce({ rows, mode, nowMs }: Viewing, typedBytes: number): readonly View[] | FailedReply {
+  #atOnce(
+    { rows, mode, nowMs, charge }: Viewing,
+    typedBytes: number,
+  ): readonly View[] | FailedReply {
     const { turns } = this.#dependencies;
     try {
       const views = rows.map(({ record }) => viewOf(record, mode, nowMs));
-      turns.spend(views.reduce((sum, view) => sum + stepsOf(view), typedBytes * TINY_BYTE_STEPS));
+      const steps = views.reduce((sum, view) => sum + stepsOf(view), typedBytes * TYPED_BYTE_STEPS);
+      turns.spend(steps);
+      charge?.(steps);
       return views;
     } catch (error) {
       return this.#failureOf(error);
@@ -122,7 +131,7 @@ export class RecordViewer {
     decodings: readonly (Decoding | undefined)[],
     hear: Hear,
   ): Slices<void> {
-    const { rows, mode, nowMs } = viewing;
+    const { rows, mode, nowMs, charge } = viewing;
     const views: View[] = [];
     let failure: FailedReply | undefined;
     try {
@@ -131,8 +140,9 @@ export class RecordViewer {
         const view =
           decoding === undefined
             ? viewOf(record, mode, nowMs)
-            : (decoding.view ?? (yield* this.#decode(decoding, mode)));
+            : (decoding.view ?? (yield* charged(this.#decode(decoding, mode), charge)));
         views.push(view);
+        charge?.(stepsOf(view));
         yield stepsOf(view);
       }
     } catch (error) {

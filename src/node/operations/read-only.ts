@@ -1,6 +1,7 @@
 /** Answers an operation that only reads, from a quorum get at this node (RULES T1, L4). */
 import type { Deadline } from '../../core/base/deadline.ts';
 import { knob } from '../../core/base/knobs.ts';
+import { charged } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { applying } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
@@ -9,6 +10,7 @@ import type { OperationCommand, OperationReply } from '../../wire/operation-mess
 import { failedReply } from '../../wire/reply-codec.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import { TOO_LATE, crashed, stateRefusal } from '../coordinator/refusals.ts';
+import { stepsOfRecord } from '../coordinator/work-estimates.ts';
 import { ColdSegment } from '../storage/segment-store.ts';
 import type { Dependencies } from './dependencies.ts';
 import type { Found } from './round.ts';
@@ -29,7 +31,8 @@ export const readOnly = (
   const get = { key, r, strict: false, degraded: 'one-owner', scope, isPartial } as const;
   dependencies.router.get(get, deadline, (found) => {
     if (found.type === 'failed') return hear(found);
-    compute(dependencies, operation, found, (reply) => {
+    deadline.charge?.(stepsOfRecord(found.record));
+    compute(dependencies, operation, found, deadline, (reply) => {
       if (!(reply instanceof MissingSegment)) hear(reply);
       else if (!isPartial) hear(failedReply(reply));
       else fetchTouched(dependencies, { operation, found, deadline, hear }, reply.id);
@@ -41,6 +44,7 @@ const compute = (
   dependencies: Dependencies,
   operation: OperationCommand,
   found: Found,
+  deadline: Deadline,
   done: (reply: OperationReply | MissingSegment) => void,
   prefetched = new Set<SegmentId>(),
 ): void => {
@@ -56,11 +60,11 @@ const compute = (
     // A write in the meantime must not take away what the read has found (L6).
     const release = store.segments.pin(key, record);
     error.prefetch(() => {
-      compute(dependencies, operation, found, done, prefetched);
+      compute(dependencies, operation, found, deadline, done, prefetched);
       release();
     });
   };
-  const slices = replyTo(dependencies, operation, found);
+  const slices = charged(replyTo(dependencies, operation, found), deadline.charge);
   turns.run(store.segments.reading({ key, record, prefetched }, slices), failed, (reply) => {
     if (reply !== undefined) done(reply);
   });
@@ -112,7 +116,7 @@ const fetchTouched = (
       ended: (outcome) => {
         if (isOver) return;
         if (outcome !== 'complete') return end(undefined);
-        compute(dependencies, operation, found, (reply) => {
+        compute(dependencies, operation, found, deadline, (reply) => {
           if (isOver) return;
           if (!(reply instanceof MissingSegment)) end(reply);
           else if (ids.length < SINGLE_FETCHES_MAX.value) fetch([...ids, reply.id]);

@@ -3,6 +3,7 @@
  * turns the anchor's records into what a get would show. `actors/watcher.ts` decides when.
  */
 import type { WatcherEvent, WatcherInput, WatcherPorts } from '../../../actors/watcher.ts';
+import type { Charge, Deadline } from '../../core/base/deadline.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
 import { isRowKey, sortOf } from '../../core/base/row-keys.ts';
@@ -14,6 +15,7 @@ import type { WatchRead } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { RecordViewer, View } from '../coordinator/record-viewer.ts';
 import { failed } from '../coordinator/refusals.ts';
+import { stepsOfRecord } from '../coordinator/work-estimates.ts';
 import type { MemoryBudget } from '../memory/memory-budget.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
 import { Expiries } from './expiries.ts';
@@ -41,6 +43,8 @@ type Hear = (reply: ChangesReply | FailedReply) => void;
 const BATCH_ROWS_MAX = knob('watch.batchRows', 256, [1, 3]);
 /** What an unread change costs to keep, roughly. */
 const CHANGE_BYTES = 128;
+/** A row of a listing is read by a quorum, usually two owners, and then again by the anchor. */
+const LISTING_READS = 3;
 
 export class Watcher implements Listener, WatcherPorts {
   anchor: NodeId | undefined;
@@ -59,6 +63,7 @@ export class Watcher implements Listener, WatcherPorts {
   #hear: Hear | undefined;
   #holdBack: HoldBack | undefined;
   #withdrawRead: (() => void) | undefined;
+  #charge: Charge | undefined;
   #isOpen = false;
   #ending: Ending | undefined;
   #failure: FailedReply | undefined;
@@ -74,9 +79,10 @@ export class Watcher implements Listener, WatcherPorts {
   }
 
   /** Subscribes, then reads. Calls `hear` once: with the first batch and the watch, or a failure. */
-  start(timeoutMs: number, hear: Hear): void {
+  start({ leftMs: timeoutMs, charge }: Deadline, hear: Hear): void {
     const { subscriptions, actorOf } = this.#dependencies;
     this.#hear = hear;
+    this.#charge = charge;
     const owners = subscriptions.add(this);
     if (owners.length === 0) {
       const details = { outcome: 'refused', wanted: 1, got: 0 };
@@ -190,19 +196,24 @@ export class Watcher implements Listener, WatcherPorts {
 
   #answered(read: WatchRead, result: ReadResult): void {
     if (result.type === 'failed') return this.#send({ type: 'anchor.failed', failure: result });
-    if (this.#isHeldBack('by the client')) return;
+    const isListing = read.type !== 'held';
+    if (this.#isHeldBack('by the client')) return this.#chargeRead(result, isListing, 0);
     const nowMs = this.#dependencies.clocks.nowMs();
     if (this.#mayShowExpired(result, nowMs)) return this.#stopForClock();
     const taken = result.rows.map((row) => this.#take(row, nowMs));
     this.#recordUsage();
     let isWanted = true;
     this.#withdrawRead = () => (isWanted = false);
-    this.#dependencies.viewer.show({ rows: taken, mode: this.#mode, nowMs }, (views) => {
+    let viewSteps = 0;
+    const charge = this.#charge && ((steps: number) => void (viewSteps += steps));
+    this.#dependencies.viewer.show({ rows: taken, mode: this.#mode, nowMs, charge }, (views) => {
+      // Other watches of its connection may have been served meanwhile.
+      const isHeld = isWanted && !('type' in views) && this.#isHeldBack('by the client');
+      // A batch that was charged any earlier could be held back by its own cost, for ever.
+      this.#chargeRead(result, isListing, viewSteps);
       if (!isWanted) return;
       if ('type' in views) return this.loseAnchor(views.message);
-      const isListing = read.type !== 'held';
-      // Other watches of its connection may have been served meanwhile.
-      if (this.#isHeldBack('by the client')) {
+      if (isHeld) {
         if (!isListing) for (const { key } of taken) this.#changed.add(key);
         return this.#recordUsage();
       }
@@ -211,6 +222,13 @@ export class Watcher implements Listener, WatcherPorts {
       else if (rows.length === 0) return this.#send({ type: 'batch.none' });
       this.#deliver(rows, result, isListing);
     });
+  }
+
+  #chargeRead({ rows }: ReadRows, isListing: boolean, viewSteps: number): void {
+    if (this.#charge === undefined) return;
+    const reads = isListing ? LISTING_READS : 1;
+    const steps = rows.reduce((sum, { record }) => sum + reads * stepsOfRecord(record), viewSteps);
+    this.#charge(steps, this.#isOpen ? 'pushes' : 'requests');
   }
 
   #deliver(rows: readonly ChangedRow[], result: ReadRows, isListing: boolean): void {

@@ -107,7 +107,7 @@ export class Watches {
     const mode = request.mode ?? router.readingModeOf(watched.topic);
     const watcher = new Watcher(this.#ofWatchers, watched, mode);
     this.#watchers.add(watcher);
-    watcher.start(deadline.leftMs, reply);
+    watcher.start(deadline, reply);
   }
 
   receive(from: NodeId, message: Watching, reply: (message: Watching) => void): void {

@@ -256,7 +256,7 @@ const FLUSH_CASES = ['FLUSHDB', 'FLUSHALL'].map((line) => ({
 
 const timeoutMs = 60_000;
 let puts = 0;
-const put = (key, value) => ({
+export const put = (key, value) => ({
   type: 'put',
   key,
   value: bytesOf(value),

@@ -136,12 +136,17 @@ export class MeteredCluster {
   #node;
   #port;
 
-  constructor() {
+  /** `more` has further options of the world. */
+  constructor(more = {}) {
     const lua = luaEngine();
     const engine = { ...lua, run: (...args) => this.#runScript(() => lua.run(...args)) };
     // With two copies, the first node owns some keys, and passes on the requests for others.
     const options = { seed: 1, nodes: 3, n: 2, config: CONFIG, scripts: engine, writeLog: NO_LOG };
-    const { world } = clusterOf({ ...options, strong: [{ prefix: 'strong:', home: 'default' }] });
+    const { world } = clusterOf({
+      ...options,
+      ...more,
+      strong: [{ prefix: 'strong:', home: 'default' }],
+    });
     world.clock.advance(5000);
     const [{ id, node, clock }] = world.hosts;
     const memory = () => ({ allocatedBytes: 0, residentBytes: 0 });
@@ -159,9 +164,15 @@ export class MeteredCluster {
     node.extend({ on: { housekeeping: () => this.#port.review() } });
   }
 
+  /** The sum of a metric of the client port. */
+  metric(wanted) {
+    const { values } = this.#node.clientPort.metrics().find(({ name }) => name === wanted);
+    return values.reduce((sum, { value }) => sum + value, 0);
+  }
+
   /** Sends commands to the Redis port, or requests to the client port, on a new connection. */
-  async connect(sent) {
-    const client = sent[0]?.type === undefined ? this.#redis() : await this.#native();
+  async connect(sent, token) {
+    const client = sent[0]?.type === undefined ? this.#redis() : await this.#native(token);
     client.send(sent);
     return client;
   }
@@ -173,11 +184,11 @@ export class MeteredCluster {
     return client;
   }
 
-  async #native() {
+  async #native(token) {
     const client = new NativeClient();
     client.events = this.#node.clientPort.accept(client.stream);
     this.#clients.add(client);
-    client.send([HELLO]);
+    client.send([{ ...HELLO, token }]);
     await this.run();
     return client;
   }
