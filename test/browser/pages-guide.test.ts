@@ -1,4 +1,4 @@
-/** The guide to web pages, run as it is printed in a real Chromium. Only ports and the tokens' lifetime differ. */
+/** The guide to web pages, run as it is printed in a real Chromium. Only ports and lifetimes differ. */
 import * as assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,6 +28,8 @@ guide.before(async () => {
   const free = await freePorts(4);
   const text = readFileSync(GUIDE, 'utf8')
     .replaceAll(/740([0-2])|8080/g, (_, index = 3) => free[index])
+    .replace('ttlMs: 90_000', 'ttlMs: 4000')
+    .replace('renew, 30_000', 'renew, 1000')
     .replace('ttlMs: 300_000', `ttlMs: ${TOKEN_MS}`);
   const [trust, start, program, html] = [...text.matchAll(/^```\w+\n(.*?)^```/gms)].map(
     ([, it]) => it,
@@ -47,10 +49,7 @@ guide.before(async () => {
   shell = spawn('sh', ['-c', `${told}wait`], { cwd, stdio: ['ignore', 'pipe', 'inherit'] });
   createInterface(shell.stdout).on('line', (line) => pids.set(...line.split(' ').map(Number)));
   server = spawn(process.execPath, ['server.mjs'], { cwd, stdio: 'inherit' });
-  const isServed = async () =>
-    (await fetch(`${home}/login?name=ada`, { redirect: 'manual' }).catch(() => ({}))).status ===
-    303;
-  await eventually('the server can log in', isServed, { withinMs: 2 * DEADLINE_MS });
+  await eventually('the server can log in', () => logsIn('ada'), { withinMs: 2 * DEADLINE_MS });
   browser = await launchChromium();
   ada = await loggedIn('ada');
   other = await loggedIn(ODD_NAME);
@@ -63,6 +62,10 @@ guide.after(async () => {
   if (shell?.exitCode === null) await once(shell, 'exit');
   rmSync(cwd, { recursive: true, force: true });
 });
+
+const logsIn = async (name) =>
+  (await fetch(`${home}/login?name=${name}`, { redirect: 'manual' }).catch(() => ({}))).status ===
+  303;
 
 const loggedIn = async (name) => {
   const context = await browser.newContext();
@@ -118,6 +121,7 @@ guide("a user can neither read the other's keys nor write their line", async () 
     [other, 'get', 'user:ada:note'],
     [other, 'set', 'room:lobby:user:ada:says', 'forged'],
     [other, 'delete', 'room:lobby:members'],
+    [other, 'set', ['room:lobby:view', 'ada:says'], 'forged'],
     [other, 'status'],
     [ada, 'get', `user:${encodeURIComponent(ODD_NAME)}:note`],
   ];
@@ -138,6 +142,32 @@ guide(
     await shows(ada, `${ODD_NAME}: later`);
   },
 );
+
+guide('the page shows 500 members, and who of them is online', async () => {
+  const showsOnline = (...names) =>
+    eventually(
+      `${names} are online`,
+      async () => {
+        const lines = await ada.tab.locator('.online').allTextContents();
+        return `${lines.map((line) => line.split(': ')[0]).toSorted()}` === `${names}`;
+      },
+      { withinMs: DEADLINE_MS },
+    );
+  for (let count = 3; count < 500; count++)
+    await eventually('a member logs in', () => logsIn(`member ${count}`), {
+      withinMs: DEADLINE_MS,
+    });
+  const last = await loggedIn('zoe');
+  await enter(last, 'Say', 'full house');
+  await shows(ada, 'zoe: full house');
+  for (const { tab } of [ada, last]) {
+    await tab.locator('li:not(:empty)').nth(499).waitFor();
+    assert.equal(await tab.getByRole('alert').textContent(), '');
+  }
+  await showsOnline('ada', ODD_NAME, 'zoe');
+  await last.tab.close();
+  await showsOnline('ada', ODD_NAME);
+});
 
 guide('the page goes on when its node is killed', async () => {
   await ada.tab.reload();
