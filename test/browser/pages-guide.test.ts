@@ -193,6 +193,32 @@ guide('the page says that it is offline while it gets no token, and then catches
   assert.ok(await notice.isHidden());
 });
 
+guide("the README's token function outlasts an error page, and logs out on a 401", async () => {
+  const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8');
+  const [, source] = /const token = (.*?\n {2}});/s.exec(readme);
+  const tab = await ada.tab.context().newPage();
+  await tab.goto(`${home}/me`);
+  await tab.evaluate(`import('/coterie.js').then(({ connect }) => {
+    window.db = connect(${JSON.stringify(nodes)}, { token: ${source}, timeoutMs: ${DEADLINE_MS} });
+    window.states = db.watch('user:ada:draft');
+    return states.next();
+  })`);
+  const renewed = async (answer) => {
+    await tab.unrouteAll();
+    if (answer) await tab.route('**/token', (route) => route.fulfill(answer));
+    return tab.evaluate('db.renewToken().catch(String)');
+  };
+  assert.match(await renewed({ status: 502, body: 'Bad Gateway' }), /token function.*502/);
+  assert.match(await renewed({ body: '<p>'.repeat(35_000) }), /cannot be a token/);
+  assert.equal(await renewed(), undefined);
+  await tab.evaluate("db.set('user:ada:draft', 'kept')");
+  const next = () => tab.evaluate('states.next().then((it) => it.value.text(), (it) => it.code)');
+  await eventually('the watch goes on', async () => (await next()) === 'kept');
+  assert.equal(await renewed({ status: 401, body: 'Unauthorized' }), undefined);
+  await eventually('the watch ends', async () => (await next()) === 'FORBIDDEN');
+  await tab.close();
+});
+
 guide('a page of another origin is told what may be wrong', async () => {
   const tab = await browser.newPage();
   await tab.goto(home.replace('127.0.0.1', 'localhost'));

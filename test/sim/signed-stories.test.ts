@@ -70,7 +70,7 @@ stories("a page outlasts its application's server and its node failing together"
     world.crash(world.hostOf(nodes[0]));
     await db.set('user:42:b', 'its token is still valid');
     await after(10_000);
-    await assert.rejects(db.get('user:42:a'), { message: /could not be fetched: Error: 503/ });
+    await assert.rejects(db.get('user:42:a'), { message: /token function failed: Error: 503/ });
     assert.ok(state.fetches < 16, `${state.fetches} fetches`);
     state.isUp = true;
     await connect(world.hosts.findIndex(({ node }) => node)).client.set('user:42:a', 'after');

@@ -77,6 +77,7 @@ import type { Message } from './pubsub.ts';
 import { Ranges } from './ranges.ts';
 import type { Range } from './ranges.ts';
 import { Reader } from './reader.ts';
+import { renewToken } from './renew-token.ts';
 import { repeated } from './repeated.ts';
 import { expected } from './requests.ts';
 import { Session } from './session.ts';
@@ -484,6 +485,14 @@ export class Client {
     const build: BuildRequest = (timeoutMs) => ({ type: 'admin', command, args, timeoutMs });
     const reply = await this.#executor.one(build, options);
     return expected(reply, 'admin-is').result;
+  }
+
+  /**
+   * Calls the token function now, and resolves once each open connection has the result or has
+   * ended. The results of earlier calls are discarded. If the function fails, the old token stays.
+   */
+  renewToken(options: OperationOptions = {}): Promise<void> {
+    return renewToken(this.#executor, options);
   }
 
   /**

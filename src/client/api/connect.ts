@@ -10,10 +10,11 @@ import type { Sockets } from '../transport/node-connection.ts';
 import { RingTransport } from '../transport/ring-transport.ts';
 import { SocketTransport } from '../transport/socket-transport.ts';
 import { Tokens } from '../transport/tokens.ts';
+import type { FetchToken, TokenSource } from '../transport/tokens.ts';
 import { Client } from './client.ts';
 import type { ClientParts } from './client.ts';
 
-export type Platform = Omit<ClientParts, 'events'> & {
+export type Platform = Omit<ClientParts, 'events' | 'tokens'> & {
   readonly sockets: Sockets;
   readonly md5: Digest['md5'];
   /** Who coordinates by default: pages are many, so each keeps to one connection. */
@@ -21,6 +22,13 @@ export type Platform = Omit<ClientParts, 'events'> & {
   /** How often to send PING messages, where WebSocket pings cannot be sent, ms. */
   readonly pingEveryMs?: number;
 };
+
+const sourceOf =
+  (fetchToken: FetchToken): TokenSource =>
+  (gave, threw) =>
+    void Promise.resolve()
+      .then(() => fetchToken())
+      .then(gave, threw);
 
 export const connectOn = (
   { sockets, clock, random, md5, pingEveryMs, heed, coordination: usual }: Platform,
@@ -47,12 +55,13 @@ export const connectOn = (
   const typed = parseList([seeds].flat().map(String))!;
   const addresses = typed.map((each) => parseNodeAddress(each) ?? each);
   const parts = { clock, random, heed, events: new Events() };
-  const token = typeof source === 'function' ? new Tokens(source, clock) : source;
+  const token = typeof source === 'function' ? new Tokens(sourceOf(source), clock) : source;
+  const tokens = token instanceof Tokens ? token : undefined;
   const asked = { ...options, name, token, queueMax, pingEveryMs, addresses: known, cluster, node };
   const common = { sockets, ...parts, ...asked };
   const transport =
     coordinator === 'server'
       ? new SocketTransport(addresses, common)
       : new RingTransport(addresses, { ...common, md5, gets: coordinator });
-  return new Client(transport, parts, options);
+  return new Client(transport, { tokens, ...parts }, options);
 };

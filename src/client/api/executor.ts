@@ -17,6 +17,7 @@ import { Events } from '../transport/events.ts';
 import { runOperation } from '../transport/operation.ts';
 import type { Answered, OperationPlan } from '../transport/operation.ts';
 import { RetryBudget } from '../transport/restraint.ts';
+import type { Tokens } from '../transport/tokens.ts';
 import type { Transport } from '../transport/transport.ts';
 import { OpenRequests } from './open-requests.ts';
 import { Stamps } from './stamps.ts';
@@ -26,6 +27,8 @@ export type ClientParts = {
   readonly random: Random;
   /** Where the transport reports its events, if it does. */
   readonly events?: Events;
+  /** Set if the transport gets its tokens from a function. */
+  readonly tokens?: Tokens | undefined;
   /** Gets the signal of each operation before anything listens to it. */
   readonly heed?: ((signal: AbortSignal) => void) | undefined;
 };
@@ -49,6 +52,7 @@ export class Executor {
   readonly clock: Clock;
   readonly random: Random;
   readonly events: Events;
+  readonly tokens: Tokens | undefined;
   /** Dates the writes. */
   readonly stamps: Stamps;
   /** The unanswered requests for one key or for many. */
@@ -73,6 +77,7 @@ export class Executor {
     this.clock = parts.clock;
     this.random = parts.random;
     this.events = parts.events ?? new Events();
+    this.tokens = parts.tokens;
     this.stamps = new Stamps(parts.clock);
     this.events.on((event) => {
       if (event.type === 'connected') this.stamps.heard(event.nowMs);

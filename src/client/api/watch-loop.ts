@@ -15,14 +15,21 @@ import { expected } from './requests.ts';
 
 /** A watch that has lasted this long is opened again without a longer pause. */
 const STABLE_MS = 5000;
+/** At a limit the pauses are so much longer, since each try counts towards the token's rates. */
+const LIMIT_PAUSE_FACTOR = 5;
 
 /** Whether a later try may succeed. What the node says of that goes before the code. */
 export const mayPass = ({ details, retryable }: CoterieError): boolean =>
   (details['retryable'] ?? retryable) === true;
 
+/** The watches of a dead connection count towards the limits until its node has noticed. */
+export const mayResume = (error: CoterieError): boolean =>
+  error.code === 'TOO_MANY_WATCHES' || mayPass(error);
+
 /**
  * Yields what `itemsOf` makes of each batch, until `signal` aborts or the client is closed. It throws
- * if the first batch does not come in time, and later only on errors that a retry cannot mend.
+ * if the first batch does not come in time, unless the token function took most of that time. Later
+ * it throws only on errors that a retry cannot mend.
  */
 export const keepWatching = <Item>(
   executor: Executor,
@@ -30,7 +37,7 @@ export const keepWatching = <Item>(
   options: OperationOptions,
   itemsOf: (changes: ChangesReply, reset: boolean) => readonly Item[],
 ): AsyncGenerator<Item, void, void> => {
-  const { clock, random, events } = executor;
+  const { clock, random, events, tokens } = executor;
   const { signal } = executor.timed(options);
   const over = new AbortController();
   let watch: OpenWatch | undefined;
@@ -55,24 +62,29 @@ export const keepWatching = <Item>(
     signal?.addEventListener('abort', end);
     if (signal?.aborted === true) end();
     try {
+      let hasBegun = false;
       for (let failures = 0; !over.signal.aborted;) {
+        const triedAtMs = clock.monotonicMs();
         let openedAtMs = Infinity;
         try {
           const first = await executor.one(build, { ...options, signal: over.signal });
           let changes: ChangesReply | undefined = expected(first, 'changes');
           watch = changes.watch;
           openedAtMs = clock.monotonicMs();
-          for (let reset = failures > 0; changes !== undefined; reset = false) {
+          for (let reset = hasBegun; changes !== undefined; reset = false) {
             for (const item of itemsOf(changes, reset)) if (!over.signal.aborted) yield item;
             changes = over.signal.aborted ? undefined : await next();
           }
         } catch (error) {
           if (over.signal.aborted) return;
-          const hasBegun = failures > 0 || openedAtMs < Infinity;
-          if (!(error instanceof CoterieError) || !hasBegun || !mayPass(error)) throw error;
+          if (!(error instanceof CoterieError)) throw error;
+          hasBegun ||= openedAtMs < Infinity;
+          const lackedToken = tokens && tokens.lackedAtMs > (triedAtMs + clock.monotonicMs()) / 2;
+          if (!(hasBegun ? mayResume(error) : lackedToken && mayPass(error))) throw error;
           failures = clock.monotonicMs() - openedAtMs > STABLE_MS ? 1 : failures + 1;
           events.emit({ type: 'retrying', attempt: failures, code: error.code });
-          await pause(clock, jitteredMs(random, failures), over.signal);
+          const factor = error.code === 'TOO_MANY_WATCHES' ? LIMIT_PAUSE_FACTOR : 1;
+          await pause(clock, factor * jitteredMs(random, failures), over.signal);
         }
       }
     } finally {

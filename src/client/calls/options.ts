@@ -182,7 +182,7 @@ export type ConnectOptions = ClientOptions & {
   readonly name?: string | undefined;
   /**
    * A token, if the nodes require one; or a function that fetches a signed token, and is called again
-   * before that expires. If it throws, it is called again. If it gives none, requests are refused.
+   * before that expires. If it fails, the old token stays. If it gives none, requests are refused.
    */
   readonly token?: string | FetchToken | undefined;
   /** How many requests may wait for a node, or for room on the connection. */

@@ -25,7 +25,8 @@ import { encodeClientRequest } from '../../wire/request-encoder.ts';
 import type { Events } from './events.ts';
 import type { KnownCluster, Mismatch } from './known-cluster.ts';
 import { RemoteWatch } from './remote-watch.ts';
-import { Tokens } from './tokens.ts';
+import { PATIENCE_MS, Tokens, UNANSWERED } from './tokens.ts';
+import type { Fetched, TokenUser } from './tokens.ts';
 
 /** The client's socket: a WebSocket of subprotocol `coterie.1.cbor` that carries whole messages. */
 export type Socket = Pick<Connection, 'send' | 'close'>;
@@ -89,7 +90,9 @@ export type Asked = {
   cancel(): boolean;
 };
 
-export class NodeConnection {
+export class NodeConnection implements TokenUser {
+  isChangingToken = false;
+  readonly #tokens: Tokens | undefined;
   readonly #parts: ConnectionParts;
   /** Undefined if the platform refused to dial. */
   readonly #socket: Socket | undefined;
@@ -108,6 +111,7 @@ export class NodeConnection {
   #token: string | undefined;
   #isTokenNew = false;
   #tokenId: number | undefined;
+  #awaitsToken = true;
   /** Whether the node named no cluster in its WELCOME. */
   #isJoining = false;
   /** Heartbeats since the node was last heard. */
@@ -115,13 +119,14 @@ export class NodeConnection {
   /** Bytes, either way, that may not have arrived yet; and how many the next pong confirms. */
   #onTheWay = 0;
   #pinged: number | undefined;
-  /** The time limit of WELCOME, then the next heartbeat. */
+  /** The time limit of the token, then that of WELCOME, then the next heartbeat. */
   #timer: Timer | undefined;
   #state: 'opening' | 'ready' | 'leaving' | 'closed' = 'opening';
 
   constructor(parts: ConnectionParts) {
     this.#parts = parts;
-    const { sockets, clock, address } = parts;
+    const { sockets, clock, address, token } = parts;
+    this.#tokens = token instanceof Tokens ? token : undefined;
     try {
       this.#socket = sockets.dial(address, {
         opened: () => this.#opened(),
@@ -210,32 +215,46 @@ export class NodeConnection {
     this.#abandon('closed by the client');
   }
 
-  #opened(): void {
-    const { token } = this.#parts;
-    if (!(token instanceof Tokens)) return this.#hello(token);
-    this.#isTokenNew = token.current === undefined;
-    token.get().then(
-      (fetched) => this.#hello(fetched),
-      (error: unknown) => this.#abandon(`the token could not be fetched: ${String(error)}`),
-    );
+  useToken({ token, isNew, isDemanded }: Fetched): void {
+    if (this.#awaitsToken) {
+      this.#isTokenNew = isNew;
+      return this.#hello(token);
+    }
+    if (token === this.#token) return;
+    if (this.#state === 'opening') {
+      if (isDemanded) this.#abandon('the token was replaced');
+      return;
+    }
+    this.isChangingToken = true;
+    this.#tokenId = undefined;
+    if (token === undefined) return this.leave();
+    [this.#token, this.#tokenId] = [token, this.#freeId()];
+    this.#socket?.send(encodeClientRequest(this.#tokenId, { type: 'token', token }));
   }
 
-  /** If no new token comes, the node asks again. */
-  #renewToken(): void {
-    const { token: tokens } = this.#parts;
-    if (!(tokens instanceof Tokens)) return;
-    tokens.forget(this.#token);
-    const send = (token: string | undefined): void => {
-      if (token === undefined) return this.leave();
-      if (token === this.#token) return;
-      [this.#token, this.#tokenId] = [token, this.#freeId()];
-      this.#socket?.send(encodeClientRequest(this.#tokenId, { type: 'token', token }));
-    };
-    tokens.get().then(send, () => undefined);
+  tokenFailed(reason: string): void {
+    if (this.#awaitsToken) this.#abandon(reason);
+  }
+
+  #opened(): void {
+    if (this.#state !== 'opening') return;
+    const { token, clock } = this.#parts;
+    if (!(token instanceof Tokens)) return this.#hello(token);
+    this.#timer = clock.setTimeout(() => this.#abandon(UNANSWERED), PATIENCE_MS);
+    token.add(this);
+  }
+
+  #tokenAnswered({ type }: HandledReply): void {
+    this.#tokenId = undefined;
+    // The next connection presents that token, and learns whether it is valid.
+    if (type === 'failed') return this.leave();
+    this.isChangingToken = false;
+    this.#tokens?.checkRenewals();
   }
 
   #hello(token: string | undefined): void {
-    if (this.#state !== 'opening') return;
+    this.#awaitsToken = false;
+    this.#endTimer();
     const { clock, name = 'coterie.js' } = this.#parts;
     this.#token = token;
     this.#timer = clock.setTimeout(() => this.#abandon('no WELCOME in time'), WELCOME_TIMEOUT_MS);
@@ -267,7 +286,8 @@ export class NodeConnection {
         return this.#parts.events?.emit({ type, ringVersion });
       }
       case 'token-expiring':
-        return this.#renewToken();
+        // If no new token comes, the node asks again.
+        return this.#tokens?.refresh();
       case 'pong':
         this.#onTheWay -= this.#pinged ?? 0;
         this.#pinged = undefined;
@@ -283,8 +303,7 @@ export class NodeConnection {
         if (this.#state === 'opening' || id === PUSH_ID) {
           return this.#abandon(`${reply.code}: ${reply.message}`);
         }
-        // The next connection presents that token, and learns whether it is valid.
-        return id === this.#tokenId ? this.leave() : this.#answered(id, reply);
+        return this.#answered(id, reply);
       default:
         return this.#answered(id, reply);
     }
@@ -324,6 +343,7 @@ export class NodeConnection {
   }
 
   #answered(id: number, reply: HandledReply): void {
+    if (id === this.#tokenId) return this.#tokenAnswered(reply);
     this.#answers += 1;
     const answered = this.#waiting.get(id);
     // It belongs to an open watch, or the request was cancelled.
@@ -395,13 +415,13 @@ export class NodeConnection {
     this.#endTimer();
     const left = [...this.#waiting.values()];
     this.#waiting.clear();
-    const { token, closed } = this.#parts;
-    const mayBeOld = token instanceof Tokens && (this.wasReady || !this.#isTokenNew);
-    if (code === UNAUTHORIZED && token instanceof Tokens) token.forget(this.#token);
-    closed(reason, code === UNAUTHORIZED && !mayBeOld);
+    const mayBeOld = this.#tokens !== undefined && (this.wasReady || !this.#isTokenNew);
+    if (code === UNAUTHORIZED) this.#tokens?.forget(this.#token);
+    this.#parts.closed(reason, code === UNAUTHORIZED && !mayBeOld);
     for (const answered of left) answered({ type: 'lost', reason });
     const lost = { type: 'failed', code: 'CONNECTION_LOST', message: reason, details: {} } as const;
     for (const id of this.#watches.keys()) this.#watched(id, lost);
+    this.#tokens?.delete(this);
   }
 }
 

@@ -157,7 +157,8 @@ export class SocketTransport implements Transport {
   }
 
   problem(): string | undefined {
-    return this.#problem;
+    const { token } = this.#options;
+    return this.#problem && ((typeof token === 'object' && token.problem) || this.#problem);
   }
 
   isStrong(key: Key): boolean {
