@@ -30,6 +30,7 @@ const LAYERS = {
 /** Folders with a list of their own. `charts` is made by the page's build. */
 const EXCEPTIONS = {
   'src/sim': `${LAYERS.sim} adapters client`,
+  'src/sim/runner': `${LAYERS.sim} client`,
   'src/inspector/page': 'core inspector preact @preact/signals charts',
   'src/inspector/build': 'actors inspector esbuild elkjs xstate node:',
 };

@@ -1,6 +1,6 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
 import { OPERATION_STEPS_MAX } from '../../src/core/datatypes/operation.ts';
-import { hasWatchers } from '../../src/sim/runner/watchers.ts';
+import { hasPages, hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 import { knobsOf } from '../../src/sim/world/swarm.ts';
 import type { SeedMutant } from './mutant.ts';
@@ -575,6 +575,33 @@ const WATCHES_AND_MESSAGES: readonly SeedMutant[] = [
     invariant: 'watchers never go back',
     options: LOSSY,
     needs: hasWatchers,
+  },
+  {
+    name: 'a page whose open watches outlast its token (A23)',
+    changes: [
+      [
+        'src/node/client-api/connection-token',
+        'return this.signed.fault() ?? this.signed.denialOf(needs(request));',
+        'return undefined;',
+      ],
+    ],
+    invariant: 'holders get only their grants',
+    options: CALM,
+    needs: hasPages,
+  },
+  {
+    name: 'a page whose late token undoes a renewal (A23)',
+    changes: [['src/client/transport/tokens', 'call <= this.#outdated', 'false']],
+    invariant: 'granted watches go on',
+    options: CALM,
+    needs: hasPages,
+  },
+  {
+    name: 'a page whose resumed watch gives up at a limit (A23)',
+    changes: [['src/client/api/watch-loop', "error.code === 'TOO_MANY_WATCHES' || ", '']],
+    invariant: 'granted watches go on',
+    options: CALM,
+    needs: hasPages,
   },
   {
     name: 'an expiry that is not told (W5)',

@@ -94,6 +94,7 @@ export const PATHS = [
   'records offered',
   'change watched',
   'watch reset',
+  'token renewed',
   'message delivered',
   'message promised under faults',
   'write relayed',

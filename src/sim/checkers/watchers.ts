@@ -1,5 +1,8 @@
 /** Checks what one watcher is told against the promise of watching (RULES W1). */
+import type { ChangedRow } from '../../wire/client-messages.ts';
 import { demand } from '../runtime/invariants.ts';
+import type { Invariant } from '../runtime/invariants.ts';
+import { nameIn, shownIn } from '../world/history.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
 
@@ -12,6 +15,8 @@ export type SeenState = {
 
 /** A watcher learns of an expiry within this time, if nothing is in its way, ms. */
 const EXPIRY_NOTICED_MS = 2000;
+/** Longer than a lost notification takes to be noticed, and an expiry to be swept. */
+export const QUIET_MS = 2500;
 
 export class WatcherCheck {
   readonly #name: string;
@@ -25,6 +30,13 @@ export class WatcherCheck {
     this.#name = name;
     this.#history = history;
     this.#limits = limits;
+  }
+
+  stateOf({ values, context }: ChangedRow): SeenState {
+    const siblings = shownIn(context).map(
+      (put) => this.#history.ofPut(put)?.name ?? `stranger ${put}`,
+    );
+    return { values: values.map(nameIn), siblings };
   }
 
   reset(): void {
@@ -58,7 +70,12 @@ export class WatcherCheck {
    * Throws InvariantBroken unless the watcher holds `values`, which a read of all owners returned in
    * calm. `earliestMs` is the time by the slowest clock.
    */
-  settled(key: string, values: readonly string[], earliestMs: number): void {
+  settled(
+    key: string,
+    values: readonly string[],
+    earliestMs: number,
+    invariant: Invariant = 'watchers catch up',
+  ): void {
     const held = this.#held.get(key)?.values ?? [];
     const writeOf = (name: string) => this.#history.get(name)!;
     const lacks = values.filter(
@@ -70,7 +87,7 @@ export class WatcherCheck {
     });
     demand(
       lacks.length + keeps.length === 0,
-      'watchers catch up',
+      invariant,
       key,
       () => `${this.#name} stays at ${listOf(held)}, and a get returns ${listOf(values)}`,
     );

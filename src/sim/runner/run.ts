@@ -13,6 +13,7 @@ import type { Basket } from '../checkers/baskets.ts';
 import { killForGood, settle, stopAll } from './calm.ts';
 import { FAULTS, endFaults } from '../world/faults.ts';
 import { History } from '../world/history.ts';
+import { SIGNED_ACCESS } from '../world/issuer.ts';
 import { InvariantBroken } from '../runtime/invariants.ts';
 import { OnlineJudge } from '../checkers/judge.ts';
 import type { Observer } from '../world/events.ts';
@@ -87,6 +88,7 @@ const run = (options: RunOptions): RunResult => {
     config: Side === TypedWorkload ? withEagerSweeps(config) : config,
     actorHost,
     watch,
+    access: SIGNED_ACCESS,
     hasSecondAddresses: scenario.hasSecondAddresses,
     strong: scenario.strong === 'founded' ? [prefix] : [],
   });

@@ -17,13 +17,14 @@ import { livingOwners } from '../checkers/checks.ts';
 import type { FinalValues } from '../checkers/checks.ts';
 import type { Paths } from '../checkers/paths.ts';
 import { rowText } from '../checkers/ranges.ts';
-import { WatcherCheck } from '../checkers/watchers.ts';
+import { QUIET_MS, WatcherCheck } from '../checkers/watchers.ts';
 import { demand } from '../runtime/invariants.ts';
 import { randomStream } from '../runtime/random.ts';
-import { nameIn, shownIn } from '../world/history.ts';
+import { nameIn } from '../world/history.ts';
 import type { History } from '../world/history.ts';
 import type { Scenario } from '../world/scenario.ts';
 import type { Host, World } from '../world/world.ts';
+import { Page } from './page.ts';
 import { GROUP_NAMES, SORTS } from './row-workload.ts';
 import type { Stepper } from './stepper.ts';
 import { TRY_TIMEOUT_MS } from './tries.ts';
@@ -47,8 +48,6 @@ const KEYS_WATCHED_MAX = 10;
 const CLIENT_DELAY_MS = 0.3;
 const SLOW_MS_MAX = 3000;
 const REOPEN_MS_MAX = 400;
-/** Longer than a lost notification takes to be noticed, and an expiry to be swept. */
-const QUIET_MS = 2500;
 
 const TERMS = { strict: false, degraded: true, mode: 'causal', timeoutMs: TRY_TIMEOUT_MS } as const;
 
@@ -93,9 +92,16 @@ export const hasWatchers = (
   random: Random = randomStream(seed, 'watchers'),
 ): boolean => random.fraction() < 0.5 && !holdsFeatures;
 
+/** A node whose clock has jumped refuses valid tokens, and that may end a page's watches. */
+export const hasPages = (scenario: Scenario): boolean =>
+  hasWatchers(scenario) &&
+  randomStream(scenario.seed, 'pages').fraction() < 0.5 &&
+  scenario.strikes.every(({ kind }) => kind !== 'clock-jump');
+
 export class Watchers {
   readonly #world: World;
   readonly #watchers: readonly Watcher[];
+  readonly #all: readonly (Watcher | Page)[];
 
   constructor(surroundings: Omit<Surroundings, 'random'>) {
     const { world, scenario } = surroundings;
@@ -105,13 +111,15 @@ export class Watchers {
     this.#watchers = targets.map(
       (target, index) => new Watcher({ ...surroundings, random }, `watcher ${index}`, target),
     );
+    const pages = hasPages(scenario) ? ['page 0', 'page 1'] : [];
+    this.#all = [...this.#watchers, ...pages.map((name) => new Page(surroundings, name))];
     world.observe((event) => {
       if (event.type === 'died') for (const each of this.#watchers) each.lose(event.host);
     });
   }
 
   start(): void {
-    for (const watcher of this.#watchers) watcher.open();
+    for (const watcher of this.#all) watcher.open();
   }
 
   /** In calm and before any read repairs, waits until each has caught up; then ends the watches. */
@@ -120,13 +128,13 @@ export class Watchers {
     const { world } = stepper;
     for (const watcher of this.#watchers) watcher.isSlow = false;
     stepper.advance(SLOW_MS_MAX);
-    const busy = (): Watcher | undefined => this.#watchers.find(({ isQuiet }) => !isQuiet);
+    const busy = (): Watcher | Page | undefined => this.#all.find(({ isQuiet }) => !isQuiet);
     stepper.advanceUntil(
       'watchers catch up',
       () => busy() === undefined,
       () => `(${busy()?.name})`,
     );
-    for (const watcher of this.#watchers) watcher.stop();
+    for (const watcher of this.#all) watcher.stop();
     stepper.advance(QUIET_MS);
     for (const { id, node } of world.hosts) {
       const { open = 0, topics = 0 } = node?.status().watches ?? {};
@@ -138,7 +146,7 @@ export class Watchers {
   /** Throws InvariantBroken unless each watcher ended with the final values. */
   check(values: FinalValues): void {
     const all = new Map([...values, ...valuesOfRows(this.#world)]);
-    for (const watcher of this.#watchers) watcher.check(all);
+    for (const watcher of this.#all) watcher.check(all);
   }
 }
 
@@ -234,12 +242,12 @@ class Watcher {
   }
 
   #take(at: string, { rows, caughtUp }: ChangesReply): void {
-    const { world, history, paths } = this.#surroundings;
-    for (const { sort, values, context } of rows) {
+    const { world, paths } = this.#surroundings;
+    for (const row of rows) {
+      const { sort } = row;
       const key = this.#target.keys.get(sort);
       demand(key !== undefined, 'no invention', '', () => `${at} is told of the row ${sort}`);
-      const siblings = shownIn(context).map((put) => history.ofPut(put)?.name ?? `stranger ${put}`);
-      const state = { values: values.map(nameIn), siblings };
+      const state = this.#check.stateOf(row);
       world.say(`${at} sees ${key} = ${state.values.join(' and ') || 'nothing'}`);
       if (this.#isCaughtUp) paths.add('change watched');
       this.#check.told(key!, state);

@@ -28,6 +28,10 @@ export const INVARIANTS = {
   'scans are complete': 'a key with an applied value that stays is in every later scan',
   'watchers never go back': 'between two resets, no state of a key follows a newer one',
   'watchers catch up': 'once the faults end, every watcher holds what a get returns',
+  'holders get only their grants':
+    'a page is told only what an unexpired token grants, and none from before its last renewal',
+  'granted watches go on':
+    'no watch of a page ends while its tokens grant it, and in calm it holds what a get returns',
   'links stay': 'on a faultless network, neither a second connection nor a twin ends a link in use',
   'messages keep their order':
     'a subscription gets the messages of one node in order, and none twice',
