@@ -25,6 +25,15 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           description: 'If /livez answers, it runs, and only Prometheus lacks a valid token. Otherwise the others take its writes and keep hints: restart it on its own directory. If it ends again, its log says why.'
+      - alert: CoterieNoNodes
+        # Prometheus drops the targets of evicted and pending pods, so none of them counts as down.
+        expr: absent(up{job="coterie"})
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Prometheus finds no node to scrape'
+          description: 'All pods are evicted or pending: kubectl describe pods -l app=coterie says why. If the nodes run, check that their scrape job is named coterie.'
       - alert: CoterieRestarts
         expr: changes(process_start_time_seconds{job="coterie"}[1h]) > 3
         labels:

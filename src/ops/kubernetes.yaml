@@ -51,12 +51,18 @@ metadata:
   name: coterie
 spec:
   serviceName: coterie
-  # To grow: kubectl scale statefulset coterie --replicas 4, then coterie node join coterie-3.
+  # Change replicas only in this file: the next apply would undo a kubectl scale, and stop a member.
+  # To grow: set it to 4, apply, then coterie node join coterie-3.
   # Until it is let in, the new pod runs but is not ready.
-  # To shrink: coterie node leave coterie-3, and scale down once coterie status, asked at coterie-3
+  # To shrink: coterie node leave coterie-3, and lower it once coterie status, asked at coterie-3
   # itself, says that it has left.
   # An id never comes back: to grow after that, add a second StatefulSet of another name.
   replicas: 3
+  # A pod is ready before the cluster can spare the next one, so an apply restarts none. After a
+  # change of the image or the settings, run this for each pod in turn:
+  #   coterie status --wait 10m && kubectl delete pod coterie-0
+  # The null clears the default that a StatefulSet has if it was first applied without this line.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   # All at once at first: a founder is ready only after it has met another.
   podManagementPolicy: Parallel
   selector:

@@ -62,6 +62,21 @@ rule('one wrong clock accuses no other', {
   fires: ['peer="n3"'],
 });
 
+rule('pods that have all vanished are told, though no target is down', {
+  alert: 'CoterieNoNodes',
+  series: { 'up{job="coterie",instance="a"}': '1x60 stale', 'up{job="other"}': '1x120' },
+  fires: ['job="coterie"'],
+});
+
+rule('one pod that is replaced by another wakes nobody', {
+  alert: 'CoterieNoNodes',
+  series: {
+    'up{job="coterie",instance="a"}': '1x60 stale',
+    'up{job="coterie",instance="b"}': '_x62 1x58',
+  },
+  fires: [],
+});
+
 const unmet = (node: string): string =>
   `coterie_request_duration_seconds_count{op="put",outcome="QUORUM_NOT_MET",node="${node}"}`;
 rule('a single request without a quorum wakes nobody, a node without one does', {
