@@ -7,26 +7,8 @@
  */
 import { closeSync, existsSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
 import { DataDirectoryError } from './data-lock.ts';
-
-// Where things are in LMDB's format 2 (mdb.c: MDB_page_header, MDB_meta, MDB_db, MDB_node).
-const META = {
-  magic: 24,
-  version: 28,
-  pageBytes: 48,
-  freePages: 48,
-  tables: 96,
-  lastPage: 144,
-  transaction: 152,
-  end: 160,
-};
-const PAGE = { nodesEnd: 20, nodes: 24 };
-const TREE = { depth: 6, root: 40 };
-const NODE = { flags: 4, keyBytes: 6, key: 8 };
-const HOLDS_TREE = 2;
-const MAGIC = 0xbeefc0de;
-const VERSION = 2;
-/** Stands for no page: the highest 64-bit number, rounded to a double. */
-const EMPTY_TREE = 2 ** 64;
+import { EMPTY_TREE, MAGIC, META, VERSION, childrenOf, newerMeta, numberAt, tablesIn, treeAt } from './lmdb-pages.ts';
+import type { Tree } from './lmdb-pages.ts';
 
 /** Throws DataDirectoryError if the file at `path` is damaged; it may be absent or empty. */
 export const refuseDamagedFile = (path: string): void => {
@@ -72,8 +54,7 @@ const damageOf = (path: string): string | undefined => {
     }
     const second = read(pageBytes, META.end);
     if (second?.readUInt32LE(META.magic) !== MAGIC) return 'the second meta page is missing';
-    const age = (meta: Buffer): bigint => meta.readBigUInt64LE(META.transaction);
-    const newest = age(first) > age(second) ? first : second;
+    const newest = newerMeta(first, second);
     const pages = Math.floor(size / pageBytes);
     if (numberAt(newest, META.lastPage) < pages) return undefined;
     const missing = missingPage(newest, {
@@ -90,20 +71,13 @@ const damageOf = (path: string): string | undefined => {
 
 /** The pages that a truncated file still has. */
 type Beginning = { readonly pages: number; readonly page: (number: number) => Buffer };
-type Tree = { readonly root: number; readonly depth: number };
 
 /** The first missing page in the tree of free pages, the list of tables, or a table. */
 const missingPage = (meta: Buffer, file: Beginning): number | undefined => {
   const tables = treeAt(meta, META.tables);
   let missing = missingIn(treeAt(meta, META.freePages), file) ?? missingIn(tables, file);
   if (missing !== undefined || tables.root === EMPTY_TREE) return missing;
-  // One page lists all of the few tables.
-  const list = file.page(tables.root);
-  for (const node of nodesOf(list)) {
-    if ((list.readUInt16LE(node + NODE.flags) & HOLDS_TREE) === 0) continue;
-    const table = treeAt(list, node + NODE.key + list.readUInt16LE(node + NODE.keyBytes));
-    missing ??= missingIn(table, file);
-  }
+  for (const table of tablesIn(file.page(tables.root))) missing ??= missingIn(table, file);
   return missing;
 };
 
@@ -112,24 +86,9 @@ const missingIn = ({ root, depth }: Tree, file: Beginning): number | undefined =
   if (root === EMPTY_TREE) return undefined;
   if (root >= file.pages) return root;
   if (depth <= 1) return undefined;
-  const page = file.page(root);
   let missing: number | undefined;
-  for (const node of nodesOf(page)) {
-    missing ??= missingIn({ root: page.readUIntLE(node, 6), depth: depth - 1 }, file);
+  for (const child of childrenOf(file.page(root))) {
+    missing ??= missingIn({ root: child, depth: depth - 1 }, file);
   }
   return missing;
 };
-
-const treeAt = (page: Buffer, at: number): Tree => ({
-  root: numberAt(page, at + TREE.root),
-  depth: page.readUInt16LE(at + TREE.depth),
-});
-
-/** The offsets of a page's nodes. */
-const nodesOf = (page: Buffer): readonly number[] =>
-  Array.from(
-    { length: page.readUInt16LE(PAGE.nodesEnd) / 2 },
-    (_, index) => PAGE.nodes + page.readUInt16LE(PAGE.nodes + 2 * index),
-  );
-
-const numberAt = (page: Buffer, at: number): number => Number(page.readBigUInt64LE(at));

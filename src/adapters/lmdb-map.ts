@@ -3,11 +3,12 @@
  * twice as much beside it, and aborts the process if that fails. So where address space is scarce,
  * the file is mapped once and must stay inside that map.
  */
-import { existsSync, readFileSync, statSync, statfsSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { bytesText } from '../core/base/bytes-text.ts';
 import { DataDirectoryError } from './data-lock.ts';
+import { diskSpace } from './disk-space.ts';
 
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
@@ -61,10 +62,10 @@ const wantedBytes = (
 ): number => {
   if (purpose === 'read') return fileBytes;
   if (allowedBytes === Infinity) {
-    const { blocks, bsize } = statfsSync(dirname(path));
+    const diskBytes = diskSpace(dirname(path)).totalBytes;
     const usual = MAP_BYTES[totalBytes < AMPLE_BYTES ? 'scarce' : 'ample'];
     // The disk may be enlarged while the node runs.
-    return Math.max(Math.min(2 * blocks * bsize, usual), 4 * fileBytes);
+    return Math.max(Math.min(2 * diskBytes, usual), 4 * fileBytes);
   }
   if (purpose === 'fill') return allowedBytes - MEMORY_BYTES_MIN.fill;
   const shareBytes = Math.max(

@@ -3,7 +3,7 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import { accessSync, constants, existsSync, mkdirSync, statSync, statfsSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
@@ -19,11 +19,13 @@ import {
 import type { Storage, StorageOp, StorageTable } from '../ports/storage.ts';
 import { CommitQueue } from './commit-queue.ts';
 import { DataDirectoryError } from './data-lock.ts';
+import { diskSpace } from './disk-space.ts';
 import { fillUp, problemOf, refuseDamagedFile } from './lmdb-file.ts';
 import { openMapped } from './lmdb-map.ts';
 import type { MapPurpose } from './lmdb-map.ts';
 import { Prefetcher } from './lmdb-prefetch.ts';
 import type { PrefetchedTable } from './lmdb-prefetch.ts';
+import { preloadTable } from './lmdb-preload.ts';
 import { once } from './once.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
 import { syncFile, syncFileAsync, syncFolder } from './sync-to-disk.ts';
@@ -146,12 +148,12 @@ export const openLmdbStorage = (
     },
     birthmark: () => birthmarkOf(path),
     usage: () => {
-      const { bavail, bsize } = statfsSync(path);
+      const { freeBytes } = diskSpace(path);
       const fileBytes = statSync(path).size;
       const mapRoomBytes = Math.max(0, bytesMax - 2 * MAP_MARGIN_BYTES - fileBytes);
-      return mapRoomBytes < bavail * bsize
+      return mapRoomBytes < freeBytes
         ? { fileBytes, freeBytes: mapRoomBytes, limitedBy: 'address space' }
-        : { fileBytes, freeBytes: bavail * bsize };
+        : { fileBytes, freeBytes };
     },
     reusableBytes: () => {
       const { freePages, pageSize } = countPages(environment);
@@ -260,6 +262,8 @@ const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Envi
   const lock = `${path}-lock`;
   try {
     refuseDamagedFile(path);
+    // A start replays the whole log.
+    if (!readAhead) preloadTable(path, LOG_TABLE);
     const hadLock = existsSync(lock);
     // LMDB kills the process if it may not write to its lock file.
     if (hadLock) accessSync(lock, constants.R_OK | constants.W_OK);
@@ -279,8 +283,7 @@ const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Envi
 
 /** LMDB maps the files it creates: if there is no room for them, the system kills the process. */
 const refuseFullDisk = (path: string): void => {
-  const { bavail, bsize } = statfsSync(dirname(path));
-  const freeBytes = bavail * bsize;
+  const { freeBytes } = diskSpace(dirname(path));
   if (freeBytes >= FIRST_FILES_BYTES) return;
   const reason = `only ${freeBytes} bytes are free on its disk`;
   throw new DataDirectoryError({ type: 'unusable', path, reason });

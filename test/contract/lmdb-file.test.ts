@@ -90,6 +90,52 @@ inFolder('no file is made on a disk that has no room for it', async (dir, path) 
   }
 });
 
+inFolder('free space is counted in fragments, where Node.js reports their size', async (dir) => {
+  const storage = openLmdbStorage(dir);
+  const { statfsSync } = fs;
+  const freeWith = (sizes) => {
+    fs.statfsSync = () => ({ bavail: 10, ...sizes });
+    syncBuiltinESMExports();
+    return storage.usage().freeBytes;
+  };
+  try {
+    assert.equal(freeWith({ bsize: 2 ** 20, frsize: 4096 }), 40_960);
+    assert.equal(freeWith({ bsize: 512 }), 5120);
+    assert.equal(freeWith({ bsize: 512, frsize: 0 }), 5120);
+  } finally {
+    fs.statfsSync = statfsSync;
+    syncBuiltinESMExports();
+    await closed(storage);
+  }
+});
+
+inFolder('a start fetches the write log in a few reads, and not the records', async (dir, path) => {
+  const logRow = (n) => ({ ...put(n, 0), table: 'log', value: Buffer.alloc(4000, `<row ${n}>`) });
+  await make(dir, [
+    times(500, logRow),
+    times(8000, (n) => put(n, 4000)),
+    times(500, (n) => logRow(500 + n)),
+  ]);
+  const { readSync } = fs;
+  const reads = [];
+  fs.readSync = (file, buffer, ...rest) => {
+    const bytes = readSync(file, buffer, ...rest);
+    reads.push(buffer.toString('latin1', 0, bytes));
+    return bytes;
+  };
+  syncBuiltinESMExports();
+  try {
+    await closed(openLmdbStorage(dir, { readAhead: false }));
+  } finally {
+    fs.readSync = readSync;
+    syncBuiltinESMExports();
+  }
+  const all = reads.join('');
+  assert.equal(new Set(all.match(/<row \d+>/g)).size, 1000);
+  assert.ok(reads.length < 50, `${reads.length} reads`);
+  assert.ok(all.length < statSync(path).size / 4, `${all.length} bytes`);
+});
+
 for (const [damage, apply] of Object.entries(DAMAGE)) {
   inFolder(`a damaged file is refused and left alone: ${damage}`, async (dir, path) => {
     await make(dir, [times(1000, (n) => put(n, 5000))]);

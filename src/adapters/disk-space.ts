@@ -1,0 +1,12 @@
+/** Measures the file system that holds a path. */
+import { statfsSync } from 'node:fs';
+import type { StatsFs } from 'node:fs';
+
+export type DiskSpace = { readonly totalBytes: number; readonly freeBytes: number };
+
+/** Blocks are counted in units of `frsize`, which only recent versions of Node.js report. */
+export const diskSpace = (path: string): DiskSpace => {
+  const { blocks, bavail, bsize, frsize }: StatsFs & { frsize?: number } = statfsSync(path);
+  const unit = frsize || bsize;
+  return { totalBytes: blocks * unit, freeBytes: bavail * unit };
+};
