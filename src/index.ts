@@ -2,6 +2,7 @@
  * `coterie`: a node inside any Node.js program. Here the composition in `src/node` gets its real
  * adapters: time, chance, disk and network.
  */
+import { totalmem } from 'node:os';
 import { openCredentials } from './adapters/credentials.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
 import { standardOutput } from './adapters/log-output.ts';
@@ -207,7 +208,7 @@ export const startNode = async (
     const strongStart = planStrongStart(node, id, claim.strong, options);
     warnOfSettled(node.ringView.inForce, id, options, trace);
     if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
-    const limits = { heapBytes: heapLimitBytes(), containerBytes: containerBytes() };
+    const limits = { heapBytes: heapLimitBytes(), containerBytes: containerBytes(), machineBytes: totalmem() };
     logMemory(budgetBytes, config, limits, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
     const warnOf = (doubts: readonly string[]): void => {

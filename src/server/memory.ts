@@ -8,6 +8,7 @@ import type { Trace } from '../ports/trace.ts';
 export type ProcessLimits = {
   readonly heapBytes: number;
   readonly containerBytes: number | undefined;
+  readonly machineBytes: number;
 };
 
 const MiB = 1024 * 1024;
@@ -21,7 +22,7 @@ const text = (bytes: number): string => readable('bytes', Math.round(bytes / MiB
 export const logMemory = (
   memoryBytes: number,
   config: Config,
-  { heapBytes, containerBytes = Infinity }: ProcessLimits,
+  { heapBytes, containerBytes = Infinity, machineBytes }: ProcessLimits,
   trace: Trace,
 ): void => {
   if (memoryBytes === 0) return;
@@ -39,7 +40,9 @@ export const logMemory = (
   if (containerBytes < memoryBytes) {
     const advice = containerBytes < MEMORY_BYTES_MIN ? 'raise it' : 'raise it, or lower memory';
     warn(`the container's limit of ${text(containerBytes)} is below ${memory}: ${advice}`);
-  } else if (heapBytes > containerBytes)
+  } else if (machineBytes < memoryBytes)
+    warn(`this machine has ${text(machineBytes)}, less than ${memory}: lower memory`);
+  else if (heapBytes > containerBytes)
     warn(`the heap's limit of ${heap} is above the container's limit: give Node.js ${flag}`);
   const sum = sizes.reduce((bytes, [, each]) => bytes + each, 0);
   if (sum > SIZED_PART_MAX * memoryBytes)

@@ -75,7 +75,8 @@ export const effectiveSettings = (sources: Sources): readonly Effective[] => {
   const known = new Set(SETTINGS.map(variableOf));
   for (const name of Object.keys(sources.environment)) {
     if (name.startsWith('COTERIE_') && !known.has(name) && !OTHER_VARIABLES.test(name)) {
-      throw new RangeError(`${name} in the environment is not a setting: see coterie config`);
+      const advice = adviceFor(name.slice('COTERIE_'.length), variableOf);
+      throw new RangeError(`${name} in the environment is not a setting: ${advice}`);
     }
   }
   const hasCertificate =
@@ -241,10 +242,21 @@ const settingsOfFile = ({ path, content }: NonNullable<Sources['file']>): Map<st
 
 const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z]/g, '');
 
-/** Names the setting that an unknown name differs from only in case and punctuation. */
-export const adviceFor = (unknown: string): string => {
-  const meant = SETTINGS.find(({ name }) => lettersOf(name) === lettersOf(unknown));
-  return meant === undefined ? 'see coterie config' : `write ${meant.name}`;
+/** These options of `startNode` have another name as settings. */
+const SETTING_OF_OPTION: ReadonlyMap<string, string> = new Map([
+  ['datadir', 'data'],
+  ['seeds', 'seed'],
+  ['clustername', 'cluster'],
+]);
+
+/** Names the setting that an unknown name probably means, whatever its case and punctuation. */
+export const adviceFor = (
+  unknown: string,
+  spell: (setting: Setting) => string = ({ name }) => name,
+): string => {
+  const letters = SETTING_OF_OPTION.get(lettersOf(unknown)) ?? lettersOf(unknown);
+  const meant = SETTINGS.find(({ name }) => lettersOf(name) === letters);
+  return meant === undefined ? 'see coterie config' : `write ${spell(meant)}`;
 };
 
 const prefixesOf = (name: string): readonly string[] => {

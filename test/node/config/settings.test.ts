@@ -127,6 +127,21 @@ settings('a combination that cannot be is refused with both names', () => {
   }
 });
 
+settings('an option of startNode in a file or a variable is answered with its setting', () => {
+  for (const [content, message] of [
+    [{ dataDir: 'a' }, /: write data$/],
+    [{ data_dir: 'a' }, /: write data$/],
+    [{ seeds: [] }, /: write seed$/],
+    [{ clusterName: 'a' }, /: write cluster$/],
+    [{ constructor: 'a' }, /: see coterie config$/],
+  ]) {
+    const file = { path: 'node.json', content };
+    assert.throws(() => effectiveSettings(sources({ file })), { message });
+  }
+  const environment = { COTERIE_DATA_DIR: 'a' };
+  assert.throws(() => effectiveSettings(sources({ environment })), /: write COTERIE_DATA$/);
+});
+
 settings('variables that Kubernetes sets for a service called coterie are passed over', () => {
   const environment = {
     COTERIE_SERVICE_HOST: '10.0.0.1',
