@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
 import type { Status } from '../../index.ts';
+import { headlineOf } from '../../inspector/data/verdict.ts';
 import { cutLinkNotes, seenByAll } from './cut-links.ts';
 import type { NodeSeenByAll } from './cut-links.ts';
 import { answered, askEveryNode, showing, shows, statusOf } from './operator.ts';
@@ -91,6 +92,7 @@ export const tableOf = (status: Status | StatusOfSites): string => {
   const copies = isOfSites ? `${status.sites.length} sites` : `N = ${status.n}`;
   const facts = `cluster ${status.cluster}, ${copies}, ${status.partitions} partitions`;
   return [
+    verdictOf(status),
     facts,
     tableText(head, byName(rows, isOfSites ? 2 : 1)).trimEnd(),
     ...(rows.length > ROWS_AT_A_GLANCE ? [summaryOf(status)] : []),
@@ -104,6 +106,12 @@ export const tableOf = (status: Status | StatusOfSites): string => {
     ...status.notes.map((note) => `note: ${note}`),
     '',
   ].join('\n');
+};
+
+const verdictOf = (status: Status): string => {
+  const { node, nodes, notes } = status;
+  const wereAllAsked = nodes.every((each) => each.id === node || 'notHealthyFor' in each);
+  return headlineOf(status, notes.length) + (wereAllAsked ? '' : `, as far as ${node} knows`);
 };
 
 const summaryOf = ({ nodes }: Status): string => {
@@ -160,16 +168,16 @@ const memoryOf = ({ node, memory }: Status): readonly string[] => {
     `writes ${inMiB(uses.writeBuffer + uses.writeLog)}`,
     `peers ${inMiB(uses.peers)}`,
     `clients ${inMiB(uses.clients)} of ${inMiB(clientsBytesMax)}`,
-  ];
+  ].map((part) => `${part} MiB`);
   const cut = cuts === 0 ? '' : `; ${counted(cuts, 'client')} cut off`;
   return [`memory at ${node}: ${inMiB(residentBytes)}${budget} MiB (${parts.join(', ')})${cut}`];
 };
 
 const PRESSURE_TEXTS = {
-  alone: 'no client requests',
-  easy: 'requests are fast',
-  close: 'requests are slowing down',
-  pressed: 'requests are slow',
+  alone: 'no client sent a request',
+  easy: 'requests met the target',
+  close: 'requests here or at a peer neared the target',
+  pressed: 'requests here or at a peer missed the target',
 } as const;
 
 /** How much time background work gets, and what for. */
@@ -188,7 +196,7 @@ const backgroundOf = ({ node, admission }: Status): readonly string[] => {
     ]);
   return [
     `latency at ${node} (p99, last minute): ${waits}`,
-    `background work may use ${slices} % of the time (${PRESSURE_TEXTS[pressure]})`,
+    `background work may use ${slices} % of the time (in the last seconds, ${PRESSURE_TEXTS[pressure]})`,
     ...(rows.length === 0 ? [] : [tableText(head, rows).trimEnd()]),
   ];
 };

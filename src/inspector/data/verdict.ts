@@ -11,7 +11,7 @@ const HINT_AGE_MS_MAX = 1_800_000;
 
 /** `status` is that of the serving node. `reports` are the recent ones, its own included. */
 export const verdictOf = (status: Status, reports: readonly Gauges[]): Verdict => {
-  const nodes = status.nodes.filter(({ state }) => state !== 'removed' && state !== 'left');
+  const nodes = membersIn(status);
   const statuses = reports.map((report) => report.status);
   const up = new Set<string>(
     nodes.filter(({ health }) => health === 'healthy').map(({ id }) => id),
@@ -34,11 +34,21 @@ export const verdictOf = (status: Status, reports: readonly Gauges[]): Verdict =
   const all = [...lost, ...behind, ...reports.flatMap((each) => findingsIn(each, up))];
   const reaping = all.find(isAboutReaping);
   const findings = [...new Set(all)].filter((each) => !isAboutReaping(each) || each === reaping);
-  const { length } = findings;
-  const advice =
-    length === 0 ? 'nothing to do' : `${length} ${length === 1 ? 'thing' : 'things'} to look at`;
-  return { headline: `${up.size} of ${nodes.length} up, ${advice}`, findings };
+  return { headline: headlineOf(status, findings.length - lost.length), findings };
 };
+
+/** Each member that is not healthy is one thing to look at, besides the `others`. */
+export const headlineOf = (status: Status, others: number): string => {
+  const members = membersIn(status);
+  const up = members.filter(({ health }) => health === 'healthy').length;
+  const things = members.length - up + others;
+  const advice =
+    things === 0 ? 'nothing to do' : `${things} ${things === 1 ? 'thing' : 'things'} to look at`;
+  return `${up} of ${members.length} up, ${advice}`;
+};
+
+const membersIn = ({ nodes }: Status): Status['nodes'] =>
+  nodes.filter(({ state }) => state !== 'removed' && state !== 'left');
 
 /** Each node words this note with its own figures. */
 const isAboutReaping = (finding: string): boolean => finding.startsWith('reaping waits');

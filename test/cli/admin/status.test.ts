@@ -31,6 +31,23 @@ statuses('names those that are not healthy below the table', () => {
   assert.match(text, /^nodes: 299 healthy, 1 down \(n77\)$/m);
 });
 
+const firstLineOf = (status) => tableOf(status).split('\n')[0];
+
+statuses('begins with a verdict, which says if only one node was asked', () => {
+  const view = viewOf('n1', () => false);
+  assert.equal(firstLineOf(view), '300 of 300 up, nothing to do, as far as n1 knows');
+  const troubled = viewOf('n1', (id) => id === 'n7' || id === 'n8');
+  troubled.nodes[7].state = 'removed';
+  const ofAll = { ...troubled, nodes: seenByAll(troubled, [view]), notes: ['a disk is full'] };
+  assert.equal(firstLineOf(ofAll), '298 of 299 up, 2 things to look at');
+});
+
+statuses('does not call requests fast below the figures of a slow minute', () => {
+  const admission = { tasks: [], pressure: 'easy', slices: 9, writeP99Ms: 272, thresholdMs: 50 };
+  const text = tableOf({ ...viewOf('n1', () => false), admission });
+  assert.match(text, /last minute.* 272.0 ms.*\n.*in the last seconds, requests met the target/);
+});
+
 statuses('stays short when the cluster is split in halves', () => {
   const half = new Set(IDS.slice(0, 150));
   const views = IDS.map((node) => viewOf(node, (id) => half.has(id) !== half.has(node)));
