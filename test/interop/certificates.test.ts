@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { connect, createServer } from 'node:tls';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
 import { launch } from '../launch.ts';
 import { cli } from '../live/harness.ts';
@@ -136,6 +137,39 @@ certificates('a certificate of an unknown authority is named as the reason', asy
   const u1 = await start('u1', 'unknown', founding);
   const u2 = await start('u2', 'right', [...founding, '--seed', u1.url]);
   await statusUntil(u2.url, (text) => /TLS refuses .*self.signed.*NODE_EXTRA_CA_CERTS/.test(text));
+});
+
+const issue = (name, flags = '') => {
+  const args = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name}
+    -keyout ${name}.key -out ${name}.pem ${flags}`;
+  execFileSync('openssl', args.trim().split(/\s+/), { cwd: dir, stdio: 'pipe' });
+};
+const sign = (id, ca) =>
+  issue(id, `-CA ${ca}.pem -CAkey ${ca}.key -addext subjectAltName=IP:127.0.0.1`);
+const trustOnly = (...names) => writeFileSync(path('ca.pem'), names.map(textOf).join(''));
+const startMutual = (id, seeds) => {
+  const security = { tlsCert: path(`${id}.pem`), tlsKey: path(`${id}.key`), tlsCa: path('ca.pem') };
+  const founding = { bootstrap: 'c1,c2', partitions: 8 };
+  return startNode({ id, dataDir: path(id), seeds, security, logLevel: 'silent', ...founding });
+};
+
+certificates('an authority is replaced by reloads, and new links form at each step', async () => {
+  for (const ca of ['old', 'new']) issue(ca);
+  for (const id of ['c1', 'c2']) sign(id, 'old');
+  trustOnly('old.pem');
+  await using c1 = await startMutual('c1', []);
+  for (const step of [
+    () => trustOnly('old.pem', 'new.pem'),
+    () => sign('c2', 'new'),
+    () => sign('c1', 'new'),
+    () => trustOnly('new.pem'),
+  ]) {
+    step();
+    c1.reload();
+    await using c2 = await startMutual('c2', [c1.url]);
+    const put = () => c2.client().put('k', 'v', { w: 2 });
+    await eventually('both take a write', () => put().then(Boolean, () => false));
+  }
 });
 
 certificates.run();
