@@ -57,11 +57,15 @@ export const verifierOf = (issuers: readonly Issuer[]): SignedTokens['verify'] =
     const named = keyed.filter(({ issuer }) => issuer.name === payload['iss']);
     if (named.length === 0)
       return "the token's iss is no issuer in the tokens file, as this node last read it on SIGHUP or at its start";
+    const fitting = named.filter(({ key }) => algorithmsOf(key).includes(header['alg']));
+    if (fitting.length === 0) {
+      const expected = new Set(named.map(({ key }) => algorithmsOf(key)[0]));
+      return `the token's alg must be ${[...expected].join(' or ')}, the algorithm of its issuer's key`;
+    }
     const [signed, bytes] = [Buffer.from(`${head}.${body}`), Buffer.from(signature, 'base64url')];
-    const signer = named.find(({ key }) => {
+    const signer = fitting.find(({ key }) => {
       const digest = key.asymmetricKeyType === 'ec' ? 'sha256' : null;
-      const isMeant = algorithmsOf(key).includes(header['alg']);
-      return isMeant && verify(digest, signed, { key, dsaEncoding: 'ieee-p1363' }, bytes);
+      return verify(digest, signed, { key, dsaEncoding: 'ieee-p1363' }, bytes);
     });
     if (signer === undefined) return "the token is not signed with its issuer's key";
     const claims = claimsOf(payload);

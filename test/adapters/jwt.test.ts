@@ -70,9 +70,9 @@ jwt("the algorithm is that of the issuer's key, whatever the token says", () => 
     `${hmac}.${createHmac('sha256', shop.entry.key).update(hmac).digest('base64url')}`,
     shop.signed(CLAIMS, { alg: 'ES256' }),
     shop.signed(CLAIMS, {}),
-    newIssuer().signed(CLAIMS),
   ];
-  for (const token of forged) assert.match(judge(token), /not signed with its issuer's key/);
+  for (const token of forged) assert.match(judge(token), /^the token's alg must be EdDSA, /);
+  assert.match(judge(newIssuer().signed(CLAIMS)), /not signed with its issuer's key/);
   assert.match(judge(shop.signed(CLAIMS, { alg: 'EdDSA', crit: ['b64'] })), /crit/);
   const other = newIssuer({ name: 'other' });
   const both = judgeBy(shop.entry, other.entry);
