@@ -51,6 +51,7 @@ import type { Links } from './ports/links.ts';
 import type { Storage } from './ports/storage.ts';
 import { openRedis, redisAddressOf } from './server/redis.ts';
 import type { RedisListener } from './server/redis.ts';
+import { chromiumNote, reloadNote } from './server/security-notes.ts';
 import { warnOfPartitions, warnOfSettled } from './server/settled-settings.ts';
 import { openStorage, readStored } from './server/storage.ts';
 import { withHomeSite } from './server/strong-prefixes.ts';
@@ -131,6 +132,7 @@ export const startNode = async (
     const spared = rateLimitedTrace(log, systemClock);
     const trace = inspector?.recorder.listening(spared) ?? spared;
     const incidents: Incidents = new Incidents(systemClock, trace);
+    const refusedHost = (name: string): void => incidents.refusedHost(name);
     const tls = credentials.tls();
     links = await openWsLinks({
       host,
@@ -141,6 +143,7 @@ export const startNode = async (
       pageOrigins: () => credentials.issuers().origins,
       crowded: (how) => incidents.add(how),
       refusedOrigin: (origin) => incidents.refusedOrigin(origin),
+      refusedHost,
       ...hostsOf(host, options),
     });
     const { renewTls, checkOrigins } = links;
@@ -160,6 +163,7 @@ export const startNode = async (
     const advertise = options.advertise ?? url;
     const certificateFault = (): string | undefined =>
       credentials.certificateFault(systemClock.wallMs(), advertise);
+    let failedReload: string | false = false;
     const parts: NodeParts = {
       self: id,
       config,
@@ -177,6 +181,7 @@ export const startNode = async (
       commands: { ...faultCommands(id, faults), ...storyCommands(id, inspector?.recorder) },
       advertise,
       certificateFault,
+      securityNotes: () => [failedReload, chromiumNote(id, options, credentials)],
       place: { site: options.site, zone: options.zone, weight: options.weight },
       watch: inspector?.recorder,
       seeds,
@@ -208,21 +213,35 @@ export const startNode = async (
     const strongStart = planStrongStart(node, id, claim.strong, options);
     warnOfSettled(node.ringView.inForce, id, options, trace);
     if (founders !== undefined) warnOfPartitions(node.ringView.inForce, trace);
-    const limits = { heapBytes: heapLimitBytes(), containerBytes: containerBytes(), machineBytes: totalmem() };
+    const limits = {
+      heapBytes: heapLimitBytes(),
+      containerBytes: containerBytes(),
+      machineBytes: totalmem(),
+    };
     logMemory(budgetBytes, config, limits, trace);
     for (const door of doors) trace.log('warn', 'security.open', { door });
     const warnOf = (doubts: readonly string[]): void => {
       for (const why of doubts) trace.log('warn', 'node.ambiguous-setting', { why });
     };
     warnOf([...doubtsOfOptions(options), ...credentials.doubts()]);
-    const checkCertificate = (): void => {
+    const warnOfTls = (): void => {
       const why = certificateFault();
       if (why !== undefined) trace.log('warn', 'certificate.invalid', { why });
+      const note = chromiumNote(id, options, credentials);
+      if (note !== false) trace.log('warn', 'security.pages-blocked', { why: note });
     };
-    checkCertificate();
+    warnOfTls();
     redis = redisAddress && (await openRedis(redisAddress, node, parts, tls));
     // The last step that may throw here: a node already started would go on without its caller.
-    const admin = await openAdmin(options, node, storage, inspector, credentials, trace);
+    const admin = await openAdmin(
+      options,
+      node,
+      storage,
+      inspector,
+      credentials,
+      trace,
+      refusedHost,
+    );
     node.start();
     const clock = clockOfClients(node);
     const handler = handlerOf(node);
@@ -245,15 +264,17 @@ export const startNode = async (
           const renewed = credentials.tls();
           if (renewed !== undefined) renewTls(renewed);
         } catch (error) {
+          failedReload = reloadNote(id, error as Error);
           trace.log('error', 'security.unchanged', { why: (error as Error).message });
           throw error;
         }
+        failedReload = false;
         checkOrigins();
         node.clientPort.checkTokens();
         redis?.reload(credentials.tls());
         trace.log('info', 'security.reloaded');
         warnOf(credentials.doubts());
-        checkCertificate();
+        warnOfTls();
       },
       stop,
       [Symbol.asyncDispose]: stop,

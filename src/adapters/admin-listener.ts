@@ -31,6 +31,8 @@ export type AdminListenerOptions = {
   readonly routes: AdminRoutes;
   /** Names the listener answers to, besides loopback names and `host`. */
   readonly hosts?: readonly string[];
+  /** The listener calls this with each other name that it refuses. */
+  readonly refusedHost?: (name: string) => void;
   /** The token that clients must send; absent if everybody who can connect may look. */
   readonly token?: string;
   /** How often viewers are pinged, and the tokens of idle ones checked. */
@@ -246,10 +248,10 @@ const UPGRADE = { upgrade: 'websocket' } as const;
 /** Refuses other host names (DNS rebinding), and scripts of other pages. */
 const strangeness = (
   request: IncomingMessage,
-  { host, hosts }: AdminListenerOptions,
+  options: AdminListenerOptions,
 ): Refusal | undefined => {
   const header = request.headers.host ?? '';
-  const strange = strangeName(request, { host, hosts });
+  const strange = strangeName(request, options);
   if (strange !== undefined) return { status: 421, reason: strange };
   const { origin } = request.headers;
   // Only this listener's own pages may use it.

@@ -7,7 +7,17 @@
  */
 import { closeSync, existsSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
 import { DataDirectoryError } from './data-lock.ts';
-import { EMPTY_TREE, MAGIC, META, VERSION, childrenOf, newerMeta, numberAt, tablesIn, treeAt } from './lmdb-pages.ts';
+import {
+  EMPTY_TREE,
+  MAGIC,
+  META,
+  VERSION,
+  childrenOf,
+  newerMeta,
+  numberAt,
+  tablesIn,
+  treeAt,
+} from './lmdb-pages.ts';
 import type { Tree } from './lmdb-pages.ts';
 
 /** Throws DataDirectoryError if the file at `path` is damaged; it may be absent or empty. */

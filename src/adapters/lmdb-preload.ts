@@ -3,7 +3,15 @@
  * disk at each page. This reads the tree level by level, and nearby pages together.
  */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { EMPTY_TREE, META, childrenOf, largeValuesOf, newerMeta, tablesIn, treeAt } from './lmdb-pages.ts';
+import {
+  EMPTY_TREE,
+  META,
+  childrenOf,
+  largeValuesOf,
+  newerMeta,
+  tablesIn,
+  treeAt,
+} from './lmdb-pages.ts';
 
 /** One read takes at most `pagesMax` pages, and joins wanted ones that are `gapMax` apart. */
 const RUN = { pagesMax: 256, gapMax: 8 } as const;

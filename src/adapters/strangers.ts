@@ -29,19 +29,27 @@ export const listening = (
     });
   });
 
+type Names = {
+  readonly host: string;
+  readonly hosts?: readonly string[] | undefined;
+  readonly refusedHost?: (name: string) => void;
+};
+
 /**
  * Why the Host header is refused if it is not a name of this node (DNS rebinding); otherwise
  * undefined. `host`: where we listen. On a wildcard address without `hosts` every name is accepted.
  */
 export const strangeName = (
   { headers }: IncomingMessage,
-  { host, hosts }: { readonly host: string; readonly hosts?: readonly string[] | undefined },
+  { host, hosts, refusedHost }: Names,
 ): string | undefined => {
   if (isWildcard(host) && hosts === undefined) return undefined;
   const name = hostName(headers.host ?? '');
   // Clients send names in lower case, however they were configured here.
   const ours = [...LOOPBACK, host, ...(hosts ?? [])].map((each) => each.toLowerCase());
-  return ours.includes(name) ? undefined : `this node does not answer to ${JSON.stringify(name)}`;
+  if (ours.includes(name)) return undefined;
+  refusedHost?.(name);
+  return `this node does not answer to ${JSON.stringify(name)}`;
 };
 
 /** The name in a Host header, without port and brackets. */

@@ -49,6 +49,8 @@ export type WsLinksOptions = {
    * this list every name is accepted, and only the list of origins keeps web pages out.
    */
   readonly hosts?: readonly string[];
+  /** The listener calls this with each other name that it refuses. */
+  readonly refusedHost?: (name: string) => void;
   /** Absent: connections are not encrypted. */
   readonly tls?: TlsMaterial | undefined;
   readonly limits: WsLimits;
@@ -270,7 +272,7 @@ const judge = (
   request: IncomingMessage,
   options: WsLinksOptions,
 ): LinkPurpose | readonly [number, string] => {
-  const { hosts, host, refusedOrigin } = options;
+  const { refusedOrigin } = options;
   const purpose = purposeOf(request);
   if (purpose === undefined) return [404, 'not found'];
   if (request.headers.upgrade?.toLowerCase() !== 'websocket') {
@@ -280,7 +282,7 @@ const judge = (
   if (SECRET_PARAMETERS.some((name) => parameters.has(name))) {
     return [400, 'a token belongs in HELLO, not in the URL'];
   }
-  const strange = strangeName(request, { host, hosts });
+  const strange = strangeName(request, options);
   if (strange !== undefined) return [421, strange];
   const { origin } = request.headers;
   if (origin !== undefined && !isAllowed(origin, purpose, options)) {

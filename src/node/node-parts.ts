@@ -70,6 +70,8 @@ export type NodeParts = {
   readonly signedTokens?: SignedTokens | undefined;
   /** How other nodes prove that they belong to the cluster; by default they need not. */
   readonly peerTrust?: PeerTrust | undefined;
+  /** Returns notes for the status about the node's security files. */
+  readonly securityNotes?: (() => readonly (string | false)[]) | undefined;
   /** Why others would refuse this node's certificate now, if so. */
   readonly certificateFault?: (() => string | undefined) | undefined;
   /** The node has stopped by itself: it failed for good, or its cluster does not take it back. */

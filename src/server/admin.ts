@@ -36,6 +36,7 @@ export const openAdmin = async (
   inspector: Inspector | undefined,
   credentials: Credentials,
   trace: Trace,
+  refusedHost: (name: string) => void,
 ): Promise<Admin | undefined> => {
   if (options.admin === undefined || inspector === undefined) return undefined;
   const { host, port } = parseListen(options.admin, 'admin');
@@ -62,6 +63,7 @@ export const openAdmin = async (
       sockets: viewers.sockets,
     },
     failed: (path, error) => trace.log('error', 'admin.failed', { path, error: String(error) }),
+    refusedHost,
     admits: (bearer, path) => mayWatch(credentials.tokens(), bearer, path),
     anonymous: options.security?.tokensFile === undefined ? 'admin' : 'guest',
     ...(token === undefined ? {} : { token }),

@@ -298,6 +298,8 @@ export type IncidentCounts = {
   readonly refusedForDescriptors: number;
   /** Connections dropped at `links.connectionsMax`. */
   readonly refusedAtLimit: number;
+  /** This counts requests whose Host header was refused. Earlier releases do not report it. */
+  readonly refusedHosts?: number;
   /** Web pages refused for their origin. Earlier releases do not count them. */
   readonly refusedOrigins?: number;
   /** Reads of the data file that ended with an error. */

@@ -12,6 +12,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
@@ -279,6 +280,57 @@ security('the command says how to reach a node with TLS', async () => {
   assert.match(plain.stderr, /socket hang up.*say wss:/);
   const distrustful = await cli(['status'], url);
   assert.match(distrustful.stderr, /first certificate.*NODE_EXTRA_CA_CERTS/);
+});
+
+security('a name that is missing from hosts is named in the status, on both ports', async () => {
+  const lines = [];
+  const logTo = { write: (line) => lines.push(line) };
+  const node = await start({ admin: '127.0.0.1:0', logLevel: 'warn', logTo });
+  const refusalOf = (url, host) =>
+    new Promise((resolve) =>
+      new WebSocket(url, 'coterie.1.cbor', { headers: { host } }).on('error', resolve),
+    );
+  const note = () => node.status().notes.find((each) => each.includes('--hosts'));
+  assert.match(String(await refusalOf(`${node.url}/v1`, 'db.example:7400')), /421/);
+  assert.match(note(), /^n1 .*"db\.example"/);
+  const headers = { host: `admin\x9b31m${'x'.repeat(4000)}` };
+  const page = await new Promise((resolve) => get(node.inspectorUrl, { headers }, resolve));
+  assert.equal(page.resume().statusCode, 421);
+  assert.match(note(), /^n1 [ -~]*"admin[ -~]{1,400}$/);
+  assert.equal(lines.filter((line) => line.includes('"security.host-refused"')).length, 1);
+});
+
+security(
+  'a failed reload is in the status until one succeeds, without the text of the file',
+  async () => {
+    const tokensFile = file('{"tokens":[]}');
+    const node = await start({ security: { tokensFile } });
+    const notes = () => node.status().notes.join();
+    writeFileSync(tokensFile, '{"tokens":[hunter2]}');
+    assert.throws(() => node.reload(), RangeError);
+    assert.match(notes(), /n1 could not reload its tokensFile/);
+    assert.doesNotMatch(notes(), /hunter2/);
+    writeFileSync(tokensFile, '{"tokens":[]}');
+    node.reload();
+    assert.doesNotMatch(notes(), /reload/);
+  },
+);
+
+security('a node with tls.ca and origins says that Chromium cannot connect', async () => {
+  const lines = [];
+  const log = { logLevel: 'warn', logTo: { write: (line) => lines.push(line) } };
+  const told = (node) =>
+    [node.status().notes, lines.splice(0)].map((texts) => /Chromium/.test(texts.join()));
+  const tls = { tlsCert: file(N1_CERT), tlsKey: file(N1_KEY) };
+  const mutual = { ...tls, tlsCa: file(CA), tokensFile: file('{"tokens":[]}') };
+  const origins = ['https://shop.example'];
+  assert.deepEqual(told(await start({ ...log, origins, security: tls })), [false, false]);
+  assert.deepEqual(told(await start({ ...log, origins, security: mutual })), [true, true]);
+  const node = await start({ ...log, security: mutual });
+  assert.deepEqual(told(node), [false, false]);
+  writeFileSync(mutual.tokensFile, JSON.stringify({ tokens: [], origins }));
+  node.reload();
+  assert.deepEqual(told(node), [true, true]);
 });
 
 security('a refused origin is named in the status, and once in the log', async () => {

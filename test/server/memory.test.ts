@@ -13,7 +13,11 @@ const MiB = 2 ** 20;
 const warningsOf = (heapMiB, containerMiB, config = {}, machineMiB = 8192) => {
   const warnings = [];
   const log = (level, _, { why }) => level === 'warn' && warnings.push(why);
-  const limits = { heapBytes: heapMiB * MiB, containerBytes: containerMiB * MiB, machineBytes: machineMiB * MiB };
+  const limits = {
+    heapBytes: heapMiB * MiB,
+    containerBytes: containerMiB * MiB,
+    machineBytes: machineMiB * MiB,
+  };
   logMemory(512 * MiB, configWith(config, '512MiB'), limits, { log });
   return warnings.join('; ');
 };

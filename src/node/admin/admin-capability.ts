@@ -18,6 +18,7 @@ type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
     'config' | 'clock' | 'incidents' | 'send' | 'nextNumber' | 'status' | 'commands'
   > & {
     readonly peers: Peers;
+    readonly securityNotes?: (() => readonly (string | false)[]) | undefined;
     readonly watch?: Watch | undefined;
     readonly logLevels?: LogLevels | undefined;
     readonly logLevelsChanged: () => void;
@@ -60,7 +61,7 @@ export const admin = (dependencies: Dependencies): Capability => {
     },
     on: { peerLost: (node) => relay.lost(node) },
     status: () => ({ incidents: incidents.counts }),
-    notes: () => incidents.notes(self),
+    notes: () => [...incidents.notes(self), ...(dependencies.securityNotes?.() ?? [])],
     metrics: () => incidentMetrics(incidents.counts),
   };
 };

@@ -16,15 +16,21 @@ export type Incident = keyof IncidentCounts;
 const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
 const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
 const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
+const MORE_HOSTS = 'if the name is yours, add it to --hosts';
 
-/** A stranger chooses the origin, so no more of it is shown. */
-const ORIGIN_BYTES_MAX = 200;
+/** A stranger chooses a header, so no more of it is shown. */
+const HEADER_BYTES_MAX = 200;
+
+/** `header` has one character for each byte, as Node.js reads headers. */
+const shown = (header: string): string =>
+  showBytes(bytesOfString(header.slice(0, HEADER_BYTES_MAX)));
 
 /** Dropped lines are reported by the log itself, once it takes lines again. */
 const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts, LogLevel?]>>> = {
   descriptorsLow: ['node.descriptors.low', { advice: MORE_DESCRIPTORS }],
   refusedForDescriptors: ['node.connection.refused', { why: 'too few file descriptors' }],
   refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
+  refusedHosts: ['security.host-refused', { advice: MORE_HOSTS }, 'warn'],
   refusedOrigins: ['security.origin-refused', { advice: MORE_ORIGINS }, 'warn'],
   readsFailed: ['disk.unreadable', {}],
 };
@@ -42,9 +48,11 @@ export class Incidents {
     descriptorsLow: 0,
     refusedForDescriptors: 0,
     refusedAtLimit: 0,
+    refusedHosts: 0,
     refusedOrigins: 0,
     readsFailed: 0,
   };
+  #lastHost = '';
   #lastOrigin = '';
   readonly #lastAtMs = new Map<Incident, number>();
   readonly #loggedAtMs = new Map<Incident, number>();
@@ -69,9 +77,13 @@ export class Incidents {
     this.#trace.log(logged[2] ?? 'error', logged[0], { ...logged[1], ...facts, count });
   }
 
-  /** `header` has one character for each byte, as Node.js reads headers. */
+  refusedHost(name: string): void {
+    this.#lastHost = shown(name);
+    this.add('refusedHosts', { host: this.#lastHost });
+  }
+
   refusedOrigin(header: string): void {
-    this.#lastOrigin = showBytes(bytesOfString(header.slice(0, ORIGIN_BYTES_MAX)));
+    this.#lastOrigin = shown(header);
     this.add('refusedOrigins', { origin: this.#lastOrigin });
   }
 
@@ -98,6 +110,11 @@ export class Incidents {
         ['refusedAtLimit'],
         `reached its limit of connections (${refusedAtLimit} refused)`,
         MORE_CONNECTIONS,
+      ),
+      ...note(
+        ['refusedHosts'],
+        `refused a request for the name "${this.#lastHost}" (${this.#counts.refusedHosts} refused in all)`,
+        MORE_HOSTS,
       ),
       ...note(
         ['refusedOrigins'],
