@@ -22,6 +22,7 @@ import { clientOver } from './client/direct-transport.ts';
 import { Stamps } from './client/api/stamps.ts';
 import { FEATURES } from './core/ring/features.ts';
 import type { NodeId } from './core/base/ids.ts';
+import { VERSION } from './core/base/version.ts';
 import { isPartitionCount } from './core/ring/ring.ts';
 import { claimDataDirectory, claimOf } from './server/data-directory.ts';
 import { storyCommands } from './inspector/story-commands.ts';
@@ -148,6 +149,7 @@ export const startNode = async (
     });
     const { renewTls, checkOrigins } = links;
     const url = links.address();
+    trace.log('info', 'node.starting', { version: VERSION });
     if (options.advertise === undefined && isWildcard(host)) {
       trace.log('warn', 'advertise.missing', {
         url,

@@ -1,6 +1,6 @@
 /** Every command of `coterie` and its file. Only the file of the command that runs is loaded. */
-import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
+import { VERSION } from '../core/base/version.ts';
 import { path } from './shared/flag-values.ts';
 import { printable, withoutPasswords } from './shared/terminal.ts';
 
@@ -108,15 +108,10 @@ export const programFor = async (name?: string): Promise<Command> => {
     const { addCompletionCommand } = await import('./completion.ts');
     addCompletionCommand(program);
     // Only here: after a command, commander would take a value such as -Very for this flag.
-    program.version(version(), '-V, --version', 'print the version of coterie');
+    program.version(VERSION, '-V, --version', 'print the version of coterie');
   }
   everywhere(program, 'coterie');
   return program;
-};
-
-const version = (): string => {
-  const text = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { readonly version: string }).version;
 };
 
 /** `typed` is the command with those above it: `coterie ring show`. */

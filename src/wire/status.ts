@@ -37,6 +37,8 @@ export type NodeStatus = {
 export type Status = {
   /** The answering node. */
   readonly node: NodeId;
+  /** The answering node runs this version of coterie. Nodes of 0.1.0 do not report it. */
+  readonly version?: string;
   readonly cluster: string;
   /** The site whose ring the answering node has. */
   readonly site: string;

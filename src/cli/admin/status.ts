@@ -55,9 +55,19 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
   const silent = all.flatMap((each) =>
     'unreachable' in each ? [`${each.node} could not be asked: ${each.unreachable}`] : [],
   );
-  const notes = [...cutLinkNotes(ours), ...noted, ...silent];
+  const notes = [...cutLinkNotes(ours), ...noted, ...silent, ...versionNotes(ours)];
   const combined = { ...status, nodes: seenByAll(status, ours), notes };
   return hasSites(status) ? withSites(combined, ours) : combined;
+};
+
+const versionOf = ({ version = '0.1.0' }: Status): string => version;
+
+export const versionNotes = (statuses: readonly Status[]): readonly string[] => {
+  const groups = [...new Set(statuses.map(versionOf))].map((version) => {
+    const ids = statuses.filter((each) => versionOf(each) === version).map(({ node }) => node);
+    return `${version} (${someOf(ids)})`;
+  });
+  return groups.length > 1 ? [`the nodes run different versions: ${groups.join(', ')}`] : [];
 };
 
 /** Below a longer table, the nodes that are not healthy are named once more. */
@@ -90,7 +100,7 @@ export const tableOf = (status: Status | StatusOfSites): string => {
     node.address,
   ]);
   const copies = isOfSites ? `${status.sites.length} sites` : `N = ${status.n}`;
-  const facts = `cluster ${status.cluster}, ${copies}, ${status.partitions} partitions`;
+  const facts = `cluster ${status.cluster}, ${copies}, ${status.partitions} partitions; ${status.node} runs ${versionOf(status)}`;
   return [
     verdictOf(status),
     facts,

@@ -1,4 +1,5 @@
 /** What operators ask of any node: keys and the ring, live settings, other nodes, the inspector. */
+import { VERSION } from '../../core/base/version.ts';
 import type { LogLevels } from '../../ports/trace.ts';
 import type { Watch } from '../../ports/watch.ts';
 import { runAdminCommand } from '../capability/admin-commands.ts';
@@ -8,6 +9,7 @@ import { anyToken, roleOn } from '../capability/client-requests.ts';
 import { LiveSettings } from '../config/live-settings.ts';
 import type { Peers } from '../peers/peers.ts';
 import { incidentMetrics } from '../telemetry/incidents.ts';
+import { gauge } from '../telemetry/metric-kinds.ts';
 import { AdminRelay } from './admin-relay.ts';
 import { operatorCommands } from './operator-commands.ts';
 import type { OperatorParts } from './operator-commands.ts';
@@ -23,6 +25,12 @@ type Dependencies = Omit<OperatorParts, 'settings' | 'requestsOn'> &
     readonly logLevels?: LogLevels | undefined;
     readonly logLevelsChanged: () => void;
   };
+
+const BUILD_INFO = gauge(
+  'coterie_build_info',
+  'Always 1. Its label has the version of coterie that this node runs.',
+  [{ labels: { version: VERSION }, value: 1 }],
+);
 
 export const admin = (dependencies: Dependencies): Capability => {
   const { self, config, incidents, status, commands, peers, watch } = dependencies;
@@ -60,8 +68,8 @@ export const admin = (dependencies: Dependencies): Capability => {
       ),
     },
     on: { peerLost: (node) => relay.lost(node) },
-    status: () => ({ incidents: incidents.counts }),
+    status: () => ({ version: VERSION, incidents: incidents.counts }),
     notes: () => [...incidents.notes(self), ...(dependencies.securityNotes?.() ?? [])],
-    metrics: () => incidentMetrics(incidents.counts),
+    metrics: () => [BUILD_INFO, ...incidentMetrics(incidents.counts)],
   };
 };

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import { cutLinkNotes, seenByAll } from '../../../src/cli/admin/cut-links.ts';
 import { withSites } from '../../../src/cli/admin/site-status.ts';
-import { tableOf } from '../../../src/cli/admin/status.ts';
+import { tableOf, versionNotes } from '../../../src/cli/admin/status.ts';
 import { suite } from '../../suite.ts';
 
 const statuses = suite('the status of 300 nodes');
@@ -46,6 +46,14 @@ statuses('does not call requests fast below the figures of a slow minute', () =>
   const admission = { tasks: [], pressure: 'easy', slices: 9, writeP99Ms: 272, thresholdMs: 50 };
   const text = tableOf({ ...viewOf('n1', () => false), admission });
   assert.match(text, /last minute.* 272.0 ms.*\n.*in the last seconds, requests met the target/);
+});
+
+statuses('names versions that differ, and takes none for 0.1.0', () => {
+  const views = [{ node: 'n1', version: '0.2.0' }, { node: 'n2' }, { node: 'n3' }];
+  assert.deepEqual(versionNotes(views), [
+    'the nodes run different versions: 0.2.0 (n1), 0.1.0 (n2, n3)',
+  ]);
+  assert.deepEqual(versionNotes(views.slice(1)), []);
 });
 
 statuses('stays short when the cluster is split in halves', () => {
