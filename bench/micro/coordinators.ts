@@ -8,6 +8,7 @@ import { startRead } from '../../src/core/quorum/read-tally.ts';
 import { BLIND, EMPTY_RECORD, RECORD_LIMITS, write } from '../../src/core/record/record.ts';
 import { Nursery } from '../../src/node/coordinator/nursery.ts';
 import type { ActorHost } from '../../src/node/coordinator/nursery.ts';
+import { Stages } from '../../src/node/turns/stages.ts';
 import { VALUE } from './cases.ts';
 import type { Case } from './cases.ts';
 
@@ -43,6 +44,7 @@ export const cradle = (host: ActorHost, alive: number): Cradle => {
     self: a,
     clock: systemClock,
     trace: { log: nothing },
+    stages: new Stages(systemClock, { log: nothing }),
     aliveMax: 100_000,
     firstRequest: 0,
     host,

@@ -40,6 +40,7 @@ export class WsConnection implements Connection {
   /** Written at the end of this turn of the event loop. */
   readonly #gathered: Uint8Array[] = [];
   #gatheredBytes = 0;
+  #writeLater: (write: () => void) => void = setImmediate;
   #isGreeted = false;
   #failure = '';
   #tlsRefusal: string | undefined;
@@ -107,7 +108,7 @@ export class WsConnection implements Connection {
     this.#gathered.push(frame);
     this.#gatheredBytes += frame.length;
     if (this.#outlet?.pace === 'at-once') this.#flush();
-    else if (this.#gathered.length === 1) setImmediate(() => this.#flush());
+    else if (this.#gathered.length === 1) this.#writeLater(() => this.#flush());
   }
 
   sendShared(parts: readonly Uint8Array[]): boolean {
@@ -163,6 +164,7 @@ export class WsConnection implements Connection {
   }
 
   deliverTo(events: ConnectionEvents): void {
+    if (events.writeLater !== undefined) this.#writeLater = (write) => events.writeLater!(write);
     if (events.buffersChanged !== undefined) {
       this.#buffersChanged = () => events.buffersChanged!();
       this.#outlet?.socket.on('data', this.#buffersChanged);

@@ -5,7 +5,7 @@
  *
  * Events that arrive while another is handled wait until that is done, also those that the initial
  * actions cause. As in XState, effects run at once, except the initial ones, which run when the
- * initial state is known; and delays begin when an event has been handled.
+ * initial state is known; and delays begin when no event waits any more.
  */
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Arguments, Chart, Delay, Event, Place, Step, Way } from './chart.ts';
@@ -17,7 +17,7 @@ export type LifeEnds = {
   readonly crashed: (error: unknown) => void;
 };
 
-/** A delay of `after`. It has no timer until the event that caused it has been handled. */
+/** A delay of `after`. It has no timer while events wait, since they often cancel it. */
 type Wait = { readonly event: Event; readonly delayMs: number; timer: Timer | undefined };
 
 const NO_CONTEXT: object = {};
@@ -110,6 +110,7 @@ export class LightLife {
       if (this.#isOver()) return;
     }
     this.#state = 'at rest';
+    for (const wait of this.#waits) wait.timer ??= this.#timerOf(wait);
   }
 
   #isOver(): boolean {
@@ -121,13 +122,11 @@ export class LightLife {
     while (this.#take(this.#place.always)?.changes === true);
   }
 
-  /** Ends in a final state; otherwise starts the timers of new delays. */
+  /** Ends the coordinator if its state is final. */
   #finishEvent(): void {
     if (this.#place.isFinal) {
       this.stop();
       this.#ends.done();
-    } else if (!this.#isOver()) {
-      for (const wait of this.#waits) wait.timer ??= this.#timerOf(wait);
     }
   }
 

@@ -57,6 +57,7 @@ import { MemoryBudget } from './memory/memory-budget.ts';
 import { StrongKeys } from './ring/strong-keys.ts';
 import { segmentsAhead } from './segments/carried-records.ts';
 import { SegmentFetches } from './segments/segment-fetches.ts';
+import { Stages } from './turns/stages.ts';
 import { Turns } from './turns/turns.ts';
 
 /** What only the node itself can do or tell. */
@@ -176,7 +177,9 @@ export const composeComponents = (
     ring.replaceUnready(unready);
     events.phaseChanged();
   });
+  const stages = new Stages(clock, trace);
   const nursery = new Nursery({
+    stages,
     self,
     clock,
     trace,
@@ -274,6 +277,7 @@ export const composeComponents = (
   });
   const peers: Peers = new Peers({
     self,
+    stages,
     links,
     clock,
     random,
@@ -335,6 +339,7 @@ export const composeComponents = (
     self,
     config,
     clock,
+    stages,
     turns: new Turns(clock, config),
     budget: new MemoryBudget(clock, config),
     clocks,

@@ -40,6 +40,7 @@ import { composeComponents } from './components.ts';
 import type { Components } from './components.ts';
 import type { MemoryBudget } from './memory/memory-budget.ts';
 import type { Reply } from './peers/peers-parts.ts';
+import type { Stages } from './turns/stages.ts';
 import type { Turns } from './turns/turns.ts';
 import type { Mailboxes } from './pubsub/mailboxes.ts';
 import type { TopicTable } from './pubsub/topic-table.ts';
@@ -231,6 +232,10 @@ export class Node {
   /** The budget of a turn, which the node shares with its ports. */
   get turns(): Turns {
     return this.#components.turns;
+  }
+
+  get stages(): Stages {
+    return this.#components.stages;
   }
 
   /** The memory of the clients of all ports. */

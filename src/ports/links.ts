@@ -56,6 +56,8 @@ export type ConnectionEvents = {
   received(frame: Uint8Array): void;
   /** `partBytes` has grown, or `bufferedBytes` has shrunk. Only accepted connections of clients tell. */
   buffersChanged?(): void;
+  /** Calls `write` late in this turn. It sends the frames that a client's connection has gathered. */
+  writeLater?(write: () => void): void;
   /** Called exactly once, last; also when a dial fails (code 1006, or `TLS_REFUSED`). */
   closed(code: number, reason: string): void;
 };

@@ -53,6 +53,7 @@ export const factsOf = (
   topics: node.topics,
   mailboxes: node.mailboxes,
   turns: node.turns,
+  stages: node.stages,
   state: () => node.state,
   isWritable: () => node.takesOperations,
   partitions: () => node.ringView.inForce.partitions,
@@ -76,15 +77,16 @@ export class RedisPort {
 
   constructor(parts: RedisPortParts) {
     const { clock, trace } = parts;
-    const { budget, stalls, turns } = parts.node;
+    const { budget, stages, stalls, turns } = parts.node;
     const startedMs = clock.monotonicMs();
     const limited = rateLimited(1, clock);
     this.#host = {
       ...parts,
-      requests: new NodeRequests({ ...parts, stalls }),
+      requests: new NodeRequests({ ...parts, stages, stalls }),
       scripts: new ScriptCache(parts.sha1),
       commands: PORT_COMMANDS,
       budget,
+      stages,
       stalls,
       turns,
       statistics: this.#statistics,

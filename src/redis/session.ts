@@ -109,7 +109,6 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!this.#takesCommands) return;
     this.server.statistics.inputBytes += bytes.length;
     this.#flow.queue(bytes);
-    this.#flow.guard(() => this.#takeCommands());
   }
 
   ended(): void {
@@ -121,6 +120,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   closed(): void {
+    this.#flow.decodeQueued();
     if (this.isClosed) return;
     this.#state = 'closed';
     this.#command.plan = this.transaction = undefined;
@@ -155,6 +155,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (this.isClosed) return;
     this.server.cut(this, reason, why);
     this.#stream.terminate();
+    this.#flow.close();
     this.closed();
   }
 
@@ -171,7 +172,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   advance(): void {
     this.#answer();
-    this.#takeCommands();
+    this.decode();
     if (this.#takesCommands || !this.#pipeline.isIdle) return;
     if (this.#state === 'finishing') {
       this.#state = 'ended';
@@ -205,7 +206,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     if (!this.#pipeline.isWriting) this.subscriptions.write(this.protocol);
   }
 
-  #takeCommands(): void {
+  decode(): void {
     const [flow, pipeline] = [this.#flow, this.#pipeline];
     pipeline.resume();
     while (this.#takesCommands && pipeline.hasRoom && flow.mayStart && !flow.awaitsTurn) {

@@ -8,6 +8,7 @@ import { Listing } from '../../src/core/datatypes/listing.ts';
 import { accessBy } from '../../src/node/client-api/client-access.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
 import { MemoryBudget } from '../../src/node/memory/memory-budget.ts';
+import { Stages } from '../../src/node/turns/stages.ts';
 import { Turns } from '../../src/node/turns/turns.ts';
 import { RedisPort } from '../../src/redis/redis-port.ts';
 import { LifeClock, WorldClock } from '../../src/sim/runtime/clock.ts';
@@ -48,6 +49,7 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
     node: {
       budget,
       turns,
+      stages: new Stages(clock, { log: assert.fail }),
       stalls,
       hasFeature: () => true,
       hasDefaultTtl: () => false,

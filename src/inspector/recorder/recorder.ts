@@ -346,6 +346,7 @@ export class Recorder implements Watch {
   }
 
   bound(task: () => void): () => void {
+    if (this.#cause === undefined && !this.#isUnsampled) return task;
     const work = [this.#cause, this.#isUnsampled, this.#isPassingOn] as const;
     return () => {
       const before = [this.#cause, this.#isUnsampled, this.#isPassingOn] as const;

@@ -15,6 +15,7 @@ import type { Config } from '../config/config.ts';
 import type { Incidents } from '../telemetry/incidents.ts';
 import type { Meters } from '../telemetry/meters.ts';
 import type { NodeState, Status } from '../telemetry/status.ts';
+import type { Stages } from '../turns/stages.ts';
 import type { Turns } from '../turns/turns.ts';
 import type { AdminCommands } from './admin-commands.ts';
 import type { Interceptor, ServedRequests } from './client-requests.ts';
@@ -116,6 +117,7 @@ export type NodeBasics = {
   readonly digest: Digest;
   readonly trace: Trace;
   readonly turns: Turns;
+  readonly stages: Stages;
   readonly meters: Meters;
   readonly incidents: Incidents;
   /** Queues a message for a peer. It may be lost. */

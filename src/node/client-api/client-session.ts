@@ -153,11 +153,16 @@ export class ClientSession implements ConnectionEvents {
   received(frame: Uint8Array): void {
     if (this.#state === 'closing') return;
     const flow = this.#flow;
+    const isLarge = frame.length >= SMALL_FRAME_BYTES;
+    const savesCopy = isLarge && flow.nextInput === undefined && this.#mayDecode(frame);
     // HELLO never waits, since a stranger may send only a few bytes.
-    if (this.#state === 'serving' && (flow.nextInput !== undefined || !this.#mayDecode(frame)))
-      flow.queue(new Uint8Array(frame));
-    else flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
+    if (this.#state === 'serving' && !savesCopy) return flow.queue(new Uint8Array(frame));
+    flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
     this.#regulate();
+  }
+
+  writeLater(write: () => void): void {
+    this.#parts.stages.add('write', write);
   }
 
   buffersChanged(): void {
@@ -165,12 +170,16 @@ export class ClientSession implements ConnectionEvents {
   }
 
   advance(): void {
+    this.#reads.resume();
+    this.decode();
+  }
+
+  decode(): void {
     const flow = this.#flow;
     while (flow.nextInput !== undefined && this.#mayDecode(flow.nextInput.bytes)) {
       const { bytes, arrival } = flow.take()!;
       this.#decode(bytes, arrival);
     }
-    this.#reads.resume();
     this.#regulate();
   }
 
@@ -181,7 +190,8 @@ export class ClientSession implements ConnectionEvents {
   }
 
   get demand(): Demand {
-    const isDue = this.#flow.nextInput === undefined && this.#token.signed?.isPaused !== true;
+    const isBehind = this.#flow.awaitsTurn && this.#flow.nextInput !== undefined;
+    const isDue = !isBehind && this.#token.signed?.isPaused !== true;
     return isDue || this.#state === 'closing' ? 'more' : 'none';
   }
 
@@ -214,6 +224,7 @@ export class ClientSession implements ConnectionEvents {
   }
 
   closed(): void {
+    this.#flow.decodeQueued();
     this.#state = 'closing';
     this.#parts.clock.clearTimeout(this.#silence);
     this.#inFlight.clear();

@@ -15,11 +15,11 @@ import { earliestOf } from '../../core/base/deadline.ts';
 import type { Deadline } from '../../core/base/deadline.ts';
 import type { RoundRead } from '../../core/quorum/read-tally.ts';
 import type { RecordOfKey } from '../../core/record/record.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { GetRequest } from '../../wire/client-messages.ts';
 import type { PutReply, RequestId } from '../../wire/peer-messages.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { Stages } from '../turns/stages.ts';
 import type { CoordinatorPorts } from './coordinator-ports.ts';
 import { KeyQueue } from './key-queue.ts';
 import type { Group } from './key-queue.ts';
@@ -59,7 +59,7 @@ export type SharedCoordinators = {
 };
 
 export type BatchesDependencies = {
-  readonly clock: Clock;
+  readonly stages: Stages;
   readonly trace: Trace;
   readonly nursery: Nursery;
   readonly replica: Pick<Replica, 'mintBatch'>;
@@ -89,18 +89,18 @@ export class Batches {
   readonly #counts = { batches: 0, requests: 0 };
 
   constructor(dependencies: BatchesDependencies, shared: SharedCoordinators) {
-    const { clock, ports } = dependencies;
+    const { stages, ports } = dependencies;
     this.#dependencies = dependencies;
     this.#shared = shared;
     this.#putPorts = { reply: (request, it: PutReply) => ports.putReplies.answer(request, it) };
     this.#getPorts = { reply: (request, it: GetReply) => ports.getReplies.answer(request, it) };
     this.#puts = new KeyQueue({
-      clock,
+      stages,
       mayJoin: (first, next) => arePutsAlike(first.command, next.command) && endAlike(first, next),
       start: (group) => this.#attempt(group, 'refused', () => this.#readAhead(group)),
     });
     this.#gets = new KeyQueue({
-      clock,
+      stages,
       mayJoin: (first, next) => areGetsAlike(first.command, next.command) && endAlike(first, next),
       start: (group) => this.#attempt(group, 'refused', () => this.#read(group)),
     });

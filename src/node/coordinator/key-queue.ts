@@ -1,19 +1,19 @@
 /**
  * Gathers the requests that arrive for each key during one turn of the event loop, and hands them
- * on in groups at its end. No request waits for a timer or for another's answer, and the busier the
- * node, the longer its turns and the larger the groups.
+ * on in groups in the stage `route`. No request waits for a timer or for another's answer, and the
+ * busier the node, the longer its turns and the larger the groups.
  */
 import type { Key } from '../../core/base/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Stages } from '../turns/stages.ts';
 
 /** Requests for one key, in the order of their arrival. */
 export type Group<Item> = readonly [Item, ...Item[]];
 
 export type KeyQueueOptions<Item> = {
-  readonly clock: Pick<Clock, 'endOfTurn'>;
+  readonly stages: Pick<Stages, 'add'>;
   /** Whether `item` may join the group that `first` began. */
   readonly mayJoin: (first: Item, item: Item) => boolean;
-  /** Must not throw: nobody would catch it. What is added meanwhile waits for the next turn. */
+  /** What is added meanwhile begins new groups. */
   readonly start: (group: Group<Item>) => void;
 };
 
@@ -26,8 +26,8 @@ export class KeyQueue<Item> {
   }
 
   add(key: Key, item: Item): void {
-    const { clock, mayJoin } = this.#options;
-    if (this.#groups.size === 0) clock.endOfTurn(() => this.#startAll());
+    const { stages, mayJoin } = this.#options;
+    if (this.#groups.size === 0) stages.add('route', () => this.#startAll());
     const groups = this.#groups.get(key);
     const group = groups?.find(([first]) => mayJoin(first, item));
     if (group !== undefined) group.push(item);

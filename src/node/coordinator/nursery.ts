@@ -28,6 +28,7 @@ import { chartOf } from '../../host/chart.ts';
 import { xstateClock } from '../../host/xstate-clock.ts';
 import { LightLife } from '../../host/light-host.ts';
 import { Timers } from '../../host/timers.ts';
+import type { Stage, Stages } from '../turns/stages.ts';
 
 export type CoordinatorEvent =
   | PutEvent
@@ -47,6 +48,8 @@ export type Birth = {
   readonly input: unknown;
   /** The requests that share this coordinator, if it is that of a batch. */
   readonly members?: readonly RequestId[] | undefined;
+  /** The coordinator is numbered and counted at once, but starts and replies in these stages. */
+  readonly stages?: { readonly start: Stage; readonly reply?: Stage } | undefined;
   /** Answers the client when the machine itself broke: code INTERNAL. */
   readonly onCrash: (error: unknown) => void;
 };
@@ -58,6 +61,7 @@ export type NurseryParts = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly trace: Trace;
+  readonly stages: Stages;
   readonly aliveMax: number;
   /** Random, so that an answer to a former life finds nobody. */
   readonly firstRequest: RequestId;
@@ -66,11 +70,12 @@ export type NurseryParts = {
   readonly host?: ActorHost | undefined;
 };
 
-type Life = { send(event: CoordinatorEvent): void; stop(): unknown };
+type Life = { start(): unknown; send(event: CoordinatorEvent): void; stop(): unknown };
 type Living = {
   readonly request: RequestId;
   readonly input: unknown;
   readonly life: Life;
+  birth: Birth;
   readonly watch: CoordinatorWatch | undefined;
 };
 
@@ -80,6 +85,7 @@ export class Nursery {
   readonly #watch: Watch | undefined;
   readonly #host: ActorHost;
   readonly #timers: Timers;
+  readonly #stages: Stages;
   readonly #trace: Trace;
   readonly #aliveMax: number;
   #lastRequest: RequestId;
@@ -87,7 +93,9 @@ export class Nursery {
   #onEmpty: (() => void)[] = [];
   #isStopped = false;
 
-  constructor({ self, clock, trace, aliveMax, firstRequest, watch, host = 'light' }: NurseryParts) {
+  constructor(parts: NurseryParts) {
+    const { self, clock, trace, stages, aliveMax, firstRequest, watch, host = 'light' } = parts;
+    this.#stages = stages;
     this.#self = self;
     this.#watch = watch;
     this.#host = host;
@@ -122,30 +130,43 @@ export class Nursery {
     const watch = this.#watch?.born(request, machineOf(birth.logic), birth.input, batch);
     const input = watch === undefined ? birth.input : watch.input;
     const ends = {
-      done: () => this.#bury(request, 'done'),
-      crashed: (error: unknown) => {
-        this.#trace.log('error', 'coordinator.crashed', { request, error: String(error) });
-        birth.onCrash(error);
-        this.#bury(request, 'crashed');
-      },
+      done: () => this.inStage(birth.stages?.reply, () => this.#bury(request, 'done')),
+      crashed: (error: unknown) => this.#crash(request, birth, error),
     };
     const inspect = watch?.inspect;
     const chart =
       this.#host === 'light' && inspect === undefined ? chartOf(birth.logic) : undefined;
-    if (chart !== undefined) {
-      const life = new LightLife(chart, input, this.#timers, ends);
-      this.#alive.set(request, { request, input, life, watch });
-      life.start();
-      return;
-    }
-    const actor = createActor(birth.logic, {
-      input,
-      clock: xstateClock(this.#timers),
-      ...(inspect === undefined ? {} : { inspect }),
+    let life: Life;
+    if (chart === undefined) {
+      const actor: AnyActorRef = createActor(birth.logic, {
+        input,
+        clock: xstateClock(this.#timers),
+        ...(inspect === undefined ? {} : { inspect }),
+      });
+      actor.subscribe({ complete: ends.done, error: ends.crashed });
+      life = actor;
+    } else life = new LightLife(chart, input, this.#timers, ends);
+    this.#alive.set(request, { request, input, life, birth, watch });
+    this.inStage(birth.stages?.start, () => life.start());
+  }
+
+  #crash(request: RequestId, birth: Birth, error: unknown): void {
+    this.#trace.log('error', 'coordinator.crashed', { request, error: String(error) });
+    // The failure is passed on at once: in a later stage it could throw again without end.
+    const living = this.#alive.get(request);
+    if (living !== undefined) living.birth = { ...birth, stages: undefined };
+    living?.life.stop();
+    birth.onCrash(error);
+    this.#bury(request, 'crashed');
+  }
+
+  /** Goes on with the current request at once or in `stage`, unless the node has stopped by then. */
+  inStage(stage: Stage | undefined, step: () => void): void {
+    if (stage === undefined) return step();
+    const bound = this.#watch?.bound(step) ?? step;
+    this.#stages.add(stage, () => {
+      if (!this.#isStopped) bound();
     });
-    this.#alive.set(request, { request, input, life: actor as AnyActorRef, watch });
-    actor.subscribe({ complete: ends.done, error: ends.crashed });
-    actor.start();
   }
 
   /** Tells the requests of a batch which coordinator works for them. */
@@ -182,16 +203,24 @@ export class Nursery {
     for (const { request } of this.#alive.values()) this.deliver(request, event);
   }
 
-  /** Passes the reply of a coordinator to `hear`, if anybody still waits for it. */
-  answer<Reply extends object>(
-    request: RequestId,
-    reply: Reply,
-    hear: ((reply: Reply) => void) | undefined,
-  ): void {
-    this.#alive.get(request)?.watch?.replied(reply);
-    this.#answering = request;
-    hear?.(reply);
-    this.#answering = undefined;
+  /** Records the reply of a coordinator, and calls `passOn` in the stage of that reply. */
+  answer(request: RequestId, reply: object, passOn: () => void): void {
+    const living = this.#alive.get(request);
+    const stage = living?.birth.stages?.reply;
+    living?.watch?.replied(reply);
+    this.inStage(stage, () => {
+      const outer = this.#answering;
+      this.#answering = request;
+      try {
+        passOn();
+      } catch (error) {
+        // Within a coordinator, its host catches the error.
+        if (stage === undefined) throw error;
+        this.#crash(request, living!.birth, error);
+      } finally {
+        this.#answering = outer;
+      }
+    });
   }
 
   /** The request whose reply is being passed on right now. */

@@ -7,7 +7,7 @@ import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import type { Birth, Nursery } from './nursery.ts';
 import { crashed, overloaded } from './refusals.ts';
 
-export type Start<Reply> = Pick<Birth, 'logic' | 'members'> & {
+export type Start<Reply> = Pick<Birth, 'logic' | 'members' | 'stages'> & {
   readonly inputOf: (request: RequestId) => object;
   readonly hear: (reply: Reply | FailedReply) => void;
   /** What is known of the write if the coordinator crashes. */
@@ -33,13 +33,13 @@ export class Replies<Reply extends object> {
   }
 
   /** Admits one more request, numbers it and starts its coordinator. `hear` is called once. */
-  start({ logic, members, inputOf, hear, outcome, whenFull }: Start<Reply>): void {
+  start({ logic, members, stages, inputOf, hear, outcome, whenFull }: Start<Reply>): void {
     const nursery = this.#nursery;
     if (nursery.isFull) return hear(whenFull?.() ?? overloaded(nursery.alive));
     const request = nursery.nextRequest();
     this.#waiting.set(request, hear);
     const onCrash = (): void => this.answer(request, crashed(outcome));
-    nursery.bear(request, { logic, input: inputOf(request), members, onCrash });
+    nursery.bear(request, { logic, input: inputOf(request), members, stages, onCrash });
   }
 
   isExpected(request: RequestId): boolean {
@@ -48,8 +48,10 @@ export class Replies<Reply extends object> {
 
   /** Passes on the reply to `request`; a second one is dropped. */
   answer(request: RequestId, reply: Reply | FailedReply): void {
-    this.#release?.(request);
-    this.#nursery.answer(request, reply, this.#waiting.get(request));
-    this.#waiting.delete(request);
+    this.#nursery.answer(request, reply, () => {
+      this.#release?.(request);
+      this.#waiting.get(request)?.(reply);
+      this.#waiting.delete(request);
+    });
   }
 }

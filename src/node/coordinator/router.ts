@@ -40,6 +40,7 @@ import type { RingView } from '../ring/ring-view.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
 import type { Replica } from '../replica/replica.ts';
+import type { Stages } from '../turns/stages.ts';
 import { Batches, mayShare } from './batches.ts';
 import type {
   BatchCounts,
@@ -90,6 +91,7 @@ export type RouterParts = {
   readonly rounds: Pick<ReapRounds, 'lower'>;
   readonly sites: OtherSites;
   readonly nursery: Nursery;
+  readonly stages: Stages;
   readonly ports: CoordinatorPorts;
   readonly admission: AdmissionDesk;
   readonly prefixDefaults: PrefixDefaults;
@@ -103,6 +105,8 @@ type ReplicateOptions = {
 };
 
 export class Router {
+  /** So many rounds wait for the stage `apply`, and have no get that would count for them. */
+  roundsWithoutRead = 0;
   readonly #parts: RouterParts;
   readonly #throttle: Throttle;
   readonly #getPorts: GetPorts;
@@ -180,7 +184,8 @@ export class Router {
   get waiting(): number {
     const { nursery, ports } = this.#parts;
     // Once the node has stopped nobody is left to answer.
-    return nursery.alive === 0 ? 0 : ports.putReplies.size + ports.getReplies.size;
+    if (nursery.alive === 0) return 0;
+    return ports.putReplies.size + ports.getReplies.size + this.roundsWithoutRead;
   }
 
   get batchCounts(): BatchCounts {
@@ -357,6 +362,8 @@ export class Router {
     ports.putReplies.start({
       logic: putMachine,
       members,
+      // A put without a dot starts at once, so that it gets one under the ring of its plan (C2).
+      stages: 'minted' in put ? REPLICATION_STAGES : undefined,
       inputOf,
       hear,
       outcome: 'unknown',
@@ -450,6 +457,7 @@ export class Router {
     ports.getReplies.start({
       logic: getMachine,
       members,
+      stages: get.round || get.isPartial ? OPERATION_READ_STAGES : undefined,
       inputOf,
       hear: members === undefined ? this.#counted('read', get.key, hear) : hear,
       outcome: 'refused',
@@ -499,6 +507,9 @@ const lookOf = ({ key, strict, scope }: PutCommand): GetCommand => ({ key, stric
 
 const lookDeadlineOf = ({ deadline }: ResolvedPut): Deadline =>
   deadline.step(Math.min(deadline.leftMs / 2, LOOK_MS));
+
+const OPERATION_READ_STAGES = { start: 'read', reply: 'apply' } as const;
+const REPLICATION_STAGES = { start: 'replicate' } as const;
 
 const ALONE: ReplicateOptions = {};
 

@@ -11,6 +11,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Connection } from '../../ports/links.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { Config } from '../config/config.ts';
+import type { Stage, Stages } from '../turns/stages.ts';
 import type { Turns } from '../turns/turns.ts';
 import type { BudgetConfig, Holder, MemoryBudget, RoomKind, Usage } from './memory-budget.ts';
 import type { Room } from './room-queue.ts';
@@ -22,6 +23,7 @@ export type FlowParts = {
   readonly budget: MemoryBudget;
   readonly stalls: DeadlineClock;
   readonly turns: Turns;
+  readonly stages: Stages;
 };
 
 export type FlowSocket = Pick<Connection, 'bufferedBytes' | 'sentBytes' | 'setReading'>;
@@ -29,6 +31,8 @@ export type FlowSocket = Pick<Connection, 'bufferedBytes' | 'sentBytes' | 'setRe
 /** The session of the connection. */
 export type FlowOwner = {
   readonly demand: Demand;
+  /** Takes input as far as it may, and then calls `regulate`. */
+  decode(): void;
   /** Takes input and writes replies as far as it may, and then calls `regulate`. */
   advance(): void;
   /** Closes the connection at once, and its flow control with it. */
@@ -83,6 +87,7 @@ export class FlowControl implements Holder {
   #pausedAt: Arrival | undefined;
   #missedFrom: Arrival | undefined;
   #awaitsReader = false;
+  #isDecodeDue = false;
   #isAdvanceDue = false;
   #isClosed = false;
 
@@ -110,12 +115,26 @@ export class FlowControl implements Holder {
     return this.#input.first;
   }
 
-  /** Call it in the socket's callback. `bytes` must not change afterwards. */
+  /** Keeps `bytes`, which must not change, for the stage `decode`. Call it in the socket's callback. */
   queue(bytes: Uint8Array): void {
     const arrival = this.#missedFrom ?? new Arrival(this.#parts.stalls);
     this.#input.add({ bytes, arrival, before: undefined, after: undefined });
     this.#inputBytes += INPUT_BYTES + bytes.length;
+    this.#record(this.#usage.held + bytes.length);
+    // A socket goes on reading until `regulate` stops it, so much input cannot wait for its stage.
+    if (this.#inputBytes >= LARGE_REQUEST_BYTES.value || this.#parts.budget.isShort)
+      return this.guard(() => this.#owner.decode());
+    if (this.#isDecodeDue) return;
+    this.#isDecodeDue = true;
+    this.#parts.stages.add('decode', this.decodeQueued);
   }
+
+  /** Call it also when the socket has closed, since the close follows the last input. */
+  readonly decodeQueued = (): void => {
+    if (!this.#isDecodeDue) return;
+    this.#isDecodeDue = false;
+    this.guard(() => this.#owner.decode());
+  };
 
   take(): Input | undefined {
     const { first } = this.#input;
@@ -219,11 +238,15 @@ export class FlowControl implements Holder {
     this.guard(() => this.#owner.advance());
   };
 
-  /** Advances the session once, at the end of this turn. */
+  /** Advances the session once, in the last stage of this turn. */
   advanceSoon(): void {
     if (this.#isAdvanceDue) return;
     this.#isAdvanceDue = true;
-    this.#parts.clock.endOfTurn(this.advance);
+    this.#parts.stages.add('write', this.advance);
+  }
+
+  inStage(stage: Stage, step: () => void): void {
+    this.#parts.stages.add(stage, () => this.guard(step));
   }
 
   guard(step: () => void): void {
@@ -253,6 +276,7 @@ export class FlowControl implements Holder {
 
   close(): void {
     this.#isClosed = true;
+    this.#isDecodeDue = false;
     this.#input.takeAll();
     this.#requestRoom?.release();
     this.#parts.budget.record(this, { held: 0, reserved: 0 });

@@ -23,7 +23,7 @@ export type Dependencies = NodeBasics &
     readonly forwarded: ForwardedRequests;
     readonly peers: Pick<Peers, 'isOverdue' | 'hasMet'>;
     readonly phases: Phases;
-    readonly router: Pick<Router, 'shared' | 'overload' | 'get'>;
+    readonly router: Pick<Router, 'shared' | 'overload' | 'get' | 'roundsWithoutRead'>;
     readonly scripts: ScriptEngine | undefined;
     readonly segmentFetches: SegmentFetches;
     readonly stalls: DeadlineClock;

@@ -49,21 +49,38 @@ export class KeyRounds {
     this.#dependencies = dependencies;
   }
 
-  /** `done`: this node holds what a read would find. That counts only if the key is idle. */
-  add(waiting: Waiting, read: 'needed' | 'done'): void {
+  /** `isRead` says whether this node holds what a read would find. It is asked if the key is idle. */
+  add(waiting: Waiting, isRead?: () => boolean): void {
     const { key } = waiting.operation;
     const known = this.#queues.get(key)?.waiting;
     if (known === undefined) {
       const queue = { key, waiting: [waiting], seeksRenewal: false };
       this.#queues.set(key, queue);
-      if (read === 'done') this.#apply(queue, [waiting], undefined);
-      else this.#read(queue);
+      if (isRead === undefined) this.#read(queue);
+      else this.#applyIf(isRead, queue);
     } else if (known.length < this.#dependencies.config.coordinatorsMax * QUEUE_SHARE) {
       known.push(waiting);
     } else {
       const message = `${known.length} operations are waiting for this key`;
       failAll(this.#dependencies, [waiting], failed('OVERLOADED', message, { retryAfterMs: 100 }));
     }
+  }
+
+  /** The check that saves the read shares the stage `apply` with the dot. */
+  #applyIf(isRead: () => boolean, queue: Queue): void {
+    const { nursery, router } = this.#dependencies;
+    const round = [...queue.waiting];
+    router.roundsWithoutRead += 1;
+    nursery.inStage('apply', () => {
+      router.roundsWithoutRead -= 1;
+      let mayApply = false;
+      try {
+        mayApply = isRead();
+      } finally {
+        if (mayApply) this.#apply(queue, round, undefined);
+        else this.#read(queue);
+      }
+    });
   }
 
   /** Reads for the first operations of the queue. `lastReadMs` is the timeout of a read in vain. */

@@ -94,9 +94,13 @@ export class Operations {
     const refusal = stateRefusal(state()) ?? siteRefusal(ring) ?? this.#returnRefusal(operation);
     // The next owner may get a key only once its rounds here have reached W, or both would order it.
     if (refusal !== undefined) return this.#open.afterRounds(operation.key, () => hear(refusal));
-    const isRead = isQuorumWith(from, operation, this.#dependencies);
-    const deadline = Deadline.ofMessage(stalls, operation);
-    this.#start(operation, deadline, 'peer', isRead ? this.#portsWithoutRead : this.#ports, hear);
+    const isRead = (): boolean => isQuorumWith(from, operation, this.#dependencies);
+    const ports: OperationPorts = {
+      ...this.#ports,
+      // An operation that was held needs a read of its own.
+      submit: ({ input }) => this.#applyHere(input, operation, input.route && isRead),
+    };
+    this.#start(operation, Deadline.ofMessage(stalls, operation), 'peer', ports, hear);
   }
 
   /** For a sender that has not heard of this node's return, or is of an older release (D3). */
@@ -144,7 +148,7 @@ export class Operations {
     });
   }
 
-  #applyHere(input: OperationInput, operation: OperationCommand, read: 'needed' | 'done'): void {
+  #applyHere(input: OperationInput, operation: OperationCommand, isRead?: () => boolean): void {
     const { self, nursery, state } = this.#dependencies;
     // The node may have begun to stop while the operation was held.
     const reply = stateRefusal(state());
@@ -155,7 +159,7 @@ export class Operations {
     const { request, deadline } = input;
     const waiting = { request, operation, deadline, isQueued: true };
     this.#open.sending(request, self, undefined, waiting);
-    this.rounds.add(waiting, read);
+    this.rounds.add(waiting, isRead);
   }
 
   readonly #ports: OperationPorts = {
@@ -164,8 +168,7 @@ export class Operations {
       const { self, deadlines, nursery, send } = this.#dependencies;
       const { operation, deadline } = input;
       const { node: to, stamp } = route!;
-      if (to === self)
-        return this.#applyHere(input, stamp ? { ...operation, stamp } : operation, 'needed');
+      if (to === self) return this.#applyHere(input, stamp ? { ...operation, stamp } : operation);
       // Clocks differ, so the other node is told how much of the client's time it has.
       const timeoutMs = Math.ceil(deadline.leftMs * FORWARDED_SHARE);
       const withinMs = Math.min(windowMs, timeoutMs);
@@ -197,12 +200,5 @@ export class Operations {
     },
     isQueued: ({ request }) => this.#open.isQueued(request),
     reply: (request, reply) => this.#replies.answer(request, reply),
-  };
-
-  readonly #portsWithoutRead: OperationPorts = {
-    ...this.#ports,
-    // One that was held needs a read of its own.
-    submit: ({ input }) =>
-      this.#applyHere(input, input.operation, input.route === undefined ? 'needed' : 'done'),
   };
 }

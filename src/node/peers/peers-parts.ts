@@ -7,12 +7,14 @@ import type { Random } from '../../ports/random.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { Hello, PeerMessage } from '../../wire/peer-messages.ts';
 import type { Config } from '../config/config.ts';
+import type { Stages } from '../turns/stages.ts';
 import type { PeerTrust } from './peer-greeting.ts';
 
 export type PeersParts = {
   readonly self: NodeId;
   readonly links: Links;
   readonly clock: Clock;
+  readonly stages: Stages;
   readonly random: Random;
   readonly trace: Trace;
   readonly digest: Digest;

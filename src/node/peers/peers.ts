@@ -198,7 +198,7 @@ export class Peers {
     const isFirst = link.outbox.length === 0;
     if (REPEATING.has(message.type)) link.repeat(this.#parts.firstWords(to), message);
     link.queue(message, this.#parts.clock.monotonicMs());
-    if (isFirst) this.#parts.clock.endOfTurn(() => this.#flush(link));
+    if (isFirst) this.#parts.stages.add('write', () => this.#flush(link));
   }
 
   /** Whether `node` has been silent for too long since a question. The detector's tick comes later. */

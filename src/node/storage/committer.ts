@@ -4,11 +4,13 @@ import type { WriteBufferPorts, Waiting } from '../../../actors/write-buffer.ts'
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Config } from '../config/config.ts';
+import type { Stages } from '../turns/stages.ts';
 import type { RecordStore } from './record-store.ts';
 
 export type CommitterParts = {
   readonly store: Pick<RecordStore, 'waiting' | 'hurried' | 'commit' | 'releaseDurable'>;
   readonly clock: Clock;
+  readonly stages: Stages;
   readonly random: Random;
   readonly config: Pick<Config, 'flushIntervalMs' | 'groupCommitMs'>;
   readonly tell: Tell;
@@ -45,8 +47,8 @@ export class Committer implements WriteBufferPorts {
   }
 
   awaitEndOfTurn(): void {
-    const { clock, tell } = this.#parts;
-    clock.endOfTurn(() => tell('writeBuffer', { type: 'turn.ended' }));
+    const { stages, tell } = this.#parts;
+    stages.add('write', () => tell('writeBuffer', { type: 'turn.ended' }));
   }
 
   commit(): void {

@@ -60,12 +60,16 @@ const SINGLE_PREFETCHES_MAX = knob('segments.singlePrefetches', 4, [0, 1]);
 
 const NO_IDS: ReadonlySet<SegmentId> = new Set();
 
+/** So many collections may change in one stage `apply`, and still send their new segments ahead. */
+const LAST_ADDED_MAX = knob('segments.lastAdded', 256, [1]);
+
 export class SegmentStore {
   readonly #dependencies: Dependencies;
   readonly #cache: SegmentCache;
   readonly #merges: MergedStates;
   #reader: Reader | undefined;
-  #lastAdded: { readonly key: Key; readonly ids: readonly SegmentId[] } | undefined;
+  /** The collection that changed longest ago comes first. */
+  readonly #lastAdded = new Map<Key, readonly SegmentId[]>();
 
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
@@ -183,9 +187,9 @@ export class SegmentStore {
     return [...ids].filter((id) => !stored.has(id) && this.#cache.get(key, id) === undefined);
   }
 
-  /** The segments that the last change of any large collection added, if that was one of `key`. */
+  /** Returns the segments that the last change of `key` added, if that change was recent. */
   lastAddedTo(key: Key): readonly SegmentId[] {
-    return this.#lastAdded?.key === key ? this.#lastAdded.ids : [];
+    return this.#lastAdded.get(key) ?? [];
   }
 
   /**
@@ -207,7 +211,9 @@ export class SegmentStore {
     const prefix = prefixOf(digest, place.name);
     for (const id of added) memtable.putSegment(prefix + id, this.#cache.get(key, id)!);
     for (const id of removed) memtable.putSegment(prefix + id, 'removed');
-    this.#lastAdded = { key, ids: added };
+    this.#lastAdded.delete(key);
+    if (this.#lastAdded.set(key, added).size > LAST_ADDED_MAX.value)
+      this.#lastAdded.delete(this.#lastAdded.keys().next().value!);
   }
 
   /** Whether a segment of the record in a slot is neither buffered nor sound on disk. */

@@ -9,7 +9,7 @@ import { SPACE_REMEDIES } from './free-space.ts';
 import type { PrefetchGate } from './prefetch-gate.ts';
 import type { RecordStore } from './record-store.ts';
 
-type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 'tell'> & {
+type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 'tell' | 'stages'> & {
   readonly storage: Storage;
   readonly store: RecordStore;
   readonly gate: PrefetchGate;

@@ -13,6 +13,7 @@ import type { Mailboxes } from '../../node/pubsub/mailboxes.ts';
 import type { MemoryBudget } from '../../node/memory/memory-budget.ts';
 import type { TopicTable } from '../../node/pubsub/topic-table.ts';
 import type { NodeState } from '../../node/telemetry/status.ts';
+import type { Stages } from '../../node/turns/stages.ts';
 import type { Turns } from '../../node/turns/turns.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { KeyCommands, KeyFacts } from '../requests/key-queues.ts';
@@ -135,6 +136,7 @@ export type NodeFacts = KeyFacts & {
   >;
   readonly mailboxes: Pick<Mailboxes, 'open'>;
   readonly turns: Turns;
+  readonly stages: Stages;
   state(): NodeState;
   /** Whether it would take a write of an ordinary key with the default quorums. */
   isWritable(): boolean;

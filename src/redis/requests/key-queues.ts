@@ -116,7 +116,7 @@ export class KeyQueues {
     const ready = this.#ready;
     if (ready.length === 0) return;
     this.#ready = [];
-    for (const queue of ready) this.#send(queue);
+    this.#flow.inStage('route', () => ready.forEach((queue) => this.#send(queue)));
   }
 
   #send(queue: Queue): void {
@@ -147,7 +147,7 @@ export class KeyQueues {
     };
     const abortsAtLimit = sent.some(isTransaction) && this.#node.hasFeature(TRANSACTIONS);
     this.#requests.operate({ key, commands, abortsAtLimit }, sent[0]!.arrival, (reply) =>
-      this.#flow.guard(() => hear(reply)),
+      this.#flow.inStage('answer', () => hear(reply)),
     );
   }
 

@@ -8,6 +8,7 @@ import type { Arrival, DeadlineClock } from '../../core/base/deadline.ts';
 import { CoterieError, marksOf } from '../../core/base/errors.ts';
 import { Line } from '../../core/collections/line.ts';
 import { deadlineRefusal } from '../../node/coordinator/refusals.ts';
+import type { Stages } from '../../node/turns/stages.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type {
@@ -26,6 +27,7 @@ export type NodeRequestsParts = {
   readonly handler: ClientHandler;
   readonly clock: Clock;
   readonly stalls: DeadlineClock;
+  readonly stages: Stages;
   readonly trace: Trace;
   readonly config: { readonly requestTimeoutMs: number };
 };
@@ -157,7 +159,7 @@ export class NodeRequests {
   #resumeSoon(): void {
     if (this.#isResuming) return;
     this.#isResuming = true;
-    this.#parts.clock.endOfTurn(() => {
+    this.#parts.stages.add('route', () => {
       this.#isResuming = false;
       for (let first = this.#waiting.first; first !== undefined; first = this.#waiting.first) {
         if (!this.#attempt(first)) return this.#checkRoomLater();

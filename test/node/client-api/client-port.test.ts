@@ -6,6 +6,7 @@ import { Listing } from '../../../src/core/datatypes/listing.ts';
 import { ClientPort } from '../../../src/node/client-api/client-port.ts';
 import type { ClientPortParts } from '../../../src/node/client-api/client-session.ts';
 import { MemoryBudget } from '../../../src/node/memory/memory-budget.ts';
+import { Stages } from '../../../src/node/turns/stages.ts';
 import { Turns } from '../../../src/node/turns/turns.ts';
 import type { Clock } from '../../../src/ports/clock.ts';
 import type { ConnectionEvents } from '../../../src/ports/links.ts';
@@ -77,7 +78,11 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
   const handled: Handled[] = [];
   const turns = new Turns(clock, parts.config ?? CONFIG);
   const budget = new MemoryBudget(clock, parts.config ?? CONFIG);
+  const ends = [];
+  const stages = new Stages({ endOfTurn: (task) => ends.push(task) }, { log: assert.fail });
+  const runStages = () => ends.splice(0).forEach((end) => end());
   const clientPort = new ClientPort({
+    stages,
     clock,
     turns,
     budget,
@@ -114,9 +119,15 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
       close: (code) => (state.end = `closed ${code}`),
       terminate: () => (state.end = 'terminated'),
     });
+    /** `arrive` is only the socket's callback, while `received` also runs the stages. */
+    const arrive = events.received.bind(events);
+    events.received = (frame) => {
+      arrive(frame);
+      runStages();
+    };
     const say = (id: number, request: ClientRequest): void =>
       events.received(encodeClientRequest(id, request));
-    return { inbox, state, events, say };
+    return { inbox, state, events, say, arrive };
   };
   const greeted = () => {
     const connection = connect();
@@ -124,7 +135,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
     connection.inbox.length = 0;
     return connection;
   };
-  return { clock, turns, budget, handled, clientPort, connect, greeted };
+  return { clock, turns, budget, handled, clientPort, connect, greeted, runStages };
 };
 
 const HELLO: ClientRequest = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };

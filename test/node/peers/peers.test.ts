@@ -6,6 +6,7 @@ import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { TRUSTING } from '../../../src/node/peers/peer-greeting.ts';
 import { Peers } from '../../../src/node/peers/peers.ts';
 import type { PeersParts, Reply } from '../../../src/node/peers/peers-parts.ts';
+import { Stages } from '../../../src/node/turns/stages.ts';
 import type { Connection, Links } from '../../../src/ports/links.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { SimNetwork } from '../../../src/sim/runtime/network.ts';
@@ -23,6 +24,7 @@ const setup = (parts: Partial<PeersParts> = {}) => {
   /** Why dials fail, and what is logged of it. */
   const failing = { reason: '', logged: [] as unknown[] };
   const peers = new Peers({
+    stages: new Stages(new LifeClock(clock), { log: assert.fail }),
     ...{ self: nodeId('a'), clock: new LifeClock(clock), random: randomStream(1, 'peers') },
     ...{ digest: nodeDigest, config: DEFAULT_CONFIG, trust: TRUSTING },
     trace: {
@@ -326,6 +328,7 @@ const pair = (seed = 1, secret?: string) => {
       ...{ links: ports, digest: nodeDigest, config: DEFAULT_CONFIG },
       trust: { secrets: () => secrets, certificates: 'not-asked' },
       trace: { log: () => undefined },
+      stages: new Stages(new LifeClock(clock), { log: assert.fail }),
       hello: () => helloAs(self, 'c', self.repeat(16)),
       featureRefusal: () => undefined,
       ...{ met: () => undefined, digests: () => [], besides: () => [] },

@@ -1,6 +1,7 @@
 /** The ports of the write-buffer actor: how long it gathers and rests, and whom a commit is told. */
 import * as assert from 'node:assert/strict';
 import { Committer } from '../../../src/node/storage/committer.ts';
+import { Stages } from '../../../src/node/turns/stages.ts';
 import { LifeClock, WorldClock } from '../../../src/sim/runtime/clock.ts';
 import { randomStream } from '../../../src/sim/runtime/random.ts';
 import { suite } from '../../suite.ts';
@@ -25,6 +26,7 @@ const committer = ({ groupCommitMs = 1, hurried = 0 } = {}) => {
       releaseDurable: () => log.push('released'),
     },
     clock: new LifeClock(world),
+    stages: new Stages(new LifeClock(world), { log: assert.fail }),
     random: randomStream(1, 'committer'),
     config: { flushIntervalMs: 100, groupCommitMs },
     tell: (actor, { type }) => log.push(`${actor} ${type}`),
