@@ -30,6 +30,7 @@ const CASES = [
   { name: 'put dw=0', workload: 'put', dw: 0 },
   { name: 'put dw=1', workload: 'put', dw: 1 },
   { name: 'get', workload: 'get', dw: undefined },
+  { name: 'set', workload: 'put', dw: undefined },
   ...REDIS_COMMANDS.map((command) => ({ name: REDIS + command, workload: 'put', dw: undefined })),
 ];
 
@@ -122,9 +123,11 @@ const inOneStart = async (
   options: AgainstOptions,
   order: readonly Whose[],
 ): Promise<readonly AgainstRow[]> => {
-  // The first release has no Redis port.
+  // The first release has no Redis port and no `set`.
   const hasRedis = existsSync(resolve(options.dir, 'dist/src/redis'));
-  const possible = CASES.filter(({ name }) => hasRedis || !name.startsWith(REDIS));
+  const possible = CASES.filter(
+    ({ name }) => hasRedis || !(name === 'set' || name.startsWith(REDIS)),
+  );
   const cases = chosen(possible, ({ name }) => name, options.only);
   const program = resolve(options.dir, PROGRAM);
   if (!existsSync(program))
@@ -165,7 +168,7 @@ const compared = async (
   const jobFor = (nodes: Nodes): Job => ({
     ...{ type: 'run', seconds, pace: { type: 'closed', inFlight } },
     ...YCSB[workload]!,
-    ...{ keys, valueBytes, timeoutMs: 5000, dw },
+    ...{ keys, valueBytes, timeoutMs: 5000, dw, usesSet: name === 'set' },
     redis: name.startsWith(REDIS)
       ? { command: name.slice(REDIS.length), urls: nodes.redisUrls }
       : undefined,

@@ -198,6 +198,8 @@ class Generator {
         return this.#get(index, job);
       case 'update':
       case 'insert':
+        if (job.usesSet)
+          return void (await this.#client().set(`set:${index}`, valueOf(job.valueBytes)));
         return job.redis
           ? this.#callRedis(index, job.valueBytes, job.redis)
           : this.#put(index, job);

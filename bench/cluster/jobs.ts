@@ -40,6 +40,8 @@ export type Job = {
   readonly dw?: number | undefined;
   /** Whether the result has `eachMs`: percentiles of several runs cannot be added up. */
   readonly tellsEach?: boolean;
+  /** Each write is a `set`, on keys of its own, and not a `put`. */
+  readonly usesSet?: boolean;
   /** In place of each write, `command` goes to one of these Redis ports, on one connection each. */
   readonly redis?: { readonly command: string; readonly urls: readonly string[] } | undefined;
 };

@@ -16,9 +16,9 @@ const cellOf = (costs: readonly Cost[]): string => {
 };
 
 /** `valuesOf` gives a value for each start. */
-const ratioOf = (
-  [ours, other]: readonly Column[],
-  valuesOf: (column: Column) => readonly number[],
+export const ratioOf = <T>(
+  [ours, other]: readonly T[],
+  valuesOf: (column: T) => readonly number[],
 ): readonly string[] => {
   if (other === undefined) return [];
   const theirs = valuesOf(other);

@@ -12,13 +12,15 @@ import { settingNow } from '../support/table.ts';
 import { cpuWhenIdle } from './compare.ts';
 import { kvrocks } from './kvrocks.ts';
 import { findProgram, howToGet } from './system.ts';
-import type { Servers } from './system.ts';
+import type { Servers, System } from './system.ts';
 import { valkey } from './valkey.ts';
 
 export type CommandsPlan = {
   readonly commands: readonly Command[];
   /** A checkout with another build in `dist`. It then takes the place of Kvrocks and Valkey. */
   readonly against: string | undefined;
+  /** coterie runs so many nodes. The other systems always have three servers. */
+  readonly nodes: number;
   readonly starts: number;
   readonly rounds: number;
   readonly seconds: number;
@@ -68,12 +70,12 @@ type Probed = Servers & { readonly allocatedBytes?: () => Promise<number> };
 const CONNECTIONS = 50;
 const GENERATORS = ['valkey-benchmark', 'redis-benchmark'];
 
-const startCoterie = async (checkout?: string): Promise<Probed> => {
+const startCoterie = async (count: number, checkout?: string): Promise<Probed> => {
   const program = checkout && resolve(checkout, 'dist/src/cli/main.js');
   if (program && !existsSync(program))
     throw new RangeError(`${program} is not there: build that checkout first`);
   const probes = new Probes('allocatedBytes');
-  const options = { nodes: 3, redisPorts: await freePorts(3), settings: probes.settings };
+  const options = { nodes: count, redisPorts: await freePorts(count), settings: probes.settings };
   const nodes = await Nodes.start(program ? { program, ...options } : options).catch((error) => {
     probes.remove();
     throw error;
@@ -153,18 +155,28 @@ const measure = async (
   return costs;
 };
 
+/** Returns how to start coterie, and then the other build or those of `others` that are installed. */
+export const startersOf = (
+  { nodes, against }: Pick<CommandsPlan, 'nodes' | 'against'>,
+  others: readonly Pick<System<unknown>, 'missing' | 'start'>[],
+  tell: (progress: string) => void,
+): readonly (() => Promise<Probed>)[] => {
+  const starters: (() => Promise<Probed>)[] = [() => startCoterie(nodes)];
+  if (against !== undefined) return [...starters, () => startCoterie(nodes, against)];
+  for (const { missing, start } of others) {
+    if (missing() === undefined) starters.push(start);
+    else tell(missing()!);
+  }
+  return starters;
+};
+
 export const compareCommands = async (
   plan: CommandsPlan,
   tell: (progress: string) => void,
 ): Promise<readonly Column[]> => {
   if (findProgram(...GENERATORS) === undefined)
     throw new Error(howToGet(GENERATORS.join(' or '), 'redis-tools', 'valkey-server'));
-  const starters: (() => Promise<Probed>)[] = [startCoterie];
-  if (plan.against !== undefined) starters.push(() => startCoterie(plan.against));
-  for (const { missing, start } of plan.against === undefined ? [kvrocks, valkey] : []) {
-    if (missing() === undefined) starters.push(start);
-    else tell(missing()!);
-  }
+  const starters = startersOf(plan, [kvrocks, valkey], tell);
   const columns: Column[] = [];
   for (let start = 0; start < plan.starts; start++) {
     tell(`start ${start + 1} of ${plan.starts}`);

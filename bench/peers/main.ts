@@ -7,8 +7,10 @@ import { writeJson } from '../support/table.ts';
 import { CASES, casesNamed } from './cases.ts';
 import { commandsReportOf } from './commands-report.ts';
 import { COMMANDS, compareCommands } from './commands.ts';
+import type { CommandsPlan } from './commands.ts';
 import { compare } from './compare.ts';
 import { ratiosOf, reportOf } from './report.ts';
+import { compareSteady, steadyReportOf } from './steady.ts';
 
 type Options = {
   readonly only?: readonly string[];
@@ -19,6 +21,8 @@ type Options = {
   readonly keys: number;
   readonly valueBytes: number;
   readonly commands?: true;
+  readonly steady?: number;
+  readonly nodes: number;
   readonly against?: string;
   readonly starts: number;
   readonly json?: string;
@@ -41,31 +45,43 @@ const options = wakefulCommand('npm run bench -- peers')
   .option('--keys <count>', 'keys in each system', positiveInteger, 20_000)
   .option('--value-bytes <count>', 'size of a value', positiveInteger, 100)
   .option('--commands', 'Redis commands under valkey-benchmark instead, also beside Kvrocks')
-  .option('--against <checkout>', 'with --commands: compare with the build there instead')
   .option(
-    '--starts <count>',
-    'with --commands: how often the servers start anew',
-    positiveInteger,
-    1,
+    '--steady <per second>',
+    'the cores that so many SETs take instead, beside etcd and Kvrocks',
+    positiveNumber,
   )
+  .option('--nodes <count>', 'with either: the nodes of coterie', positiveInteger, 3)
+  .option('--against <checkout>', 'with either: compare with the build there instead')
+  .option('--starts <count>', 'with either: how often the servers start anew', positiveInteger, 1)
   .option('--json <file>', 'also write the results there')
   .addHelpText('after', `\nCases:\n${CASES.map((c) => `  ${c.name}: ${c.guarantee}`).join('\n')}`)
   .parse()
   .opts<Options>();
 
+const sharedPlan = (): Omit<CommandsPlan, 'commands'> => {
+  const { against, nodes, starts, rounds, seconds, warm, keys, valueBytes } = options;
+  return { against, nodes, starts, rounds, seconds, warmSeconds: warm, keys, valueBytes };
+};
+
+const printSteady = async (perSecond: number): Promise<void> => {
+  const plan = { ...sharedPlan(), perSecond };
+  const columns = await compareSteady(plan, console.error);
+  console.log(steadyReportOf(columns));
+  if (options.json !== undefined) writeJson(options.json, { plan, columns });
+};
+
 const printCommands = async (): Promise<void> => {
-  const { only = [undefined], against, starts, rounds, seconds, keys, valueBytes, json } = options;
+  const { only = [undefined], json } = options;
   const wanted = only.flatMap((word) => chosen(COMMANDS, ({ name }) => name, word));
   const commands = COMMANDS.filter((command) => wanted.includes(command));
-  const warmSeconds = options.warm;
-  const plan = { commands, against, starts, rounds, seconds, warmSeconds, keys, valueBytes };
+  const plan = { commands, ...sharedPlan() };
   const columns = await compareCommands(plan, console.error);
   console.log(commandsReportOf(columns));
   if (json !== undefined) writeJson(json, { plan, columns });
 };
 
 const printCases = async (): Promise<void> => {
-  if (options.against !== undefined) throw new Error('--against needs --commands');
+  if (options.against !== undefined) throw new Error('--against needs --commands or --steady');
   const { only, rounds, seconds, warm, keys, valueBytes, json } = options;
   const wanted = only === undefined ? CASES : casesNamed(only);
   for (const advice of new Set(wanted.map(({ system }) => system.missing()))) {
@@ -81,4 +97,5 @@ const printCases = async (): Promise<void> => {
     writeJson(json, { plan, ...comparison, ratios: ratiosOf(comparison.rows) });
 };
 
-await (options.commands ? printCommands() : printCases()).catch(reportFailure);
+if (options.steady !== undefined) await printSteady(options.steady).catch(reportFailure);
+else await (options.commands ? printCommands() : printCases()).catch(reportFailure);

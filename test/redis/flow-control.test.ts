@@ -3,6 +3,7 @@ import * as assert from 'node:assert/strict';
 import { Listing } from '../../src/core/datatypes/listing.ts';
 import { suite } from '../suite.ts';
 import { portWith, times } from './mock-port.ts';
+import { encoded } from './resp-client.ts';
 
 const flow = suite('the flow control of the Redis port');
 
@@ -199,6 +200,21 @@ flow('50 KEYS run a few at a time, and count while they gather', async () => {
   assert.ok(running <= 2 && world.budget.heldBytes > running * 100_000, `${running} at once`);
   while (world.asked.length > 0) await page(undefined);
   assert.ok(clients.every(({ unreadBytes, state }) => unreadBytes > 100_000 && state === 'open'));
+});
+
+flow('input that waits for its stage is charged and marked, and comes before a close', () => {
+  const { client, connect, budget, stall, time, texts } = portWith();
+  const set = (key) => Buffer.from(encoded(['SET', key, 'x'.repeat(10_000)]));
+  client.events.received(set('stalled'));
+  assert.ok(budget.heldBytes > 10_000);
+  stall();
+  time.advance(200);
+  assert.deepEqual(client.heard(), ['-REFUSED']);
+  const { events } = connect();
+  events.received(set('last'));
+  events.closed();
+  time.advance(1);
+  assert.deepEqual([texts().length, /last/.test(texts()[0])], [1, true]);
 });
 
 flow.run();

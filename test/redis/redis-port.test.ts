@@ -409,7 +409,7 @@ redis('connections with small replies share room for more reads, and each may ha
 /** A client that has not read its replies, and writes on for as long as the port reads. */
 const writerOf = ({ connect, time }, commands, pauseMs) => {
   const client = connect();
-  client.events.received(bytesOfString('PING\r\n'));
+  client.send('PING');
   client.unreadBytes = 4001;
   for (client.written = 0; client.isRead && client.written < commands.length;) {
     client.send(commands[client.written++]);

@@ -156,7 +156,8 @@ export class ClientSession implements ConnectionEvents {
     const isLarge = frame.length >= SMALL_FRAME_BYTES;
     const savesCopy = isLarge && flow.nextInput === undefined && this.#mayDecode(frame);
     // HELLO never waits, since a stranger may send only a few bytes.
-    if (this.#state === 'serving' && !savesCopy) return flow.queue(new Uint8Array(frame));
+    if (this.#state === 'serving' && !savesCopy)
+      return flow.guard(() => flow.queue(new Uint8Array(frame)));
     flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
     this.#regulate();
   }

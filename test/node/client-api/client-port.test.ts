@@ -135,7 +135,7 @@ const world = (parts: Partial<ClientPortParts> = {}) => {
     connection.inbox.length = 0;
     return connection;
   };
-  return { clock, turns, budget, handled, clientPort, connect, greeted, runStages };
+  return { clock, turns, budget, handled, clientPort, connect, greeted };
 };
 
 const HELLO: ClientRequest = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };
@@ -767,6 +767,20 @@ port('logs an unexpected error at any step, and ends only that connection', () =
     const found = [struck.state.end, logged, short(other.inbox)];
     assert.deepEqual(found, ['terminated', ['client-request.crashed'], ['10 value']], name);
   }
+});
+
+port('a frame that waits for its stage is copied, and is decoded before a close', () => {
+  const { greeted, handled } = world();
+  const { arrive, events } = greeted();
+  const frame = encodeClientRequest(2, GET);
+  arrive(frame);
+  frame.fill(0xff);
+  assert.equal(handled.length, 0);
+  events.closed(1000, '');
+  assert.deepEqual(
+    handled.map(({ request }) => request.key),
+    [GET.key],
+  );
 });
 
 port.run();

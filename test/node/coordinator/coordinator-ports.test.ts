@@ -74,7 +74,7 @@ ports('nothing is kept of what was read for a request that has its answer', () =
     rounds: { lower: () => undefined },
     nursery: {
       bear: () => undefined,
-      ...{ nextRequest: () => 7, answer: () => undefined },
+      ...{ nextRequest: () => 7, answer: (_request, _reply, passOn) => passOn() },
       deliver: (_: number, event: { record?: RecordOfKey }) => records.push(event.record),
     },
     replica: {
