@@ -2,6 +2,7 @@
  * `coterie`: a node inside any Node.js program. Here the composition in `src/node` gets its real
  * adapters: time, chance, disk and network.
  */
+import './adapters/bundle-warning.ts';
 import { totalmem } from 'node:os';
 import { openCredentials } from './adapters/credentials.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
@@ -145,6 +146,8 @@ export const startNode = async (
       crowded: (how) => incidents.add(how),
       refusedOrigin: (origin) => incidents.refusedOrigin(origin),
       refusedHost,
+      dialCrashed: (remote, error) =>
+        trace.log('error', 'peer.dial-crashed', { remote, error: String(error) }),
       ...hostsOf(host, options),
     });
     const { renewTls, checkOrigins } = links;

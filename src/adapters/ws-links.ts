@@ -58,6 +58,8 @@ export type WsLinksOptions = {
   readonly crowded?: (how: 'descriptorsLow' | 'refusedForDescriptors' | 'refusedAtLimit') => void;
   /** Called with the Origin header of each web page that is refused for it. */
   readonly refusedOrigin?: (origin: string) => void;
+  /** Called with an unexpected error of a dial, which then ends as a failed one. */
+  readonly dialCrashed?: (address: string, error: unknown) => void;
 };
 
 export type WsLinks = Links & {
@@ -156,17 +158,26 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
       }
     },
     dial: (address, purpose, events) => {
-      const ws = dialled(address, purpose, limits, tls);
+      const crashed = (error: unknown): void => options.dialCrashed?.(address, error);
+      const ws = dialled(address, purpose, limits, tls, crashed);
       if (ws === undefined) {
         queueMicrotask(() => events.closed(1006, 'no address'));
         return NOWHERE(address);
       }
       const connection = keep(new WsConnection(ws, address, pingsPerSecondMax));
       ws.on('upgrade', ({ socket }) => {
+        if (!socket) return sendThrough(ws, connection);
         Object.assign(connection, certificateOf(socket));
         connection.writeTo({ socket, end: 'dialled', pace: 'at-once' });
       });
-      ws.on('open', () => events.opened());
+      ws.on('open', () => {
+        try {
+          events.opened();
+        } catch (error) {
+          crashed(error);
+          ws.terminate();
+        }
+      });
       connection.deliverTo(events);
       return connection;
     },
@@ -192,6 +203,13 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
         done();
       });
     },
+  };
+};
+
+/** Bun's `ws` gives a dialler no socket to write frames to, so it makes the frames itself. */
+const sendThrough = (ws: WebSocket, connection: Connection): void => {
+  connection.send = (frame) => {
+    if (ws.readyState === WebSocket.OPEN) ws.send(frame);
   };
 };
 
@@ -223,12 +241,13 @@ const upgrader = (purpose: LinkPurpose, limits: WsLimits): WebSocketServer => {
   });
 };
 
-/** Undefined if `address` is not a WebSocket URL. */
+/** Undefined if `address` is not a WebSocket URL, or if `crashed` was called. */
 const dialled = (
   address: string,
   purpose: LinkPurpose,
   limits: WsLimits,
   tls: TlsMaterial | undefined,
+  crashed: (error: unknown) => void,
 ): WebSocket | undefined => {
   const shared = socketOptions(purpose, limits);
   const trust = purpose === 'peer' ? dialOptionsOf(tls) : {};
@@ -240,8 +259,8 @@ const dialled = (
       options,
     );
   } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
+    if (!(error instanceof SyntaxError)) crashed(error);
+    return undefined;
   }
 };
 

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const bun = suite('Bun');
@@ -32,5 +33,47 @@ bun('a client works, and looks after its connection, where it is shown no socket
     rmSync(dataDir, { recursive: true });
   }
 });
+
+/** Runs `task` with two founders, whose dials are shown `socket` in place of their own. */
+const withDialsShown = async (socket, task) => {
+  const dir = mkdtempSync(join(tmpdir(), 'coterie-bun-'));
+  const { emit } = WebSocket.prototype;
+  WebSocket.prototype.emit = function (event, ...args) {
+    return emit.call(this, event, ...(event === 'upgrade' ? [{ socket }] : args));
+  };
+  const [nodes, lines] = [[], []];
+  const shared = { bootstrap: 'a,b', n: 2, logTo: { write: (line) => lines.push(line) } };
+  try {
+    for (const id of ['a', 'b']) {
+      const seeds = nodes.map(({ url }) => url);
+      nodes.push(await startNode({ id, dataDir: join(dir, id), seeds, ...shared }));
+    }
+    await task(nodes, lines);
+  } finally {
+    WebSocket.prototype.emit = emit;
+    await Promise.all(nodes.map((node) => node.stop()));
+    rmSync(dir, { recursive: true });
+  }
+};
+
+bun('nodes replicate where a dialler is shown no socket', () =>
+  withDialsShown(null, async ([a, b]) => {
+    const put = () => a.client().put('k', 'v', { w: 2 });
+    await eventually('both take a put', () =>
+      put().then(
+        () => true,
+        () => false,
+      ),
+    );
+    assert.equal((await b.client().get('k')).texts()[0], 'v');
+  }),
+);
+
+bun('an unexpected error of a dial is logged, and the dial is repeated', () =>
+  withDialsShown({ write: () => assert.fail('no such call') }, async (_nodes, lines) => {
+    const logged = () => lines.filter((line) => /peer.dial-crashed.*no such call/.test(line));
+    await eventually('it is logged twice', () => logged().length >= 2);
+  }),
+);
 
 bun.run();
