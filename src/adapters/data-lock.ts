@@ -46,6 +46,10 @@ const describe = (problem: DataDirectoryProblem): string => {
     return `${path} is damaged and was left untouched: ${problem.found}; ${advice}`;
   }
   if (problem.type === 'unusable') return `${path} cannot be used: ${problem.reason}`;
+  if (problem.pid === process.pid) {
+    const advice = 'stop its node first, or keep that node on globalThis if modules are reloaded';
+    return `${path} is in use by this process (${problem.pid}): ${advice}`;
+  }
   const holder = problem.pid === undefined ? 'another process' : `process ${problem.pid}`;
   return `${path} is in use by ${holder}`;
 };

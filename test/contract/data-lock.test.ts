@@ -93,7 +93,7 @@ inFolder('a directory is made, locked once, and free again after unlock', (dir) 
   const unlock = lockDataDirectory(dir);
   const { problem, message: said } = refusal(dir);
   assert.deepEqual(problem, { type: 'locked', path: dir, pid: process.pid });
-  assert.ok(said.includes(dir) && said.includes(String(process.pid)), said);
+  assert.ok(said.includes(dir) && said.includes(`this process (${process.pid})`), said);
   unlock();
   unlock();
   assert.deepEqual(readdirSync(dir), []);

@@ -70,7 +70,10 @@ stories('a new cluster has them once all founders have met, and a request waits 
   c.world.start(b);
   c.world.clock.advance(2000);
   const impatient = c.use(b);
-  assert.match(c.answerOf(impatient).message, /probe is not enabled yet: n3 cannot be reached/);
+  assert.match(
+    c.answerOf(impatient).message,
+    /probe is not enabled yet: n3 cannot be reached.*all founders/,
+  );
   assert.ok(impatient.tookMs > 4000 && impatient.tookMs < 5000, `${impatient.tookMs} ms`);
   const patient = c.use(b);
   c.world.clock.advance(500);

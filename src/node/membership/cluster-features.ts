@@ -51,6 +51,9 @@ const WAIT_SHARE = 0.9;
 /** Gossip rounds for which an operator's command waits for every node to answer. */
 const RELEASE_ROUNDS = 5;
 
+const FOUNDERS_ADVICE =
+  '. In a new cluster, all founders (the nodes in bootstrap) must have run together once';
+
 export class ClusterFeatures {
   readonly #dependencies: ClusterFeaturesDependencies;
   readonly #waiters = new Set<Waiter>();
@@ -231,6 +234,8 @@ export class ClusterFeatures {
   #refusal(feature: string): CoterieError {
     const behind = this.#behind(feature);
     const details = { feature, behind: behind.map(({ node }) => node), retryable: false };
-    return new CoterieError('NOT_READY', pendingText(feature, behind), details);
+    const mayBeNew = this.#enabled.length === 0 && behind.some(({ why }) => why === 'unreachable');
+    const message = pendingText(feature, behind) + (mayBeNew ? FOUNDERS_ADVICE : '');
+    return new CoterieError('NOT_READY', message, details);
   }
 }
