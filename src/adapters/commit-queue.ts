@@ -2,25 +2,43 @@
  * Makes commits one by one: LMDB goes on after one that failed, and a later one may remove what only
  * an earlier one replaces. Whatever comes while one is under way shares the next.
  */
+import { randomBytes } from 'node:crypto';
 import { clearTimeout, setTimeout } from 'node:timers';
 import type { CommitResult } from '../ports/storage.ts';
 
 /** For so many bytes the deadline is one more: a disk of a megabyte a second does not hang. */
 const DEADLINE_BYTES = 10_000_000;
+/** A job waits this share of the deadline before the pool is probed, and as long for the probe. */
+const PROBE_SHARE = 1 / 20;
 
 /** Answers each commit once, in order. After the first failure all fail. */
 export class CommitQueue<Changes> {
   readonly #write: (together: readonly Changes[]) => Promise<unknown>;
   readonly #deadlineMs: number;
+  readonly #sync: (() => Promise<unknown>) | undefined;
+  #waitsForThread = false;
   #waiting = new Batch<Changes>();
   #isBusy = false;
   #failure: CommitResult | undefined;
   #idle: (() => void) | undefined;
 
-  /** `write` makes one commit. It fails if it takes longer than `deadlineMs`, or hangs. */
-  constructor(write: (together: readonly Changes[]) => Promise<unknown>, deadlineMs: number) {
+  /**
+   * `write` makes one commit, and `sync` completes it. Each queues one job in libuv's pool, and
+   * fails if that has had a thread for longer than `deadlineMs`.
+   */
+  constructor(
+    write: (together: readonly Changes[]) => Promise<unknown>,
+    deadlineMs: number,
+    sync?: () => Promise<unknown>,
+  ) {
+    this.#sync = sync;
     this.#write = write;
     this.#deadlineMs = deadlineMs;
+  }
+
+  /** Whether the commit under way is late while libuv's pool has no free thread. */
+  get waitsForThread(): boolean {
+    return this.#waitsForThread;
   }
 
   /** `bytes`: what it writes, about. `done` is never called within this call. */
@@ -54,19 +72,43 @@ export class CommitQueue<Changes> {
     this.#idle = undefined;
   }
 
-  #commit({ changes, bytes }: Batch<Changes>): Promise<CommitResult> {
+  async #commit({ changes, bytes }: Batch<Changes>): Promise<CommitResult> {
+    const deadlineMs = Math.round(this.#deadlineMs * (1 + bytes / DEADLINE_BYTES));
+    const result = await this.#resultOf(this.#write(changes), deadlineMs);
+    if (result.type === 'failed' || this.#sync === undefined) return result;
+    return this.#resultOf(this.#sync(), deadlineMs);
+  }
+
+  /**
+   * The program around the node may keep all threads busy, which is no failure of the disk. The pool
+   * begins jobs in order, so `job` has begun once a later one has ended. An earlier one would not
+   * show that, since other threads can queue work in between.
+   */
+  #resultOf(job: Promise<unknown>, deadlineMs: number): Promise<CommitResult> {
     return new Promise((resolve) => {
-      const deadlineMs = Math.round(this.#deadlineMs * (1 + bytes / DEADLINE_BYTES));
-      const half = deadlineMs / 2;
-      const reason = `a commit took longer than ${deadlineMs} ms`;
-      const late = (): void => resolve({ type: 'failed', reason });
-      // In halves: a process that was paused wakes up after one, and can still hear of its commit.
-      let deadline = setTimeout(() => (deadline = setTimeout(late, half)), half);
+      const probeMs = this.#deadlineMs * PROBE_SHARE;
+      let hasEnded = false;
       const end = (result: CommitResult): void => {
-        clearTimeout(deadline);
+        hasEnded = true;
+        this.#waitsForThread = false;
+        clearTimeout(timer);
         resolve(result);
       };
-      this.#write(changes).then(
+      const startDeadline = (): void => {
+        if (hasEnded) return;
+        this.#waitsForThread = false;
+        clearTimeout(timer);
+        const reason = `a commit took longer than ${deadlineMs} ms`;
+        const late = (): void => end({ type: 'failed', reason });
+        // In halves: a process that was paused wakes up after one, and can still hear of its commit.
+        timer = setTimeout(() => (timer = setTimeout(late, deadlineMs / 2)), deadlineMs / 2);
+      };
+      let timer = setTimeout(() => {
+        timer = setTimeout(() => (this.#waitsForThread = true), probeMs);
+        // This job needs a thread, but no disk.
+        randomBytes(1, startDeadline);
+      }, probeMs);
+      job.then(
         () => end({ type: 'durable' }),
         async (error: unknown) => end({ type: 'failed', reason: await reasonOf(error) }),
       );

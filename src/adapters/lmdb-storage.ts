@@ -28,7 +28,7 @@ import type { PrefetchedTable } from './lmdb-prefetch.ts';
 import { preloadTable } from './lmdb-preload.ts';
 import { once } from './once.ts';
 import { keepOwner, replaceFile } from './replace-file.ts';
-import { syncFile, syncFileAsync, syncFolder } from './sync-to-disk.ts';
+import { openSyncer, syncFile, syncFolder } from './sync-to-disk.ts';
 
 const FILE = 'coterie.mdb';
 /** More than the files of an empty store need. */
@@ -86,11 +86,11 @@ export const openLmdbStorage = (
     await Promise.all([committed, root.batch(() => undefined)]);
     // A deleted file takes commits as before, but nobody will ever read them.
     statSync(path);
-    // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
-    // cache of the drive.
-    if (process.platform === 'darwin') await syncFileAsync(path);
   };
-  const commits = new CommitQueue(write, commitDeadlineMs);
+  // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
+  // cache of the drive.
+  const syncer = process.platform === 'darwin' ? openSyncer(path) : undefined;
+  const commits = new CommitQueue(write, commitDeadlineMs, syncer?.sync);
   /** After an error LMDB fails all reads of that transaction, those of sound pages too. */
   const failedRead = (error: unknown): unknown => {
     if (isOpen) root.resetReadTxn();
@@ -146,6 +146,7 @@ export const openLmdbStorage = (
       }
       commits.add(ops, bytes, done);
     },
+    waitsForThread: () => commits.waitsForThread,
     birthmark: () => birthmarkOf(path),
     usage: () => {
       const { freeBytes } = diskSpace(path);
@@ -172,6 +173,7 @@ export const openLmdbStorage = (
         });
         const deadline = setTimeout(end, CLOSE_TIMEOUT_MS);
         isOpen = false;
+        syncer?.close();
         root.close().then(end, end);
       });
     },
@@ -248,7 +250,9 @@ const withStorage = async (
 
 /** File systems that do not store the time of birth report 0, or the time of the last change. */
 const birthmarkOf = (path: string): string | undefined => {
-  const { birthtimeNs, ctimeNs } = statSync(path, { bigint: true });
+  // A deleted file fails the next commit. An error here would be thrown into the program around us.
+  const { birthtimeNs = 0n, ctimeNs } =
+    statSync(path, { bigint: true, throwIfNoEntry: false }) ?? {};
   return birthtimeNs === 0n || birthtimeNs === ctimeNs ? undefined : String(birthtimeNs);
 };
 

@@ -157,6 +157,14 @@ groups:
         annotations:
           summary: '{{ $labels.node }} has no room for more clients'
           description: 'Raise its limit of file descriptors (LimitNOFILE) or links.connectionsMax: coterie status --every-node says which.'
+      - alert: CoterieThreadPoolBusy
+        expr: increase(coterie_thread_pool_busy_total[10m]) > 0
+        for: 0m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.node }} took no writes while the thread pool of its process was busy'
+          description: 'Run fewer password hashes and other jobs of the pool at once, or raise UV_THREADPOOL_SIZE. If there are none, look for a disk that hangs.'
       - alert: CoterieLogDropped
         expr: increase(coterie_log_lines_dropped_total[10m]) > 0
         for: 0m

@@ -110,6 +110,8 @@ export type Storage = {
    * fails too. The bytes of `ops` must not change until then.
    */
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void;
+  /** Whether a commit is a second late while other work holds all threads (RULES A25). */
+  waitsForThread?(): boolean;
   /**
    * Tells this file from every copy of it, and never changes; undefined while the file system does
    * not say.

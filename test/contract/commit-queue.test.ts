@@ -1,6 +1,8 @@
 /** What is said of commits that LMDB makes, fails or never ends. */
 import * as assert from 'node:assert/strict';
 import { CommitQueue } from '../../src/adapters/commit-queue.ts';
+import { holdThreads } from '../busy-pool.ts';
+import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
 const queues = suite('commits in line');
@@ -70,9 +72,32 @@ queues('a commit that hangs fails, but a large one may take longer', async () =>
   await turn();
   assert.deepEqual(said, ['large durable']);
   add('small', 10);
-  await pause(200);
+  await eventually('it has failed', () => said.length === 2);
   assert.deepEqual(said, ['large durable', 'small failed']);
 });
+
+const [ends, hangs] = [() => Promise.resolve(), () => new Promise(() => undefined)];
+
+for (const [step, write, sync] of [
+  ['write', hangs, undefined],
+  ['sync', ends, hangs],
+]) {
+  queues(`a ${step} that hangs fails only once a thread is free`, async () => {
+    const queue = new CommitQueue(write, 10, sync);
+    const said = [];
+    const release = holdThreads();
+    try {
+      queue.add('a', 0, ({ type }) => said.push(type));
+      await pause(100);
+      assert.deepEqual(said, []);
+      await eventually('the wait is reported', () => queue.waitsForThread);
+    } finally {
+      await release();
+    }
+    await eventually('it has ended', () => said.length > 0);
+    assert.deepEqual([said, queue.waitsForThread], [['failed'], false]);
+  });
+}
 
 queues('an answer that throws does not keep the others from theirs', async () => {
   const { queue, begun, said, add } = slowDisk();

@@ -205,6 +205,7 @@ for (const [alert, metric, labels, others] of [
   ['CoterieUnreadablePage', 'coterie_storage_read_errors_total', '', []],
   ['CoterieMessagesDropped', 'coterie_pubsub_copies_total', ',outcome="dropped"', []],
   ['CoterieMessagesDropped', 'coterie_redis_messages_dropped_total', '', []],
+  ['CoterieThreadPoolBusy', 'coterie_thread_pool_busy_total', '', []],
   ['CoterieLogDropped', 'coterie_log_lines_dropped_total', '', []],
   ['CoterieNoRoomForConnections', 'coterie_descriptors_low_total', '', ['connections_refused']],
   ['CoterieNoRoomForConnections', 'coterie_connections_refused_total', '', ['descriptors_low']],

@@ -20,7 +20,7 @@ const refuse = (code, call) => {
   throw Object.assign(new Error(`${code}: refused by the mock, ${call}`), { code });
 };
 
-const { openSync, fsyncSync } = fs;
+const { openSync, fsync, fsyncSync } = fs;
 const { open } = fs.promises;
 const flagsOf = new Map();
 
@@ -35,13 +35,20 @@ if (system === 'win32') {
   fs.linkSync = () => refuse('EISDIR', 'link');
 }
 
+if (system === 'darwin') {
+  fs.fsync = (descriptor, done) =>
+    fsync(descriptor, (error) => {
+      console.log('synced');
+      done(error);
+    });
+}
+
 fs.promises.open = async (path, flags = 'r', mode) => {
   const handle = await open(path, flags, mode);
   const sync = handle.sync.bind(handle);
   handle.sync = async () => {
     if (system === 'win32' && flags === 'r') refuse('EPERM', 'fsync');
     await sync();
-    if (system === 'darwin') console.log('synced');
   };
   return handle;
 };

@@ -24,6 +24,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/expiry-stories', 'a DEL of an expired copy does not hide'],
   },
+  // Simulated disks have no commit queue.
+  {
+    name: 'a wait for a thread that counts against the disk (A25)',
+    changes: [['src/adapters/commit-queue', 'randomBytes(1, startDeadline)', 'startDeadline()']],
+    story: ['test/contract/commit-queue', 'a write that hangs fails only once a thread is free'],
+  },
   // Most coordinators hold the conflicting write.
   {
     name: 'a conditional put that does not read R first',

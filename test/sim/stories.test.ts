@@ -7,6 +7,7 @@ import type { Host } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
 import { cluster, codeOf } from './cluster.ts';
+import { lastOf, requestOf } from './typed-cluster.ts';
 
 const stories = suite('stories');
 
@@ -226,6 +227,24 @@ stories('a node says how long its disk has not answered, until it does', () => {
   disk.faults.commitMs = [1, 1];
   world.clock.advance(5000);
   assert.equal(notes(), '');
+});
+
+stories('a node without a free thread says so, leaves puts to the others, and lives on', () => {
+  const { world, ask, put } = cluster();
+  const counts = [];
+  for (const [at, { disk, node }] of world.hosts.entries()) {
+    disk.faults.isPoolBusy = true;
+    assert.equal(put(at, 'queued', { w: 3, dw: 3 }).details.outcome, 'unknown');
+    assert.match(put(at, 'new', { w: 3 }).message, /UV_THREADPOOL_SIZE/);
+    assert.equal(codeOf(put(at, 'forwarded')), 'applied');
+    counts.push(lastOf(ask(at, { ...requestOf('incr'), key: keyOfText('count') })));
+    assert.match(node.status().notes.join(), /thread pool.*UV_THREADPOOL_SIZE/);
+    assert.doesNotMatch(node.status().notes.join(), /the disk/);
+    disk.faults.isPoolBusy = false;
+    world.clock.advance(5000);
+    assert.equal(codeOf(put(at, 'after', { w: 3, dw: 3 })), 'applied');
+  }
+  assert.deepEqual(counts.toSorted(), [1, 2, 'OVERLOADED'], 'the first owner is not passed over');
 });
 
 stories('one full disk of three refuses no put, by whichever node it comes', () => {

@@ -125,3 +125,9 @@ export const DISK_BEHIND: DiskRefusal = {
   code: 'OVERLOADED',
   message: 'the disk of this node cannot keep up with the writes',
 };
+
+export const NO_THREAD: DiskRefusal = {
+  code: 'OVERLOADED',
+  message:
+    'this node cannot write while the thread pool of its process is busy (UV_THREADPOOL_SIZE)',
+};

@@ -23,7 +23,7 @@ import type { Due } from './due-index.ts';
 import { DueRows } from './due-rows.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { Forest, leafHash } from './forest.ts';
-import { DISK_BEHIND, FreeSpace, spaceRefusal } from './free-space.ts';
+import { DISK_BEHIND, FreeSpace, NO_THREAD, spaceRefusal } from './free-space.ts';
 import type { DiskRefusal } from './free-space.ts';
 import { HintStore } from './hint-store.ts';
 import { rowsOfLeaves, rowsOfSpan } from './leaf-rows.ts';
@@ -183,6 +183,7 @@ export class RecordStore {
     const level = this.#space.level(bytes);
     if (level === 'exhausted' || (level === 'low' && write === 'put'))
       return spaceRefusal(level, this.#space.limitedBy);
+    if (this.#parts.storage.waitsForThread?.() === true) return NO_THREAD;
     return bytes >= this.#parts.limits.bufferedBytesMax ? DISK_BEHIND : undefined;
   }
 

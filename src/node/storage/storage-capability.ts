@@ -3,6 +3,7 @@ import { ageText } from '../../core/base/age-text.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { Storage } from '../../ports/storage.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { Incidents } from '../telemetry/incidents.ts';
 import { counter, gauge, one, total } from '../telemetry/metric-kinds.ts';
 import { Committer } from './committer.ts';
 import { SPACE_REMEDIES } from './free-space.ts';
@@ -13,6 +14,7 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 't
   readonly storage: Storage;
   readonly store: RecordStore;
   readonly gate: PrefetchGate;
+  readonly incidents: Incidents;
   readonly failed: (reason: string) => void;
 };
 
@@ -20,8 +22,9 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'random' | 't
 const SLOW_COMMIT_MS = 1000;
 
 export const localStorage = (dependencies: Dependencies): Capability => {
-  const { self, config, gate, storage, store } = dependencies;
+  const { self, config, gate, incidents, storage, store } = dependencies;
   const committer = new Committer(dependencies);
+  const waitsForThread = (): boolean => storage.waitsForThread?.() === true;
   const fullNote = (): string => {
     const limit = storage.usage().limitedBy ?? 'disk';
     const remedy =
@@ -32,7 +35,12 @@ export const localStorage = (dependencies: Dependencies): Capability => {
   };
   return {
     actors: { writeBuffer: { groupCommitMs: config.groupCommitMs, ports: committer } },
-    on: { stopping: () => gate.releaseAll() },
+    on: {
+      stopping: () => gate.releaseAll(),
+      housekeeping: () => {
+        if (waitsForThread()) incidents.add('threadPoolBusy');
+      },
+    },
     status: () => ({
       buffered: store.buffered,
       damaged: store.corruptFound,
@@ -41,6 +49,7 @@ export const localStorage = (dependencies: Dependencies): Capability => {
     notes: () => [
       store.refusal === 'INSUFFICIENT_STORAGE' && fullNote(),
       committer.waitsForMs >= SLOW_COMMIT_MS &&
+        !waitsForThread() &&
         `the disk of ${self} has not answered for ${ageText(committer.waitsForMs)}: writes wait for it, and ${self} stops by itself if that goes on`,
     ],
     metrics: () => metricsOf(dependencies),

@@ -108,6 +108,7 @@ export const withWriteLog = (
     commit: (ops, done) => log.commit(ops, done),
     checkLog: (rowsMax, isSound) => log.check(rowsMax, isSound),
     loggedBytes: () => log.heldBytes,
+    waitsForThread: () => base.waitsForThread?.() === true,
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
     ...(base.pages === undefined

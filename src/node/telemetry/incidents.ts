@@ -15,6 +15,8 @@ export type Incident = keyof IncidentCounts;
 
 const MORE_DESCRIPTORS = 'raise its limit (ulimit -n, LimitNOFILE), or connect fewer clients';
 const MORE_CONNECTIONS = 'raise links.connectionsMax, or connect fewer clients';
+const MORE_THREADS =
+  'run fewer password hashes and other jobs of the pool at once, or raise UV_THREADPOOL_SIZE';
 const MORE_ORIGINS = 'if the page is yours, add its origin to the tokens file, or to --origins';
 const MORE_HOSTS = 'if the name is yours, add it to --hosts';
 
@@ -32,6 +34,7 @@ const LOGGED: Readonly<Partial<Record<Incident, readonly [LogEvent, TraceFacts, 
   refusedAtLimit: ['node.connection.refused', { why: 'links.connectionsMax is reached' }],
   refusedHosts: ['security.host-refused', { advice: MORE_HOSTS }, 'warn'],
   refusedOrigins: ['security.origin-refused', { advice: MORE_ORIGINS }, 'warn'],
+  threadPoolBusy: ['node.thread-pool.busy', { advice: MORE_THREADS }, 'warn'],
   readsFailed: ['disk.unreadable', {}],
 };
 
@@ -50,6 +53,7 @@ export class Incidents {
     refusedAtLimit: 0,
     refusedHosts: 0,
     refusedOrigins: 0,
+    threadPoolBusy: 0,
     readsFailed: 0,
   };
   #lastHost = '';
@@ -121,6 +125,11 @@ export class Incidents {
         `refused a web page of the origin "${this.#lastOrigin}" (${refusedOrigins} refused in all)`,
         MORE_ORIGINS,
       ),
+      ...note(
+        ['threadPoolBusy'],
+        'took no writes while the thread pool of its process was busy',
+        MORE_THREADS,
+      ),
     ];
   }
 }
@@ -148,6 +157,11 @@ export const incidentMetrics = (counts: IncidentCounts): readonly Metric[] => [
     'coterie_origins_refused_total',
     'Connections of web pages refused because their origin is not allowed.',
     counts.refusedOrigins ?? 0,
+  ),
+  total(
+    'coterie_thread_pool_busy_total',
+    'Checks, one each gossip round, that found a commit waiting for a thread of the process.',
+    counts.threadPoolBusy ?? 0,
   ),
   total(
     'coterie_storage_read_errors_total',

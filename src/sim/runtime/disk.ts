@@ -27,12 +27,17 @@ import { demand } from './invariants.ts';
 
 /** The adapter's deadline: a slower commit has failed, though it may still reach the platter. */
 const COMMIT_DEADLINE_MS = 10_000;
+/** The adapter reports after so long that a commit waits for a thread. */
+const THREAD_WAIT_MS = 1000;
+const POOL_POLL_MS = 50;
 
 export type DiskFaults = {
   /** How long a commit takes, ms: from, to. */
   commitMs: readonly [number, number];
   /** How long a prefetch takes, ms: from, to. Undefined while all of the file is in memory. */
   readMs?: readonly [number, number] | undefined;
+  /** Other work holds all threads, so commits neither end nor fail. */
+  isPoolBusy?: boolean;
   /** A commit of more bytes than this fails: the disk is full. */
   freeBytes: number;
   /** The next commit fails, and every later one of the same life. */
@@ -44,6 +49,7 @@ type Commit = {
   readonly ops: readonly StorageOp[];
   /** The caller's own, which the port forbids it to change meanwhile. */
   readonly given: readonly StorageOp[];
+  readonly begunMs: number;
   readonly tookMs: number;
   readonly done: (result: CommitResult) => void;
 };
@@ -78,6 +84,7 @@ export class SimDisk {
     let lastDue = 0;
     let failure: string | undefined;
     const endOldest = (): void => {
+      if (this.faults.isPoolBusy === true) return void clock.setTimeout(endOldest, POOL_POLL_MS);
       const oldest = life.underWay.shift();
       if (this.#life !== life || oldest === undefined) return;
       const { ops, given, tookMs, done } = oldest;
@@ -125,11 +132,14 @@ export class SimDisk {
         const [least, most] = this.faults.commitMs;
         const begunMs = clock.monotonicMs();
         const tookMs = least + random.fraction() * (most - least);
-        life.underWay.push({ ops: ops.map(copyOf), given: ops, tookMs, done });
+        life.underWay.push({ ops: ops.map(copyOf), given: ops, begunMs, tookMs, done });
         lastDue = Math.max(lastDue, begunMs + Math.min(tookMs, COMMIT_DEADLINE_MS));
         // A timer ends the oldest commit, not its own: the clock rounds, but commits end in order.
         clock.setTimeout(endOldest, lastDue - begunMs);
       },
+      waitsForThread: () =>
+        this.faults.isPoolBusy === true &&
+        clock.monotonicMs() - (life.underWay[0]?.begunMs ?? Infinity) >= THREAD_WAIT_MS,
       birthmark: () => String(this.#births),
       usage: () => ({
         fileBytes: this.#grownBytes ?? this.#fileBytes(),

@@ -34,6 +34,7 @@ export type FaultName =
   | 'slow-turns'
   | 'slow-disk'
   | 'cold-reads'
+  | 'busy-pool'
   | 'full-disk'
   | 'failing-disk'
   | 'damaged-vote'

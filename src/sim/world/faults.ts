@@ -237,6 +237,16 @@ export const FAULTS = {
       world.during(1000 + size * 5000, () => (host.disk.faults.readMs = undefined));
     },
   },
+  /** Commits wait for a thread, sometimes for longer than a disk may take. */
+  'busy-pool': {
+    perSecondMax: 0.3,
+    strike: (world, { where, size }) => {
+      const { id, disk } = hostAt(world, where);
+      world.say(`${id}'s thread pool is busy`);
+      disk.faults.isPoolBusy = true;
+      world.during(500 + size * size * 14_000, () => (disk.faults.isPoolBusy = false));
+    },
+  },
   /**
    * Free space falls below the floor, where deletes go on, or below the hard reserve; sometimes to
    * nothing, so that a commit fails: the node ends.
