@@ -1,15 +1,19 @@
 /** Nodes inside a program that does what programs do around them. */
 import * as assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import cluster from 'node:cluster';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { buildSync } from 'esbuild';
+import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
+import { holdThreads } from '../busy-pool.ts';
+import { PROGRAMS, linkCoterie } from '../doc-programs.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
@@ -127,6 +131,87 @@ embedded('makes a service of three processes, as the guide shows', async () => {
     for (const each of services) each.kill('SIGKILL');
     await Promise.all(ends);
     rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+embedded('waits while the program holds all threads, and names that as the cause', async () => {
+  let log = '';
+  const logTo = { write: (line) => (log += line) };
+  await using node = await startNode({ dataDir: join(dir, 'pool'), logTo });
+  const db = node.client();
+  await db.set('before', 'v');
+  const release = holdThreads();
+  try {
+    const queued = assert.rejects(db.put('queued', 'v', { timeoutMs: 3000 }), {
+      outcome: 'unknown',
+    });
+    await eventually('it is logged', () => /thread-pool.busy.*UV_THREADPOOL_SIZE/.test(log));
+    const refusal = { code: 'OVERLOADED', outcome: 'refused', message: /UV_THREADPOOL_SIZE/ };
+    await assert.rejects(db.put('new', 'v', { timeoutMs: 3000 }), refusal);
+    await queued;
+    assert.equal((await db.get('before')).text(), 'v');
+  } finally {
+    await release();
+  }
+  await db.put('after', 'v');
+  assert.deepEqual((await db.get('queued')).texts(), ['v']);
+  assert.deepEqual((await db.get('new')).texts(), []);
+});
+
+embedded('throws nothing at the program when it looks at a deleted file', async () => {
+  const dataDir = join(dir, 'deleted');
+  const storage = openLmdbStorage(mkdirSync(dataDir, { recursive: true }));
+  rmSync(dataDir, { recursive: true });
+  assert.equal(storage.birthmark(), undefined);
+  await new Promise((done) => storage.close(done));
+});
+
+const recipeWith = (word) =>
+  PROGRAMS.find(({ document, code }) => document.endsWith('embedding.md') && code.includes(word))
+    .code;
+
+/** Writes `files` into a new project, and runs the first. */
+const runProject = (files) => {
+  const cwd = mkdtempSync(join(dir, 'project-'));
+  linkCoterie(cwd);
+  for (const [name, code] of Object.entries(files)) writeFileSync(join(cwd, name), code);
+  const [main] = Object.keys(files);
+  return spawnSync(process.execPath, [main], { cwd, encoding: 'utf8', timeout: 60_000 });
+};
+
+embedded('ends the program when it fails in the worker thread of the guide', () => {
+  const loseFile = "(await import('node:fs')).rmSync('store/coterie.mdb');";
+  const code = recipeWith('new Worker').replace(
+    'await db.close()',
+    `${loseFile} await db.set('k', 'v')`,
+  );
+  const { status, stderr } = runProject({ 'main.mjs': code });
+  assert.match(stderr, /the node stopped: .*ENOENT/);
+  assert.equal(status, 3);
+});
+
+embedded('outlasts a reload of the module of the guide', () => {
+  const main = `const load = async (version) => (await import('./db.mjs?' + version)).getNode();
+    const [first, second] = await Promise.all([load(1), load(2)]);
+    console.log(String(first === second));
+    await second.stop();`;
+  const { stdout, stderr } = runProject({ 'main.mjs': main, 'db.mjs': recipeWith('globalThis') });
+  assert.equal(stdout, 'true\n', stderr);
+  assert.doesNotMatch(stderr, /bundle/);
+});
+
+embedded('says in a bundle how to leave it out', () => {
+  const options = { bundle: true, platform: 'node', write: false, logLevel: 'silent' };
+  for (const [format, name] of Object.entries({ esm: 'main.mjs', cjs: 'main.cjs' })) {
+    const { outputFiles } = buildSync({
+      entryPoints: [fileURLToPath(COTERIE)],
+      format,
+      ...options,
+    });
+    assert.match(
+      runProject({ [name]: outputFiles[0].text }).stderr,
+      /^coterie: .*--packages=external/m,
+    );
   }
 });
 
