@@ -247,6 +247,16 @@ stories('a node without a free thread says so, leaves puts to the others, and li
   assert.deepEqual(counts.toSorted(), [1, 2, 'OVERLOADED'], 'the first owner is not passed over');
 });
 
+stories('a start that waits for a thread is no stall', () => {
+  const { world, put } = cluster();
+  const [host] = world.hosts;
+  world.crash(host, 'kill');
+  host.disk.faults.isPoolBusy = true;
+  world.start(host);
+  assert.equal(codeOf(put(0, 'early')), 'NOT_READY');
+  assert.equal(host.node.stalls.stalls(), 0);
+});
+
 stories('one full disk of three refuses no put, by whichever node it comes', () => {
   const { world, put, get } = cluster();
   world.hosts[0]!.disk.faults.freeBytes = 1000;

@@ -7,7 +7,7 @@ import type { Timer } from '../../ports/clock.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 
-type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'trace' | 'tell'> & {
+type Dependencies = Pick<NodeBasics, 'config' | 'clock' | 'state' | 'trace' | 'tell'> & {
   readonly deadlines: Pick<Deadlines, 'nowMs'>;
 };
 
@@ -46,7 +46,8 @@ export class Stalls implements DeadlineClock {
   }
 
   stalls(): number {
-    this.look();
+    // The regular looks begin after the node's first commit, which may wait long for a thread.
+    if (this.#lookedAtMs < Infinity || this.#dependencies.state() !== 'joining') this.look();
     return this.#count;
   }
 
