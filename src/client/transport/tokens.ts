@@ -34,8 +34,8 @@ export type TokenUser = {
 const PAUSE_MS = 1000;
 export const PATIENCE_MS = 10_000;
 
-/** A bearer token of RFC 6750, and a JWT. */
-const ANY_TOKEN = /^[\w.~+/-]+=*$/;
+/** An operator may have chosen a listed token, so any word counts that is not HTML or JSON. */
+const ANY_TOKEN = /^[^\s<{]\S*$/;
 const SIGNED_TOKEN = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 
 export const UNANSWERED = 'the token function has not answered';
