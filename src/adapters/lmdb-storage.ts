@@ -50,7 +50,6 @@ type Table = Database<Uint8Array, Uint8Array>;
 
 /** Without `readAhead`, a read that misses the page cache fetches only the pages that it needs. */
 export type LmdbOptions = {
-  readonly commitDeadlineMs?: number;
   readonly readAhead?: boolean;
   readonly purpose?: MapPurpose;
 };
@@ -61,7 +60,7 @@ export type LmdbOptions = {
  */
 export const openLmdbStorage = (
   dataDir: string,
-  { commitDeadlineMs = COMMIT_DEADLINE_MS, readAhead = true, purpose = 'serve' }: LmdbOptions = {},
+  { readAhead = true, purpose = 'serve' }: LmdbOptions = {},
 ): Storage => {
   // Whole, since the program around us may change its working directory.
   const path = resolve(dataDir, FILE);
@@ -90,7 +89,7 @@ export const openLmdbStorage = (
   // LMDB writes the page that completes a commit with O_DSYNC, which on macOS reaches only the
   // cache of the drive.
   const syncer = process.platform === 'darwin' ? openSyncer(path) : undefined;
-  const commits = new CommitQueue(write, commitDeadlineMs, syncer?.sync);
+  const commits = new CommitQueue(write, COMMIT_DEADLINE_MS, syncer?.sync);
   /** After an error LMDB fails all reads of that transaction, those of sound pages too. */
   const failedRead = (error: unknown): unknown => {
     if (isOpen) root.resetReadTxn();

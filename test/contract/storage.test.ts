@@ -50,12 +50,8 @@ const onLmdb = (over: Over = plain): StorageHarness => {
       rmSync(dir, { recursive: true });
       renameSync(copy, dir);
     },
-    // A deadline that no commit of some MiB keeps stands in for a disk that is stuck.
-    breakCommits: async () => {
-      await close();
-      storage = over(openLmdbStorage(dir, { commitDeadlineMs: 0 }));
-      isOpen = true;
-    },
+    // A commit to a deleted file fails. The tests of the commit queue cover one that hangs.
+    breakCommits: async () => rmSync(join(dir, 'coterie.mdb')),
     end: async () => {
       if (isOpen) await close();
       rmSync(dir, { recursive: true, force: true });

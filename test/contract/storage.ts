@@ -315,7 +315,7 @@ export const storageContract = (name: string, open: () => StorageHarness): void 
     await harness.breakCommits();
     const results: string[] = [];
     for (let i = 0; i < 3; i++) {
-      const ops = [put(text(`b${i}`), new Uint8Array(12 * 1024 * 1024))];
+      const ops = [put(text(`b${i}`), new Uint8Array(4 * 1024 * 1024))];
       harness.storage().commit(ops, ({ type }) => results.push(`${i} ${type}`));
     }
     await harness.until(() => results.length === 3);
