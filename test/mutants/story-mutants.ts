@@ -355,4 +355,16 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/signed-stories', 'what the new token does not grant'],
   },
+  // Seeds promise no order among requests that are under way together.
+  {
+    name: 'a get that overtakes an operation in its stages (A24)',
+    changes: [['src/node/compose-clients', 'components.stages.flushOperations();', ';']],
+    story: ['test/sim/stage-stories', 'in the order in which they came'],
+  },
+  // A command that is dropped with its connection has an unknown outcome.
+  {
+    name: 'a close that overtakes the last input (A24)',
+    changes: [['src/redis/session', 'this.#flow.decodeQueued();', '']],
+    story: ['test/redis/flow-control', 'comes before a close'],
+  },
 ];
