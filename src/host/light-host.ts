@@ -5,7 +5,7 @@
  *
  * Events that arrive while another is handled wait until that is done, also those that the initial
  * actions cause. As in XState, effects run at once, except the initial ones, which run when the
- * initial state is known; and delays begin when no event waits any more.
+ * initial state is known; and delays begin when an event has been handled.
  */
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Arguments, Chart, Delay, Event, Place, Step, Way } from './chart.ts';
@@ -17,7 +17,7 @@ export type LifeEnds = {
   readonly crashed: (error: unknown) => void;
 };
 
-/** A delay of `after`. It has no timer while events wait, since they often cancel it. */
+/** A delay of `after`. It has no timer until the event that caused it has been handled. */
 type Wait = { readonly event: Event; readonly delayMs: number; timer: Timer | undefined };
 
 const NO_CONTEXT: object = {};
@@ -110,7 +110,6 @@ export class LightLife {
       if (this.#isOver()) return;
     }
     this.#state = 'at rest';
-    for (const wait of this.#waits) wait.timer ??= this.#timerOf(wait);
   }
 
   #isOver(): boolean {
@@ -122,11 +121,13 @@ export class LightLife {
     while (this.#take(this.#place.always)?.changes === true);
   }
 
-  /** Ends the coordinator if its state is final. */
+  /** Ends in a final state; otherwise starts the timers of new delays. */
   #finishEvent(): void {
     if (this.#place.isFinal) {
       this.stop();
       this.#ends.done();
+    } else if (!this.#isOver()) {
+      for (const wait of this.#waits) wait.timer ??= this.#timerOf(wait);
     }
   }
 

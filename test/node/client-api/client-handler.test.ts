@@ -15,6 +15,8 @@ import { suite } from '../../suite.ts';
 
 const handlers = suite('what clients are told');
 
+const DEADLINE = new Deadline({ nowMs: () => 0, stalls: () => 0 }, 1000);
+
 const GET = { type: 'get', key: keyOfText('k'), strict: false, timeoutMs: 1000 } as const;
 const actor = actorId(startId('0123456789abcdef'), 1);
 const mortal: RecordOfKey = {
@@ -60,7 +62,7 @@ const told = (
         reply({ type: 'answer', role: 'owner', record: encodeRecord(record, 'with-values') }),
     },
   });
-  handler.handle(request, (reply) => replies.push(reply));
+  handler.handle(request, (reply) => replies.push(reply), DEADLINE);
   assert.equal(replies.length, 1);
   return replies[0]!;
 };
@@ -97,8 +99,10 @@ handlers('many requests are done when the last is answered, whichever it is', ()
     replica: { contexts: { ofRecord: () => new Uint8Array([1]) } },
   });
   const heard: (string | number)[] = [];
-  handler.handle({ type: 'get-many', requests: [GET, GET, GET] }, (reply) =>
-    heard.push(reply.type === 'part' ? reply.index : reply.type),
+  handler.handle(
+    { type: 'get-many', requests: [GET, GET, GET] },
+    (reply) => heard.push(reply.type === 'part' ? reply.index : reply.type),
+    DEADLINE,
   );
   for (const place of [2, 0, 1]) waiting[place]!({ type: 'value', record: mortal });
   assert.deepEqual(heard, [2, 0, 1, 'done']);
