@@ -1,4 +1,4 @@
-/** The other clients, in a process that the heavy client cannot delay. It also samples memory. */
+/** Runs the other clients in a process that the heavy client cannot delay, and samples memory. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { connectionTo } from '../peers/valkey.ts';
@@ -9,7 +9,7 @@ export type Question =
   | { readonly type: 'start'; readonly urls: readonly string[]; readonly pids: readonly number[] }
   | { readonly type: 'stop' };
 
-/** Since the last start. */
+/** These figures count from the start of the last measurement. */
 export type Seen = { requests: number; failures: string[]; waitMs: number; memoryMib: number };
 
 const GET_PAUSE_MS = 10;

@@ -1,4 +1,4 @@
-/** The heavy requests. All go to the first of three nodes. */
+/** Defines the heavy requests. All go to the first of three nodes. */
 import { deepEqual, equal, match } from 'node:assert/strict';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -17,7 +17,7 @@ export type Cluster = {
 };
 
 export type Heavy = {
-  /** This is measured. It throws if an answer is wrong. */
+  /** Runs the part that is measured, and throws if an answer is wrong. */
   readonly run: () => Promise<unknown>;
   /** Throws unless the keys hold what they should afterwards. */
   readonly check?: () => Promise<void>;
@@ -62,8 +62,8 @@ const received = (socket: Socket, bytes: number): Promise<void> =>
   });
 
 /**
- * Sends a command `count` times at once. The client only counts bytes, since it would parse them more
- * slowly than a node writes them. One more reply is compared with `items` afterwards.
+ * Sends a command `count` times at once. The client only counts bytes, since it would parse them
+ * more slowly than a node writes them. One more reply is compared with `items` afterwards.
  */
 const pipelined = (cluster: Cluster, count: number, words: string[], items: string[]): Heavy => {
   const socket = cluster.socket();

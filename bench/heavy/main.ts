@@ -1,4 +1,6 @@
-/** `npm run bench -- heavy`: what one heavy request does to the nodes, and to their other clients. */
+/**
+ * `npm run bench -- heavy`: what one heavy request does to the nodes, and to their other clients.
+ */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,14 +32,14 @@ type Measured = {
   readonly died: number;
   readonly calledDown: number;
   readonly stalled: number;
-  /** Of the other clients. */
+  /** This many requests of the other clients failed. */
   readonly failedRequests: number;
   readonly firstFailure: string | undefined;
   readonly longestGetMs: number;
   readonly memoryMib: number;
   readonly cpuSeconds: number;
   readonly seconds: number;
-  /** `right`, or what was wrong. */
+  /** The text is `right`, or says what was wrong with the answer. */
   readonly answer: string;
 };
 type Row = Measured & { readonly case: string; readonly build: string };
@@ -45,7 +47,7 @@ type Row = Measured & { readonly case: string; readonly build: string };
 const MEMORY = '512MiB';
 const IDS = ['n1', 'n2', 'n3'];
 const CALM_MS = 700;
-/** Replicas that nobody waited for go on after the answer. */
+/** The measurement lasts this much longer, since replicas may still work after the answer. */
 const AFTERMATH_MS = 500;
 const ANSWER_MS_MAX = 60_000;
 
@@ -58,7 +60,7 @@ const flags = wakefulCommand('npm run bench -- heavy')
   .parse()
   .opts<Flags>();
 
-/** A build without the flag gets a heap of that size. */
+/** A build that lacks `--memory` gets a heap limit of the same size. */
 const memoryOptions = (program: string): { flags: string[]; settings: Record<string, string> } =>
   /--memory\s/.test(String(execFileSync(process.execPath, [program, 'start', '--help'])))
     ? { flags: ['--memory', MEMORY], settings: {} }
@@ -113,7 +115,7 @@ const measure = async (nodes: Nodes, dir: string, { run, check }: Heavy): Promis
       firstFailure: seen.failures[0],
       longestGetMs: seen.waitMs,
       memoryMib: seen.memoryMib,
-      // The other clients' requests are taken off, at what they cost before.
+      // The other clients' requests are subtracted, at their cost before the heavy request.
       cpuSeconds:
         died > 0 ? NaN : Math.max(0, seen.cpu - (seen.requests * calm.cpu) / calm.requests),
       seconds,

@@ -38,7 +38,10 @@ const ourRanges = (partitions: number): readonly Range[] => {
   }));
 };
 
-/** Returns the share of nodes that are 15 % or more from the mean load, with random keys of equal load. */
+/**
+ * Returns the share of nodes that are 15 % or more from the mean load, with random keys of equal
+ * load.
+ */
 export const imbalanceOf = (ranges: readonly Range[], keys: number, chance: Chance): number => {
   const positions = Float64Array.from({ length: keys }, chance).toSorted();
   let [end, next] = [0, 0];

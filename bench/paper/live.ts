@@ -9,14 +9,14 @@ import { percentile, sum } from '../support/numbers.ts';
 export type Plan = {
   readonly keys: number;
   readonly valueBytes: number;
-  /** How long each case is measured, in all rounds together. */
+  /** Each case is measured for this long, in all rounds together. */
   readonly seconds: number;
-  /** The length of the warm-up, in seconds. */
+  /** The warm-up lasts this many seconds. */
   readonly warm: number;
 };
 
 export type Case = {
-  /** The rate, as a share of what a closed loop of the first case reaches. */
+  /** The load is a share of the rate that a closed loop of the first case reaches. */
   readonly load: number;
   readonly dw?: number;
   readonly coordination?: Coordination;
@@ -25,13 +25,13 @@ export type Case = {
 export type Latency = { readonly count: number; readonly meanMs: number; readonly p999Ms: number };
 
 export type Outcome = Case & {
-  /** The rate that was asked for. */
+  /** This is the rate that was asked for. */
   readonly perSecond: number;
   readonly read: Latency;
   readonly write: Latency;
-  /** These requests count in no latency. */
+  /** Failed requests are left out of the latencies. */
   readonly failed: number;
-  /** The largest share of the processors that the machine's host withheld in a round. */
+  /** This is the largest share of the processors that the machine's host withheld in a round. */
   readonly stolenShare: number;
 };
 

@@ -1,4 +1,6 @@
-/** `npm run bench -- paper`: the experiments of the Dynamo paper, each beside the paper's numbers. */
+/**
+ * `npm run bench -- paper`: the experiments of the Dynamo paper, each beside the paper's numbers.
+ */
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { InvalidArgumentError } from 'commander';

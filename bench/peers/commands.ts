@@ -1,4 +1,6 @@
-/** Redis commands under `valkey-benchmark`: coterie beside another build of it, Kvrocks and Valkey. */
+/**
+ * Redis commands under `valkey-benchmark`: coterie beside another build of it, Kvrocks and Valkey.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -17,7 +19,7 @@ import { valkey } from './valkey.ts';
 
 export type CommandsPlan = {
   readonly commands: readonly Command[];
-  /** A checkout with another build in `dist`. It then takes the place of Kvrocks and Valkey. */
+  /** This checkout has another build in `dist`, which is measured instead of Kvrocks and Valkey. */
   readonly against: string | undefined;
   /** coterie runs so many nodes. The other systems always have three servers. */
   readonly nodes: number;
@@ -35,7 +37,7 @@ type Command = {
   readonly words: string;
   readonly pipeline?: number;
   readonly keysMax?: number;
-  /** Writes the keys beforehand; by default the command itself does. */
+  /** This command writes the keys beforehand. By default the measured command does. */
   readonly filledBy?: string;
 };
 
@@ -50,7 +52,7 @@ export const COMMANDS: readonly Command[] = [
   { name: 'GET', words: 'GET k:__rand_int__', filledBy: SET },
 ];
 
-/** Sums over the turns of one command in one start. Only coterie tells what it allocates. */
+/** A cost sums all rounds of one command in one start. Only coterie reports its allocations. */
 export type Cost = {
   requests: number;
   seconds: number;
@@ -60,7 +62,7 @@ export type Cost = {
 
 export type Column = {
   readonly version: string;
-  /** For each start. */
+  /** Each start of the servers has one entry. */
   readonly costs: Readonly<Record<string, Cost>>[];
   readonly residentMb: number[];
 };
@@ -89,7 +91,7 @@ const startCoterie = async (count: number, checkout?: string): Promise<Probed> =
   };
 };
 
-/** Sends about so many requests to the first server. Throws if one of them fails. */
+/** Sends about `wanted` requests to the first server. Throws if one of them fails. */
 const send = async (
   servers: Probed,
   { words, pipeline = 1, keysMax = Infinity }: Omit<Command, 'name'>,
@@ -138,7 +140,7 @@ const measure = async (
     const rates: number[] = [];
     for (const servers of all) {
       const fill = { words: filledBy, pipeline: 16, keysMax };
-      // Drawn at random, so only most of the keys are written.
+      // The keys are drawn at random, so some of them stay unwritten.
       if (!filled.has(filledBy)) await send(servers, fill, Math.min(plan.keys, 3 * keysMax), plan);
       rates.push(await warm(servers, command, plan));
     }
@@ -155,7 +157,9 @@ const measure = async (
   return costs;
 };
 
-/** Returns how to start coterie, and then the other build or those of `others` that are installed. */
+/**
+ * Returns how to start coterie, and then the other build or those of `others` that are installed.
+ */
 export const startersOf = (
   { nodes, against }: Pick<CommandsPlan, 'nodes' | 'against'>,
   others: readonly Pick<System<unknown>, 'missing' | 'start'>[],

@@ -1,4 +1,4 @@
-/** A Kvrocks primary, which syncs each write to its disk, with two replicas. */
+/** Starts a Kvrocks primary, which syncs each write to its disk, with two replicas. */
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { HOST, ServerProcesses, findProgram } from './system.ts';

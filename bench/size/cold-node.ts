@@ -15,7 +15,7 @@ import { diskReads } from '../support/processes.ts';
 
 export const VALUE_BYTES = 1024;
 const DAY_MS = 86_400_000;
-/** The scrub is as good as paused, and sweeps come sooner than by default. */
+/** These flags all but pause the scrub, and make sweeps more frequent than by default. */
 const FLAGS = ['--n', '1', '--scrub-pace-ms', '60000', '--reap-interval-ms', '2000'];
 
 export class ColdNode {
@@ -28,7 +28,7 @@ export class ColdNode {
     this.program = program;
   }
 
-  /** A third of the keys live for a day. The node has read what a first start on them makes it read. */
+  /** Returns a filled node that is past its first start. A third of the keys live for a day. */
   static async filled(program: string, keys: number): Promise<ColdNode> {
     const node = new ColdNode(program);
     try {
@@ -67,12 +67,12 @@ export class ColdNode {
     return statSync(this.file).size;
   }
 
-  /** What the process has had the device read since it started. */
+  /** Returns how many bytes the process has read from the device since it started. */
   get readBytes(): number {
     return Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${this.pid}/io`, 'utf8'))![1]);
   }
 
-  /** How often the thread of the event loop has waited for a page. */
+  /** Returns how often the thread of the event loop has waited for a page. */
   get faults(): number {
     return diskReads([`${this.pid}/task/${this.pid}`]);
   }

@@ -1,4 +1,4 @@
-/** What is measured at a cold node. Each part restarts it. */
+/** Measures a node with a cold page cache. Each measurement restarts the node. */
 import { equal } from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -12,12 +12,12 @@ import { VALUE_BYTES } from './cold-node.ts';
 import type { ColdNode } from './cold-node.ts';
 import type { Reading } from './readers.ts';
 
-/** By what they are, with their unit. */
+/** Each figure is keyed by its description and unit. */
 export type Figures = Readonly<Record<string, number>>;
 
 const [KiB, MiB] = [2 ** 10, 2 ** 20];
 const EXPIRING = 3000;
-/** Few enough for the file to stay cold. */
+/** The requests are few enough for the file to stay cold. */
 const REQUESTS = 1000;
 const FILLERS = 70_000;
 const READING_MS = 5000;
@@ -38,7 +38,7 @@ const putMany = async (
 };
 
 export const afterStart = async (node: ColdNode, seconds: number): Promise<Figures> => {
-  // Long enough to outlive the restart.
+  // The keys live long enough to outlast the restart.
   await putMany(node, EXPIRING, (at) => `short${at}`, 5000 + 300 * seconds);
   await node.restart();
   const atStart = node.readBytes;
@@ -98,7 +98,10 @@ const p99MsUntil = async (
   return percentile(eachMs, 99);
 };
 
-/** Warm readers go through keys that the page cache has, and cold ones through keys that nobody has read. */
+/**
+ * Warm readers go through keys that the page cache has, and cold ones through keys that nobody has
+ * read.
+ */
 export const besideReaders = async (node: ColdNode, keys: number): Promise<Figures> => {
   await node.restart();
   const { client, url, file } = node;

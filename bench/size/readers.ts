@@ -1,4 +1,4 @@
-/** The 64 readers of the `size` benchmark, in a process of their own. */
+/** Runs the 64 readers of the `size` benchmark, in a process of their own. */
 import { open } from 'lmdb';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
@@ -9,10 +9,10 @@ import { recordKey } from '../../src/node/storage/stored.ts';
 import { keyOf } from '../cluster/jobs.ts';
 import { answerQuestions } from '../support/worker.ts';
 
-/** They read the keys from `first` on, of which there are `count`, again and again if need be. */
+/** The readers cycle through `count` keys, from the index `first` on. */
 export type Reading = { readonly first: number; readonly count: number; readonly ms: number } & (
   | { readonly url: string }
-  /** Bare LMDB, which prefetches each row and then reads it. */
+  /** With a `file`, the readers use LMDB directly: they prefetch each row and then read it. */
   | { readonly file: string; readonly partitions: number }
 );
 
@@ -40,7 +40,7 @@ const bareFile = (path: string, partitions: number): Source => {
   return { read, close: () => root.close() };
 };
 
-/** Answers with the reads a second. */
+/** The answer is the number of reads a second. */
 answerQuestions<Reading, number>(async (reading) => {
   const { first, count, ms } = reading;
   const source =

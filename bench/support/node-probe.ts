@@ -1,11 +1,11 @@
-/** Loaded into a node by `Probes`. On SIGUSR2 it writes down what it has measured since the last one. */
+/** `Probes` loads this into a node. On each SIGUSR2 it writes what it measured since the last. */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { GCProfiler, getHeapStatistics } from 'node:v8';
 import type { Measure } from './probes.ts';
 
-/** Each begins to measure, and returns how to end that. */
+/** Each function starts a measurement, and returns a function that ends it. */
 const MEASURES: Readonly<Record<Measure, () => () => number>> = {
   longestStallMs: () => {
     const delays = monitorEventLoopDelay({ resolution: 10 });

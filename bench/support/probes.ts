@@ -8,7 +8,7 @@ import { temporaryFolder } from './folder.ts';
 export type Measure = 'longestStallMs' | 'allocatedBytes';
 
 export class Probes {
-  /** The environment that the nodes need. */
+  /** The nodes need these environment variables. */
   readonly settings: Readonly<Record<string, string>>;
   readonly #folder = temporaryFolder('probes');
 
@@ -20,7 +20,7 @@ export class Probes {
     };
   }
 
-  /** What each node has measured since the last call. */
+  /** Returns what each node has measured since the last call. */
   async take(nodes: Pick<Nodes, 'pids' | 'surprises'>): Promise<readonly number[]> {
     const measured: number[] = [];
     for (const pid of nodes.pids) {

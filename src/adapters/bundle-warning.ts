@@ -1,6 +1,7 @@
 /**
- * Warns if a bundler has included the node. It is imported first, since most such bundles crash
- * while they load a dependency. It does not throw, since those that leave out only LMDB can serve.
+ * Warns if a bundler has included the node. This module is imported first, since most such bundles
+ * crash while they load a dependency. It does not throw, since a bundle that leaves out only LMDB
+ * can serve.
  */
 import { standardOutput } from './log-output.ts';
 

@@ -7,16 +7,16 @@ import type { SignedTokens } from '../ports/credentials.ts';
 
 const COMPACT = /^([\w-]+)\.([\w-]+)\.([\w-]*)$/;
 
-/** `text` is PEM, or only the base64 in it. Throws RangeError. */
+/** Parses a key from PEM text, or from only the base64 in it. Throws RangeError. */
 export const publicKeyOf = (text: string): KeyObject => {
-  // OpenSSL would take the public key out of it.
+  // OpenSSL would accept a private key, and derive the public key from it.
   if (text.includes('PRIVATE KEY')) throw new RangeError('a node must not hold a private key');
   try {
     const der = Buffer.from(text.replace(/-----[A-Z ]+-----/g, ''), 'base64');
     const key = createPublicKey({ key: der, format: 'der', type: 'spki' });
     if (algorithmsOf(key).length > 0) return key;
   } catch {
-    // Its message is about ASN.1.
+    // OpenSSL's error speaks of ASN.1, so a clearer one is thrown below.
   }
   throw new RangeError('expected a public key of Ed25519 or P-256, as PEM');
 };

@@ -13,15 +13,17 @@ import { diskSpace } from './disk-space.ts';
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
 
-/** With this much address space, LMDB can always map a file again. Some ARM kernels give 512 GiB. */
+/**
+ * With this much address space, LMDB can always map a file again. Some ARM kernels give 512 GiB.
+ */
 const AMPLE_BYTES = 2 ** 46;
-/** A large first map spares later ones, whose pages would count twice as resident. */
+/** A large first map avoids remapping, after which pages would count twice as resident. */
 const MAP_BYTES = { ample: 256 * GiB, scarce: 128 * GiB } as const;
 /** The smallest map has this much room beyond the file, which is enough for deletes (RULES A14). */
 const GROWTH_BYTES_MIN = 64 * MiB;
 /** Under a limit, even the smallest map must leave this much for the memory of the process. */
 const MEMORY_BYTES_MIN = { serve: 64 * MiB, read: 128 * MiB, fill: 128 * MiB } as const;
-/** A node takes this much after it has opened its file, mostly the 64 MiB of glibc for each thread. */
+/** A node reserves this much after opening its file, mostly glibc's 64 MiB for each thread. */
 const STARTUP_BYTES = 352 * MiB;
 /** A smaller map would leave next to nothing above the default free-space floor. */
 const USEFUL_BYTES = 112 * MiB;
@@ -32,16 +34,16 @@ const SCRIPT_BYTES = 11 * GiB;
 export type MapPurpose = 'serve' | 'read' | 'fill';
 
 export type AddressSpace = {
-  /** The size of the address space that the kernel gives a process. */
+  /** The kernel gives a process this much address space. */
   readonly totalBytes: number;
-  /** What `ulimit -v` still allows, or Infinity. */
+  /** `ulimit -v` allows this much more. The value is Infinity if there is no limit. */
   readonly allowedBytes: number;
 };
 
 /** `bytesMax` is the size that the file must never reach, or Infinity. */
 export type Mapped<T> = { readonly opened: T; readonly bytesMax: number };
 
-/** Returns undefined on a system that does not tell. */
+/** Returns undefined on a system that does not report its address space. */
 const addressSpace = (): AddressSpace | undefined => {
   if (process.platform !== 'linux' || !process.arch.endsWith('64')) return undefined;
   if (!existsSync('/proc/self/limits')) return undefined;
@@ -78,8 +80,8 @@ const wantedBytes = (
 };
 
 /**
- * Calls `open` with a map size for the file at `path`, and with smaller ones while the system refuses
- * them. Throws DataDirectoryError if the file does not fit into the address space.
+ * Calls `open` with a map size for the file at `path`, and with smaller ones while the system
+ * refuses them. Throws DataDirectoryError if the file does not fit into the address space.
  */
 export const openMapped = <T>(
   path: string,

@@ -17,7 +17,7 @@ const HOLDS_LARGE_VALUE = 1;
 const HOLDS_TREE = 2;
 export const MAGIC = 0xbeefc0de;
 export const VERSION = 2;
-/** Stands for no page: the highest 64-bit number, rounded to a double. */
+/** An empty tree has this root: the highest 64-bit number, rounded to a double. */
 export const EMPTY_TREE = 2 ** 64;
 
 export type Tree = { readonly root: number; readonly depth: number };
@@ -25,7 +25,7 @@ export type Tree = { readonly root: number; readonly depth: number };
 export const newerMeta = (first: Buffer, second: Buffer): Buffer =>
   numberAt(first, META.transaction) > numberAt(second, META.transaction) ? first : second;
 
-/** One page lists all of the few tables. */
+/** Returns the tables of a file, which are so few that the one page `list` names them all. */
 export const tablesIn = (list: Buffer): readonly (Tree & { readonly name: string })[] =>
   nodesWith(HOLDS_TREE, list).map((node) => ({
     name: list.toString('utf8', node + NODE.key, valueOf(list, node)).replace(/\0$/, ''),
@@ -50,7 +50,7 @@ export const treeAt = (page: Buffer, at: number): Tree => ({
   depth: page.readUInt16LE(at + TREE.depth),
 });
 
-/** The offsets of a page's nodes. */
+/** Returns the offsets of a page's nodes. */
 const nodesOf = (page: Buffer): readonly number[] =>
   Array.from(
     { length: page.readUInt16LE(PAGE.nodesEnd) / 2 },

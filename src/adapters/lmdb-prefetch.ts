@@ -15,15 +15,15 @@ type Prefetch = {
 
 /** Commits use the same threads, so two are left to them and to other files. */
 const THREADS = Math.max(1, (Number(process.env['UV_THREADPOOL_SIZE']) || 4) - 2);
-/** A thread takes its share of the waiting prefetches, since it gets no more until a later turn. */
+/** A thread takes its share of the queue as one batch, since it gets no more in this turn. */
 const BATCH = { min: 16, max: 1024 } as const;
-/** The callers have given up on any that are older than so many others. */
+/** Beyond this queue length the oldest prefetch is skipped, since its caller has given up. */
 const WAITING_MAX = 8192;
-/** Without a fault or an end for so long, the threads have other work, or the disk hangs. */
+/** The threads count as stuck after this long without a page fault or a finished batch. */
 const SILENCE_MS = 50;
-/** Each fault pays for so many prefetches, which therefore stop once nearly all are in vain. */
+/** Each major fault allows `perFault` more prefetches, so they stop once few need the disk. */
 const PREFETCHES = { perFault: 100, savedMax: 10_000 } as const;
-/** While the file seems to be in memory, the faults are counted for one question in so many. */
+/** While the file seems to be cached, `isCold` counts faults only once in this many calls. */
 const QUESTIONS_PER_COUNT = 16;
 
 /** Windows counts faults that need no disk as major ones. */
@@ -36,7 +36,7 @@ export class Prefetcher {
   readonly #batches = new Set<readonly Prefetch[]>();
   #timer: NodeJS.Timeout | undefined;
   #hasAdvanced = false;
-  /** Callers read by themselves, until a batch ends. */
+  /** While the threads are stuck, callers read without a prefetch. */
   #isStuck = false;
   #faults: number;
   #prefetchesLeft = 0;

@@ -13,7 +13,7 @@ import {
   treeAt,
 } from './lmdb-pages.ts';
 
-/** One read takes at most `pagesMax` pages, and joins wanted ones that are `gapMax` apart. */
+/** One read covers at most `pagesMax` pages, and joins pages that are up to `gapMax` apart. */
 const RUN = { pagesMax: 256, gapMax: 8 } as const;
 
 export const preloadTable = (path: string, name: string): void => {

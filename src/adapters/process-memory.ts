@@ -1,9 +1,9 @@
-/** What the system and V8 say about the memory of this process. */
+/** Reports what the system and V8 say about the memory of this process. */
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 
-/** The memory limit of the container or control group; undefined if there is none. */
+/** Returns the memory limit of the container or control group, if there is one. */
 export const containerBytes = (): number | undefined => {
   // Without a limit, versions of Node.js say undefined, 0, or more than the machine has.
   const bytes = process.constrainedMemory();
@@ -12,7 +12,7 @@ export const containerBytes = (): number | undefined => {
 
 export const heapLimitBytes = (): number => getHeapStatistics().heap_size_limit;
 
-/** On Linux it leaves out the pages of files, such as the data file, which the system can drop. */
+/** On Linux the result leaves out the pages of mapped files, which the kernel can drop. */
 export const residentBytes = (): number => {
   try {
     const kib = /^RssAnon:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1];

@@ -1,4 +1,4 @@
-/** Tells how far the output of a socket has come, which shows that a slow client still reads. */
+/** Measures how much a socket has sent, which shows that a slow client still reads. */
 import type { Socket } from 'node:net';
 
 type Handle = {

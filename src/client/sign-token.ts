@@ -1,4 +1,6 @@
-/** Signs the token with which a web page connects as its user. It runs on the application's server. */
+/**
+ * Signs the token with which a web page connects as its user. It runs on the application's server.
+ */
 import { createPrivateKey, sign } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { TOKEN_CHARACTERS_MAX, claimsOf } from '../core/access/claims.ts';
@@ -8,17 +10,17 @@ import { checkSignOptions } from './calls/option-checks.ts';
 import { nodeClock } from './transport/node-socket.ts';
 
 export type SignOptions = {
-  /** The PEM text of a private key of Ed25519 or P-256. */
+  /** This is the PEM text of a private key of Ed25519 or P-256. */
   readonly privateKey: string | Uint8Array;
-  /** The issuer's name in the nodes' tokens file. */
+  /** This is the issuer's name in the nodes' tokens file. */
   readonly issuer: string;
-  /** The user. All tokens of a subject share its limits. */
+  /** The subject names the user. All tokens of a subject share its limits. */
   readonly subject: string;
-  /** Such as `write:user:42:` and `read:room:7:`. Each prefix ends with `:` or `/`. */
+  /** Roles look like `write:user:42:` or `read:room:7:`. Each prefix ends with `:` or `/`. */
   readonly roles: readonly string[];
-  /** The token's lifetime, from 1,000 ms. Default: five minutes. */
+  /** The token lasts this long: at least 1,000 ms, and five minutes by default. */
   readonly ttlMs?: number | undefined;
-  /** Default: `coterie`. */
+  /** The audience is `coterie` by default. */
   readonly audience?: string | undefined;
 };
 
@@ -33,7 +35,7 @@ const keyOf = (pem: SignOptions['privateKey']): KeyObject => {
     const isP256 = key.asymmetricKeyDetails?.namedCurve === 'prime256v1';
     if (isP256 || key.asymmetricKeyType === 'ed25519') return key;
   } catch {
-    // Its message is about ASN.1.
+    // OpenSSL's error speaks of ASN.1, so a clearer one is thrown below.
   }
   throw refusal('privateKey must be the PEM text of a private key of Ed25519 or P-256');
 };
@@ -43,7 +45,7 @@ const encoded = (part: object): string => Buffer.from(JSON.stringify(part)).toSt
 /** Returns a JWT. Throws CoterieError BAD_ARGUMENT. */
 export const signToken = (options: SignOptions): string => {
   const { privateKey = null, issuer = null, subject = null, roles = null } = options ?? {};
-  // Null, since the check passes over an option that is undefined.
+  // A missing option is passed as null, since the check skips undefined ones.
   checkSignOptions({ ...options, privateKey, issuer, subject, roles });
   const open = options.roles.find((role) => !CLOSED_ROLE.test(role));
   if (open !== undefined) {

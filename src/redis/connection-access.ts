@@ -1,4 +1,7 @@
-/** What one Redis connection may send: little before a valid token, and then what its token and the rates allow. */
+/**
+ * Limits what a Redis connection may send: little before a valid token, and then what the token and
+ * the rates allow.
+ */
 import type { Need } from '../core/access/access.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { Rate } from '../core/load/rate.ts';
@@ -10,7 +13,7 @@ import type { ParserLimits } from './resp/request-parser.ts';
 
 export type AccessParts = Pick<RedisServer, 'config' | 'commands'> & {
   readonly clock: Clock;
-  /** If absent, all clients may do everything. */
+  /** Without this function, all clients may do everything. */
   readonly admit: Admit | undefined;
 };
 
@@ -30,7 +33,7 @@ export class ConnectionAccess {
   #strangerCommands = 0;
   /** This timer runs until the client has shown a token. */
   #silence: Timer | undefined;
-  /** This one runs while a command waits for a rate. */
+  /** This timer runs while a rate limit delays a command. */
   #pause: Timer | undefined;
 
   constructor(parts: AccessParts, owner: AccessOwner) {
@@ -70,7 +73,9 @@ export class ConnectionAccess {
     }
   }
 
-  /** Cuts the connection off if its token is no longer valid, or does not grant its subscriptions. */
+  /**
+   * Cuts the connection off if its token is no longer valid, or does not grant its subscriptions.
+   */
   check(subscriptions?: { readonly needs: readonly Need[] }): void {
     const access = this.#access;
     if (
@@ -90,7 +95,7 @@ export class ConnectionAccess {
     return denial === 'unauthorized' ? 'the token is no longer valid' : denial?.message;
   };
 
-  /** Counts `plan` against the rates. If it has to wait, this returns false, and reviews the owner later. */
+  /** Counts `plan` against the rates. If it must wait, returns false and calls `review` later. */
   takeRate(plan: Plan): boolean {
     if (this.#pause !== undefined) return false;
     const { clock, config } = this.#parts;

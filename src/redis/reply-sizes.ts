@@ -1,4 +1,7 @@
-/** Predicts how much room the replies of one connection need, so that commands wait for it before they run (RULES A20). */
+/**
+ * Predicts how much room the replies of one connection need, so that commands wait for it before
+ * they run (RULES A20).
+ */
 import type { Key } from '../core/base/ids.ts';
 import type { Command } from '../core/datatypes/operation.ts';
 import type { Config } from '../node/config/config.ts';
@@ -14,7 +17,7 @@ export const NO_ROOM: Room = { isGranted: true, release: () => undefined };
 export class ReplySizes {
   readonly #config: Config;
   readonly #flow: FlowControl;
-  /** By the name of a command, the most memory that its last reply took. */
+  /** This maps a command's name to the most memory that its last reply took. */
   readonly #lastBytes = new Map<string, number>();
   #lastKey: Key | undefined;
 
@@ -35,7 +38,7 @@ export class ReplySizes {
     if (firstBytes === undefined) return undefined;
     const { key, commands } = plan.parts[0]!;
     if (plan.parts.length === 1 && !commands.some(isWrite)) {
-      // A read of one key can be put off once its size is known, so it need not guess from other keys.
+      // A read of one key can be deferred once its size is known, so it needs no estimate.
       const isKnown = key === this.#lastKey && this.#lastBytes.has(name);
       this.#lastKey = key;
       if (!isKnown) return NO_ROOM;
@@ -50,7 +53,10 @@ export class ReplySizes {
     this.#lastBytes.set(name, bytes);
   }
 
-  /** The first command of a name reserves the most that its reply may take. A script seldom lists. */
+  /**
+   * Returns the reservation for a command's first use, which is the most that its reply may take. A
+   * script reserves nothing, since it seldom lists a collection.
+   */
   #firstBytesOf({ parts }: Plan & { readonly type: 'keys' }): number | undefined {
     const { clientBufferBytesMax, collections, valueBytesMax } = this.#config;
     let [values, listings] = [0, 0];

@@ -1,4 +1,4 @@
-/** What the start of a node says about its setting `memory`. */
+/** Logs at the start how the setting `memory` is divided, and warns if it does not fit. */
 import type { Config } from '../node/config/config.ts';
 import { valueIn } from '../node/config/limits.ts';
 import { MEMORY_BYTES_MIN, SIZED_BY_MEMORY, allClientsBytesOf } from '../node/config/memory.ts';

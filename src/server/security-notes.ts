@@ -1,4 +1,4 @@
-/** Words the problems of a node's security settings for its log and status. */
+/** Describes the problems of a node's security settings for its log and status. */
 import type { Credentials } from '../ports/credentials.ts';
 import type { NodeOptions } from './node-options.ts';
 
@@ -12,7 +12,9 @@ export const chromiumNote = (
   origins.length + credentials.issuers().origins.length > 0 &&
   `${self} allows web pages, but Chromium cannot connect to a node with --tls-ca: use --secret-file instead, or put a proxy in front`;
 
-/** The error may quote the file, and any client may read the status, so only the setting is named. */
+/**
+ * The error may quote the file, and any client may read the status, so only the setting is named.
+ */
 export const reloadNote = (self: string, { message }: Error): string => {
   const setting = /^(tokensFile|secretFile)/.exec(message)?.[0] ?? 'TLS files';
   return `${self} could not reload its ${setting}, and keeps all its old credentials: see security.unchanged in its log, then reload again`;

@@ -1,4 +1,4 @@
-/** The field `content` of a value or a row in CBOR (protocol.md). Its readers share one encoding. */
+/** Encodes the field `content` of a value or a row in CBOR (protocol.md), once for all readers. */
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf, whole } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { countIn, entriesIn } from '../core/datatypes/collections.ts';

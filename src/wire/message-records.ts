@@ -11,15 +11,15 @@ export type AnsweredRecord = { readonly sort?: string; readonly record: Uint8Arr
 
 /** The receiver stores the kinds that have a `round`, and only reads the others. */
 export type Carried =
-  /** `write`: the sender may have just made the record. `copies`: it has held them for a while. */
+  /** The record of a `write` may be new, while the sender has held `copies` for a while. */
   | {
       readonly type: 'write' | 'copies';
       readonly round: Round;
       readonly records: readonly KeyedRecord[];
     }
-  /** Rows as a stream's source stores them. */
+  /** A page has rows as a stream's source stores them. */
   | { readonly type: 'page'; readonly round: Round; readonly rows: Uint8Array }
-  /** The request knows the key. Its coordinator takes the answer's round for what it writes. */
+  /** An answer's key is that of its request, whose coordinator writes with the answer's round. */
   | {
       readonly type: 'answer';
       readonly request: RequestId;
@@ -61,11 +61,11 @@ const FINDERS: { readonly [Type in PeerMessage['type']]: Finder<Variant<PeerMess
       ? { type: 'watched', records: tell.answer.entries }
       : undefined,
 
-  // These have the header of a record, which is only compared.
+  // These messages carry only the header of a record, for comparison.
   operate: none,
   'expiry.ask': none,
 
-  // The states in these are no records. A node makes one when it learns that a state is agreed.
+  // These messages carry no records. A node makes one when it learns that a state is agreed.
   'strong.accept': none,
   'strong.accepted': none,
   'strong.call': none,
@@ -156,11 +156,11 @@ const FINDERS: { readonly [Type in PeerMessage['type']]: Finder<Variant<PeerMess
 export const carriedBy = (message: PeerMessage): Carried | undefined =>
   (FINDERS[message.type] as Finder<PeerMessage>)(message);
 
-/** About what the bytes and texts within a message or a request take in memory. */
+/** Estimates the memory of the bytes and texts within a message or a request. */
 export const payloadBytesOf = (part: unknown): number => {
   if (part instanceof Uint8Array || typeof part === 'string') return part.length;
   if (typeof part !== 'object' || part === null) return 0;
-  // Only a recorded request has a cause, and recording must not change when it runs.
+  // The cause is left out, so that recording a request does not change when the request runs.
   const bytes = 'cause' in part ? -payloadBytesOf(part.cause) : 0;
   return Object.values(part).reduce<number>((sum, each) => sum + payloadBytesOf(each), bytes);
 };

@@ -1,4 +1,4 @@
-/** The results of OPERATED in CBOR (protocol.md), encoded in slices before their frame is made. */
+/** Encodes the results of OPERATED in CBOR (protocol.md), in slices before their frame is made. */
 import { BYTES_PER_STEP, ENTRY_STEPS, eachOf } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { Listing, countOfItems, eachItemOf, isList, isLong } from '../core/datatypes/listing.ts';
@@ -13,7 +13,7 @@ const encoded = new WeakMap<readonly Result[], Uint8Array>();
 export const isLongList = (result: Result): result is ListResult =>
   result instanceof Listing || (isList(result) && isLong(result.items.length));
 
-/** Undefined unless `encodeResults` has ended for them. */
+/** Returns the encoding of `results`, or undefined until `encodeResults` has finished it. */
 export const bytesOfResults = (results: readonly Result[]): Uint8Array | undefined =>
   encoded.get(results);
 
@@ -28,7 +28,7 @@ export function* encodeResults(results: readonly Result[]): Slices<void> {
   encoded.set(results, writer.take());
 }
 
-/** Undefined for a list that holds lists, which only a script makes. */
+/** Returns undefined for a list that holds lists, which only a script makes. */
 function* bytesOfFlatList(list: ListResult): Slices<Uint8Array | undefined> {
   const writer = new CborWriter();
   let isFlat = true;

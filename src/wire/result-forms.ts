@@ -1,4 +1,4 @@
-/** The results of commands between nodes. A long list is encoded in slices, and decoded as it is used. */
+/** Encodes results between nodes. A long list is encoded in slices, and decoded as it is used. */
 import { ByteReader } from '../core/base/byte-reader.ts';
 import { ByteWriter } from '../core/base/byte-writer.ts';
 import { eachOf } from '../core/base/slices.ts';
@@ -9,13 +9,13 @@ import type { Result } from '../core/datatypes/results.ts';
 import { bytes, list, oneOf, text, uint64 } from './binary.ts';
 import type { Form } from './binary.ts';
 
-/** The deepest nesting of lists in a result. */
+/** The lists in a result may be nested this deep. */
 const DEPTH_MAX = 64;
 
 const KINDS = ['nothing', 'integer', 'bytes', 'status', 'error', 'array', 'set', 'map'] as const;
 const kind = oneOf(...KINDS);
 
-/** A list whose items are in the form of a message. */
+/** The items of this list stay encoded as in a peer message. */
 class EncodedList extends Listing {
   readonly encoded: Uint8Array;
 
@@ -69,7 +69,7 @@ const read = (reader: ByteReader, depth: number): Result => {
   return new EncodedList(type, count, new Uint8Array(reader.since(from)));
 };
 
-/** Throws wherever `read` would. */
+/** Skips one result, and throws wherever `read` would. */
 const skip = (reader: ByteReader, depth: number): void => {
   const type = kind.read(reader);
   if (type === 'bytes') reader.skip(reader.varint());
@@ -86,7 +86,7 @@ export const results: Form<readonly Result[]> = list({
   read: (reader) => read(reader, 0),
 });
 
-/** The same results, in a form that a message takes with one copy of each long list. */
+/** Encodes the long lists among the results, so that a message only has to copy their bytes. */
 export function* encodedAhead(all: readonly Result[]): Slices<readonly Result[]> {
   const ahead = [...all];
   for (const [at, result] of all.entries()) {

@@ -13,7 +13,7 @@ const NOW = 1_800_000_000;
 const CLAIMS = { sub: '42', exp: NOW + 60, roles: ['write:user:42:', 'read:room:7:'] };
 const shop = newIssuer();
 
-/** The subject of a valid token, or else why it is refused. */
+/** Returns a function that gives the subject of a valid token, or else why it is refused. */
 const judgeBy = (...issuers) => {
   const { verify } = readTokens(fileWith(...issuers));
   return (text, nowMs = NOW * 1000) => {

@@ -1,4 +1,6 @@
-/** The guide to web pages, run as it is printed in a real Chromium. Only ports and lifetimes differ. */
+/**
+ * The guide to web pages, run as it is printed in a real Chromium. Only ports and lifetimes differ.
+ */
 import * as assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,7 +22,7 @@ const TOKEN_MS = 8000;
 const ODD_NAME = 'ada:<b>x</b>';
 
 const cwd = mkdtempSync(join(tmpdir(), 'coterie-pages-'));
-/** By the port of its node. */
+/** The process ids are keyed by the ports of their nodes. */
 const pids = new Map();
 let shell, server, browser, home, nodes, ada, other;
 

@@ -1,4 +1,7 @@
-/** Runs the manual's configurations with `haproxy` from the PATH, with only addresses and paths replaced. */
+/**
+ * Runs the manual's configurations with `haproxy` from the PATH, with only addresses and paths
+ * replaced.
+ */
 import * as assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -107,7 +110,7 @@ for (const [name, config, flags, clientOptions] of [
     };
     await logged(/redis\/c is DOWN.*coterie_writable/);
     await serves();
-    // The first check may have found a down, if it had not met b yet.
+    // The first health check may have found node `a` down, if `a` had not met `b` yet.
     await logged(A_IS_UP);
     await a.end('SIGKILL');
     await logged(A_IS_DOWN);

@@ -14,7 +14,7 @@ const onLinux = process.platform === 'linux' ? limited : limited.skip;
 const dir = mkdtempSync(join(tmpdir(), 'coterie-address-space-'));
 const MiB = 2 ** 20;
 const launched = [];
-/** The address space of an idle node without its map, which depends on the version of Node.js. */
+/** An idle node takes this much address space besides its map, depending on Node's version. */
 let idleBytes = 0;
 
 const under = (spareMiB, args) => {

@@ -46,7 +46,7 @@ const record = (name: string, seed: number): void => {
   writeFileSync(SEEDS_FILE, `${JSON.stringify(recorded, names, 2)}\n`);
 };
 
-/** `seeds` is the count of a measurement: null if none of the seeds caught the bug. */
+/** `seeds` is how many seeds a measurement needed to catch the bug, or null if none did. */
 type Outcome = { readonly text: string; readonly seeds?: number | null };
 
 const replay = (mutant: SeedMutant): Outcome => {

@@ -1,4 +1,4 @@
-/** What a planted bug is, and how it changes the built code. */
+/** Defines what a planted bug is, and how it changes the built code. */
 import type { Invariant } from '../../src/sim/runtime/invariants.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 
@@ -6,23 +6,25 @@ import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts'
 export type Change = readonly [file: string, from: string, to: string];
 
 export type SeedMutant = {
-  /** Letters refer to src/core/RULES.md. */
+  /** Rule numbers in the name refer to src/core/RULES.md. */
   readonly name: string;
   readonly changes: readonly Change[];
-  /** The first invariant that a run must break. */
+  /** A run must break this invariant first. */
   readonly invariant: Invariant;
-  /** They make the bug show in few seeds. */
+  /** These options make the bug show within a few seeds. */
   readonly options: ScenarioOptions;
   /** Seeds for which this is false cannot show the bug, and are not run. */
   readonly needs?: (scenario: Scenario) => boolean;
-  /** Whether the run tries the client's observed-remove set, as `simulate --merge` does. */
+  /**
+   * This says whether the run tries the client's observed-remove set, as `simulate --merge` does.
+   */
   readonly triesMerger?: true;
 };
 
 export type StoryMutant = {
   readonly name: string;
   readonly changes: readonly Change[];
-  /** A test file, and a part of the names of its tests that must fail. */
+  /** A story names a test file, and a part of the names of its tests that must fail. */
   readonly story: readonly [file: string, claim: string];
 };
 

@@ -1,4 +1,4 @@
-/** A process that runs the seeds of one `Search`, and prints its `Finding` as JSON. */
+/** Runs the seeds of one `Search` as a process, and prints its `Finding` as JSON. */
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { observedRemoveSet } from '../../src/client/datatypes/causal-types.ts';
 import { basketOf } from '../../src/sim/merger-on-trial.ts';
@@ -9,17 +9,17 @@ import { SEED_MUTANTS } from './seed-mutants.ts';
 export type Search = {
   readonly name: string;
   readonly from: number;
-  /** The most seeds to try, including those that are skipped. */
+  /** The search tries at most this many seeds, including those that it skips. */
   readonly seeds: number;
-  /** Whether the seeds run with the options of the bug, or as `coterie simulate` draws them. */
+  /** A narrow search uses the bug's options. Otherwise seeds run as in `coterie simulate`. */
   readonly isNarrow: boolean;
-  /** Whether any broken invariant ends the search, or only that of the bug. */
+  /** This says whether any broken invariant ends the search, or only that of the bug. */
   readonly takesAny: boolean;
 };
 
 export type Finding = {
   readonly caught?: { readonly seed: number; readonly message: string };
-  /** The other invariants that seeds broke first. */
+  /** Some seeds broke these other invariants first. */
   readonly others: readonly string[];
 };
 

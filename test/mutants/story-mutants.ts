@@ -1,4 +1,4 @@
-/** The planted bugs that random seeds rarely or never catch. Each comment says why. */
+/** Random seeds rarely or never catch these planted bugs. Each comment says why. */
 import type { StoryMutant } from './mutant.ts';
 
 export const STORY_MUTANTS: readonly StoryMutant[] = [
@@ -54,7 +54,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/group-stories', 'neither shorten a page nor hide rows'],
   },
-  // It shows only after a lost disk, which the checker forgives.
+  // The bug shows only after a lost disk, which the checker excuses.
   {
     name: 'an incomplete owner that lists keys (C7)',
     changes: [
@@ -79,7 +79,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/batch-stories', 'never one that was sent before they arrived'],
   },
-  // Clients take a context's word for what it covers.
+  // Clients do not check which writes a context covers.
   {
     name: 'a put that gets the context of another in its batch',
     changes: [
@@ -100,7 +100,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/stream-stories', 'so does another source'],
   },
-  // It must take a write between comparing and deleting.
+  // The former owner must take a write between comparing and deleting.
   {
     name: 'a former owner that deletes a leaf which has changed (C6)',
     changes: [
@@ -164,13 +164,13 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/strong-stories', 'nodes that have all lost their epochs'],
   },
-  // It must arrive after the change, and another change must follow.
+  // The successor must arrive after the change of epoch, and another change must follow.
   {
     name: 'a successor that is applied in a later epoch (S6)',
     changes: [['src/node/strong/proposer', '=> epoch !== known', '=> false']],
     story: ['test/node/strong/proposer', 'refuses the successor of an earlier epoch'],
   },
-  // The reads of its partition must never pause.
+  // The reads of the partition must never pause.
   {
     name: 'a disk that is asked for again at each objection (S6)',
     changes: [
@@ -226,13 +226,13 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/operations/round', '&& open.reopen()', '&& (open.reopen() || true)']],
     story: ['test/sim/slice-stories', 'a delete that the same node writes'],
   },
-  // It must be given up while it is still computed.
+  // The change must time out while it is still being computed.
   {
     name: 'a long change that is written after its time (L7)',
     changes: [['src/node/operations/round', '!waiting.isQueued || !mayBegin(waiting)', 'false']],
     story: ['test/sim/slice-stories', 'never written'],
   },
-  // It must share a round with a longer one, and time out before it is taken up.
+  // The operation must share a round with a longer one, and time out before it begins.
   {
     name: 'an operation that is taken into a long round after its time (L7)',
     changes: [
@@ -245,7 +245,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/slice-stories', 'behind a long one in its round'],
   },
-  // Nothing but its time forbids it, and its client was told that the outcome is unknown.
+  // Only its deadline forbids the change, and its client was told that the outcome is unknown.
   {
     name: 'a strong change that is proposed after its time (S3)',
     changes: [['src/node/strong/proposer', 'round.members.some(isOver)', 'false']],
@@ -263,7 +263,8 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/slice-stories', 'does not take their answer'],
   },
-  // A key must be written after its partition's times were saved, then a crash, and no further write.
+  // A key must be written after its partition's times were saved, then a crash, and no further
+  // write.
   {
     name: 'saved times of a leaf that has changed since (A21)',
     changes: [['src/node/storage/due-index', 'expiry[leaf] = excess[leaf] = 0', ';']],
@@ -322,7 +323,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/streaming/stream-pace', 'if (isShortOfCopy)', 'if (false)']],
     story: ['test/sim/admission-stories', 'missing copies keep their floor'],
   },
-  // The seeds' clients have no tokens.
+  // In the seeds only pages have signed tokens, and they send nothing but ordinary watches.
   {
     name: "a holder's context with only the seal of the nodes (A3, A23)",
     changes: [['src/core/record/context', '^= mask[at]', '^= 0']],

@@ -1,4 +1,6 @@
-/** Tries a planted bug in a process of its own. Each function throws, with the reason, if it fails. */
+/**
+ * Tries a planted bug in a process of its own. Each function throws, with the reason, if it fails.
+ */
 import { spawnSync } from 'node:child_process';
 import type { SpawnSyncReturns } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -59,7 +61,7 @@ const runSeeds = (changes: readonly Change[], search: Search): Finding => {
   return JSON.parse(stdout) as Finding;
 };
 
-/** The runs that are known to pass without any bug. Many bugs share one. */
+/** These runs are known to pass without any bug. Many bugs share one. */
 const cleanRuns = new Set<string>();
 
 /** A seed counts only if it passes without the bug. */

@@ -21,7 +21,9 @@ const without = (feature) => FEATURES.filter((each) => each !== feature);
 const withFewSteps = (task) => withKnobs({ 'operation.steps': 100_000 }, task);
 const SMALL_REPLIES = { replica: { ...DEFAULT_CONFIG.replica, recordBytesMax: 20_000 } };
 
-/** `pipelines` has a function for each node, which sends commands at once and returns their replies. */
+/**
+ * `pipelines` has a function for each node, which sends commands at once and returns their replies.
+ */
 const setUp = ({ features = FEATURES, config = {}, portConfig = config, ...options } = {}) => {
   const strong = [{ prefix: 'strong', home: DEFAULT_SITE }];
   const world = new World({ seed: 1, nodes: 2, digest: nodeDigest, config, strong, ...options });

@@ -16,7 +16,10 @@ const each = () => times(50, VALUE);
 const LARGE = new Listing({ type: 'array', count: 50, bytes: 5e6, heldBytes: 5e6, each });
 const SMALL = { type: 'array', items: [] };
 
-/** The node answers each command after 10 ms by `resultOf`, and the `readers` take bytes at their rate. */
+/**
+ * The node answers each command after 10 ms by `resultOf`, and the `readers` take bytes at their
+ * rate.
+ */
 const run = (world, { seconds, resultOf, readers = [], bytesPerSecond = 1e9 }) => {
   const { asked, budget, port, time } = world;
   for (let tick = 1; tick <= seconds * 100; tick++) {
@@ -96,7 +99,10 @@ for (const [commands, replies, before = []] of [
   });
 }
 
-/** Twenty clients have asked for a large reply and read nothing, so some of them still wait for room. */
+/**
+ * Twenty clients have asked for a large reply and read nothing, so some of them still wait for
+ * room.
+ */
 const crowded = (world = portWith(SMALL_NODE)) => {
   const stuck = slowClients(world, 20, ['HGETALL large']);
   run(world, { seconds: 1, resultOf: bySize });

@@ -1,4 +1,4 @@
-/** The Redis port on a virtual clock, in front of a node whose replies the test gives. */
+/** Runs the Redis port on a virtual clock, in front of a node whose replies the test gives. */
 import * as assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { luaEngine } from '../../src/adapters/lua/lua-engine.ts';
@@ -80,7 +80,7 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
       },
       write: settled((text) => client.events.received(bytesOfString(text))),
       send: (...commands) => client.write(commands.map(encoded).join('')),
-      /** The replies since the last call, with errors cut to their prefixes. */
+      /** Returns the replies since the last call, with errors cut to their prefixes. */
       heard: () => replies.splice(0).map(prefixOnly),
     };
     client.events = port.accept({
@@ -113,7 +113,7 @@ const prefixOnly = (reply) =>
   Array.isArray(reply) ? reply.map(prefixOnly) : reply.replace(/^(-\w+) .*/, '$1');
 export const times = (count, item) => Array(count).fill(item);
 
-/** A long list, and how many of its items have been decoded. */
+/** Returns a long list, and how many of its items have been decoded. */
 export const listingOf = (count, nameOf = (at) => `member ${at}`) => {
   const decoded = { count: 0 };
   function* each() {

@@ -51,7 +51,7 @@ const setUp = (options = {}) => {
     };
     const close = () => (client.isOpen = false);
     const parse = replyParser((reply) => replies.push(reply));
-    /** What a client that does not read has been written. */
+    /** The output collects here while the client does not read. */
     let unread;
     const write = (bytes) => (unread === undefined ? parse(bytes) : unread.push(bytes));
     client.stopReading = () => (unread = []);
@@ -113,7 +113,7 @@ const change = (event) => (world) => {
   until(world, 'the change', () => !world.hosts[3].node.takesOperations);
 };
 
-/** `isGone`: the trouble does not pass. */
+/** A trouble with `isGone` is permanent. */
 const TROUBLES = [
   { name: 'is overloaded', options: { ...FOUR, config: { coordinatorsMax: 0 } } },
   { name: 'has not joined', options: { ...FOUR, founders: 3 } },

@@ -12,7 +12,9 @@ const stories = suite('an owner that is behind');
 const outcomeOf = (reply) =>
   reply.type === 'failed' ? marksOf(reply.code, reply.details).outcome : 'applied';
 
-/** From its next start on, `host` hears each message after `delayOf(from, message)` ms, or never. */
+/**
+ * From its next start on, `host` hears each message after `delayOf(from, message)` ms, or never.
+ */
 const delayMessages = ({ network, clock }, host, delayOf) => {
   const delayed = (remote, events) => ({
     ...events,
@@ -40,8 +42,8 @@ const delayMessages = ({ network, clock }, host, delayOf) => {
 const REPAIRS = ['deliver', 'fetched', 'write', 'page'];
 
 /**
- * The first owner holds the hash with the field `old`, expired, and no repair reaches it. The others
- * have renewed the hash and added `new`. Their answers to its reads take `answerMs[id]`.
+ * The first owner holds the hash with the field `old`, expired, and no repair reaches it. The
+ * others have renewed the hash and added `new`. Their answers to its reads take `answerMs[id]`.
  */
 const withStaleOwner = (nodes = 3) => {
   const made = typed({ nodes });
@@ -164,8 +166,9 @@ stories('one slow fallback of two does not make it unwritable, unless it looks e
 });
 
 /**
- * The first two owners of five nodes hold the hash with the field `old`, expired, and no repair reaches
- * them. The third and the fallbacks have renewed it. Their answers take `answerMs[id]`, or 50 ms.
+ * The first two owners of five nodes hold the hash with the field `old`, expired, and no repair
+ * reaches them. The third and the fallbacks have renewed it. Their answers take `answerMs[id]`, or
+ * 50 ms.
  */
 const withTwoStaleOwners = () => {
   const made = typed({ nodes: 5 });

@@ -1,4 +1,6 @@
-/** What one request costs all three nodes, in counts that have no noise. A ceiling may only go down. */
+/**
+ * What one request costs all three nodes, in counts that have no noise. A ceiling may only go down.
+ */
 import * as assert from 'node:assert/strict';
 import { Session } from 'node:inspector';
 import { keyOfText } from '../../src/core/base/ids.ts';
@@ -13,7 +15,7 @@ const VALUE = 'v'.repeat(100);
 const KEYS = Array.from({ length: 48 }, (_, at) => keyOfText(`key:${at}`));
 const OF_REQUESTS = new Set(['operate', 'operated', 'read', 'answer', 'write', 'written', 'sync']);
 
-/** The functions whose calls are counted, by their files. */
+/** The calls of these functions are counted. They are listed by file. */
 const CALLS = {
   machines: { nursery: ['bear'] },
   encodings: { 'record-bytes': ['encodeForm'], 'state-bytes': ['encodeState'] },
@@ -26,7 +28,7 @@ session.connect();
 session.post('Profiler.enable');
 session.post('Profiler.startPreciseCoverage', { callCount: true });
 
-/** The calls since the last time. */
+/** Returns the counts of calls since it was last called. */
 const takeCalls = () => {
   let scripts;
   session.post('Profiler.takePreciseCoverage', (_, { result }) => (scripts = result));
@@ -41,7 +43,7 @@ const takeCalls = () => {
 
 const sumOf = (items, numberOf) => items.reduce((sum, item) => sum + numberOf(item), 0);
 
-/** The mean cost of `measured` at one node, one at a time, for keys that `earlier` has written. */
+/** Returns the mean cost of `measured`, sent one at a time, on keys that `earlier` has written. */
 const costOf = (earlier, measured) => {
   const { world, putOf, ask } = typed({ writeLog: writeLogLimitsOf() });
   const contexts = new Map();
@@ -90,7 +92,7 @@ for (const [name, earlier, measured, ceilings] of CEILINGS) {
   costs(`${name} stays below its ceilings, and near them`, () => {
     const found = costOf(earlier, measured);
     const shown = COLUMNS.map((column, at) => `${found[at].toFixed(2)} ${column}`).join(', ');
-    // Far below its ceiling, a function has been renamed, or the ceiling is to be lowered.
+    // A count far below its ceiling means a renamed function, or a ceiling that should be lowered.
     const isNear = (ceiling, at) => found[at] <= ceiling && found[at] >= 0.8 * ceiling;
     assert.ok(ceilings.every(isNear), shown);
   });

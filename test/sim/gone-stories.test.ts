@@ -36,7 +36,7 @@ gone('purging goes on, and the node that returns brings no deleted value back', 
   assert.equal(holders(c), 3, 'nothing is declared without confirmation');
   assert.match(n1.node.status().notes.join(), /coterie node remove n3 --gone/);
 
-  // Two operators at once, and one who repeats the command.
+  // Two operators run the command at once, and one of them repeats it.
   for (const at of [0, 1, 0]) declare(c, at);
   until(c.world, 'the delete is purged', () => holders(c) === 0);
   assert.deepEqual(n1.node.status().notes, []);

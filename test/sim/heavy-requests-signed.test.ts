@@ -1,6 +1,7 @@
 /**
  * The holder of a signed token pays for the work that it asks for (RULES A23). Each request that it
- * may send runs at its largest size, and the work of all nodes is compared with what it was charged.
+ * may send runs at its largest size, and the work of all nodes is compared with what it was
+ * charged.
  */
 import * as assert from 'node:assert/strict';
 import { readTokens } from '../../src/adapters/credentials.ts';
@@ -11,7 +12,10 @@ import { LARGE_GROUP, LARGE_KEYS } from './heavy/cases.ts';
 import { HOLDER_CASES, HOLDER_KINDS, kindOf } from './heavy/holder-cases.ts';
 import { MeteredCluster } from './heavy/metered-cluster.ts';
 
-/** The limit on frames bounds this much work for each. It includes what idle nodes do meanwhile. */
+/**
+ * A frame may cause this much uncharged work, since frames have a rate limit of their own. The
+ * number includes what idle nodes do meanwhile.
+ */
 const FRAME_STEPS = 50_000;
 /** The charge is an estimate, and the work is that of three nodes. */
 const FACTOR_MAX = 4;

@@ -14,9 +14,10 @@ import { CONFIG } from './heavy/sizes.ts';
 
 const PIPELINE = 16;
 
-/** Each limit is a number of units. */
+/** Each limit is a factor and the unit that it multiplies. */
 const LIMITS = {
-  // A turn ends only between two slices, which are not scaled. A large listing at once takes 17 to 100.
+  // A turn ends only between slices, which are not scaled. An unsliced large listing would take 17
+  // to 100 budgets.
   turnSteps: [16, CONFIG.turnStepsMax],
   turnScripts: [1, 1],
   // Only a reply of over 256 KiB waits for its reader, and that size is not scaled either.

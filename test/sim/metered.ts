@@ -4,7 +4,10 @@ import * as assert from 'node:assert/strict';
 const STEPS_MAX = 60_000;
 export const SHORT_TURNS = { config: { turnStepsMax: STEPS_MAX } };
 
-/** Returns a check that the node works for `steps` at least, and little beyond a turn's budget at once. */
+/**
+ * Returns a check that the node works for `steps` at least, and little beyond a turn's budget at
+ * once.
+ */
 export const metered = ({ node: { turns } }) => {
   const [spend, before] = [turns.spend.bind(turns), turns.counts.steps];
   let [beyond, most] = [0, 0];

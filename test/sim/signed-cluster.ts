@@ -9,7 +9,10 @@ import { encodeClientRequest } from '../../src/wire/request-encoder.ts';
 import { simulated } from '../client/simulated.ts';
 import { fileWith, newIssuer } from '../issuer.ts';
 
-/** `entry` changes the issuer's. `user:42:brief:` has a lifetime of a minute, and `user:42:lock:` is strong. */
+/**
+ * `entry` overrides fields of the issuer. Keys under `user:42:brief:` live for a minute, and those
+ * under `user:42:lock:` are strong.
+ */
 export const signedCluster = (story, entry = {}) => {
   const issuer = newIssuer(entry);
   let file = readTokens(fileWith(issuer.entry));
@@ -21,7 +24,7 @@ export const signedCluster = (story, entry = {}) => {
     const { world, after } = cluster;
     const clock = new LifeClock(world.clock, 0);
     const links = world.network.linksOf('page');
-    /** Every frame that a node has sent to a page. */
+    /** This collects every frame that a node has sent to a page. */
     const frames = [];
     const dial = (address, events) =>
       links.dial(address, 'client', {
@@ -42,7 +45,7 @@ export const signedCluster = (story, entry = {}) => {
         hosts.map(({ address }) => address),
         { token, ...options },
       );
-    /** A connection to the first node that sends whatever it is given. */
+    /** Opens a connection to the first node that sends whatever it is given. */
     const raw = async (token) => {
       const state = { replies: new Map(), end: undefined, lastId: 0 };
       const send = (request, id = ++state.lastId) => socket.send(encodeClientRequest(id, request));

@@ -19,7 +19,7 @@ const outcomeOf = (reply) => reply?.code ?? reply?.type;
 
 let puts = 0;
 
-/** One request of each type for `key`, as the client sends it by default. */
+/** Returns one request of each type for `key`, as the client sends it by default. */
 const requestsFor = (key, nowMs) => {
   const timeoutMs = 1000;
   const get = { type: 'get', key, timeoutMs };
@@ -198,7 +198,7 @@ requests('a context that is forged with the seal of the nodes is refused', () =>
   signedCluster(async ({ world, page, tokenOf, server }) => {
     const [db, key] = [page(tokenOf('42')), 'user:42:a'];
     await db.put(key, 'first');
-    // Whoever has guessed that seal can make this one, and any other.
+    // Whoever has guessed the nodes' seal can forge this context, and any other.
     const { context: forged } = await server.get(key);
     await assert.rejects(db.put(key, 'forged', { context: forged }), { code: 'BAD_CONTEXT' });
     const [{ error }] = await listOf(db.putMany([{ key, value: 'forged', context: forged }]));

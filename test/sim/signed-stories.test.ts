@@ -1,4 +1,7 @@
-/** How a page's token is renewed, ended and limited, with real clients on the simulated network (RULES A23). */
+/**
+ * How a page's token is renewed, ended and limited, with real clients on the simulated network
+ * (RULES A23).
+ */
 import * as assert from 'node:assert/strict';
 import { newIssuer } from '../issuer.ts';
 import { suite } from '../suite.ts';

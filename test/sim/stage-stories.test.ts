@@ -1,4 +1,4 @@
-/** Other requests run between two stages of one (A24). */
+/** Other requests run between two stages of a request (A24). */
 import * as assert from 'node:assert/strict';
 import { marksOf } from '../../src/core/base/errors.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';

@@ -34,7 +34,7 @@ gone(`${commit} obeys it, and its node that returns stops`, () =>
     const again = await remove(urls[0], 'n3', ...plan, '--json');
     assert.deepEqual(JSON.parse(again.stdout), { issued: false, already: true, state: 'gone' });
 
-    // Only the release is left to turn it away.
+    // Only a node of the release is left to refuse the returning node.
     await running.get(0).end();
     const returned = await start(2, release);
     await eventually('it stops', () => /the node stopped: .* removed/.test(returned.log()));

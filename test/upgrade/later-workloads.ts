@@ -5,7 +5,7 @@ import { CLOSED, respClient } from '../redis/resp-client.ts';
 
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => at + 1);
 
-/** A set that crossed the goodbye of a stopping node is not repeated over a later one (RULES T7). */
+/** A `set` that a stopping node left unanswered is not repeated over a later one (RULES T7). */
 const unlessOvertaken = (error) => {
   if (error.code !== 'RETRY_TOO_OLD') throw error;
 };
@@ -20,8 +20,8 @@ const string = (db, key) => ({
 });
 
 /**
- * Sends a change again if it crossed the goodbye of a stopping node, which has then not read it.
- * Had it been applied, the workload's check would find it twice.
+ * Sends a change again if a stopping node closed the connection before reading it. Had the change
+ * been applied, the workload's check would find it twice.
  */
 const pastGoodbye = (change) =>
   change().catch((error) => {
@@ -49,8 +49,8 @@ export const keyWorkloads = (db, name, database = 1) => [
 ];
 
 /**
- * A restart may lose a message, so each step publishes until one is heard. No subscriber may go deaf,
- * or hear a message twice. `heard` grows by the number in each message.
+ * A restart may lose a message, so each step publishes until one is heard. No subscriber may go
+ * deaf, or hear a message twice. `heard` grows by the number in each message.
  */
 const messages = (channel, publish, heard) => {
   let sent = 0;

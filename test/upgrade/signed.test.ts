@@ -42,7 +42,9 @@ const holderOf = (library, urls, privateKey, subject) => {
   return { db, prefix, hasRenewed: () => signed > 1, [Symbol.asyncDispose]: () => db.close() };
 };
 
-/** Each put carries the context of the step before, which a node of the other build may have sealed. */
+/**
+ * Each put carries the context of the step before, which a node of the other build may have sealed.
+ */
 const contexts = (db, key) => {
   let context;
   return {

@@ -1,4 +1,4 @@
-/** The part of `coterie node remove --gone` that follows the removal (RULES C8). */
+/** Runs the part of `coterie node remove --gone` that follows the removal (RULES C8). */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
@@ -19,7 +19,7 @@ export const goneText = (node: string, state: GoneResult['state']): string =>
     ? `${node} has handed over its data and left: nothing was given up`
     : `${node} is gone: the purging of deleted keys no longer waits for it`;
 
-/** Changes nothing. Throws if the asked node could not declare `node` gone. */
+/** Returns the state of the removal of `node`. Throws if the asked node cannot declare it gone. */
 export const removalOf = async (client: Client, node: string): Promise<GoneResult['state']> => {
   try {
     return (await ask<GoneResult>(client, 'membership.gone', { node })).state;
@@ -32,7 +32,7 @@ export const removalOf = async (client: Client, node: string): Promise<GoneResul
   }
 };
 
-/** Asks until the removed `node` is gone or has left, and tells on stderr what that waits for. */
+/** Polls until the removed `node` is gone or has left, and prints the obstacles on stderr. */
 export const declareGone = async (client: Client, node: string): Promise<GoneResult['state']> => {
   let told = '';
   for (;;) {

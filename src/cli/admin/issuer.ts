@@ -1,4 +1,4 @@
-/** `coterie issuer`: the applications that may sign tokens for their users. */
+/** `coterie issuer` manages the applications that may sign tokens for their users. */
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
@@ -93,7 +93,7 @@ const add = (flags: Flags): void => {
       : flagValue(`--public-key ${publicKey}`, () => derOf(textOfFile(publicKey))).toString(
           'base64',
         );
-  // Another key of an issuer keeps what was written for it, unless a flag says otherwise.
+  // A further key inherits the settings of its issuer, unless a flag overrides them.
   const last = issuers.findLast((each) => each.name === name);
   const entry = {
     ...last,

@@ -1,4 +1,7 @@
-/** Changes the expiry of a key of any type. A plain value gets its expiry from the put that writes it. */
+/**
+ * Changes the expiry of a key of any type. A plain value gets its expiry from the put that writes
+ * it.
+ */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { checkedCommands, expiring, succeeded } from '../calls/commands.ts';
@@ -8,7 +11,7 @@ import type { Values } from '../calls/values.ts';
 import type { Internals } from './internals.ts';
 import { sendCommands } from './operate.ts';
 
-/** What `get` reads of a key, or undefined for a counter or a collection. */
+/** Returns what `get` reads of a key, or undefined for a counter or a collection. */
 export const plainValuesOf = async (
   get: (options: Pick<GetOptions, 'typed'>) => Promise<Values>,
 ): Promise<Values | undefined> => {
@@ -24,8 +27,9 @@ export const plainValuesOf = async (
 };
 
 /**
- * Resolves to whether there was a key. PEXPIRE keeps only the newest sibling, even if that came
- * after the read here. So a plain value is put again, which replaces only what was read.
+ * Resolves to whether the key existed. PEXPIRE would drop all siblings but the newest, even if one
+ * was written after the read here. So a plain value is put again instead, which replaces only what
+ * was read.
  */
 export const expire = (
   { executor, reader, writer }: Internals,

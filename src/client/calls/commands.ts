@@ -1,4 +1,4 @@
-/** The commands of operations on typed keys, and their results. */
+/** Checks the commands of operations on typed keys, and their results. */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import type { OperateRequest } from '../../wire/client-messages.ts';
@@ -10,13 +10,15 @@ import { checkTtlMs } from './option-checks.ts';
 
 export type { Result };
 
-/** A command of Redis without its key: `['hincrby', 'visits', 1]`. Numbers must be integers. */
+/**
+ * This is a Redis command without its key: `['hincrby', 'visits', 1]`. Numbers must be integers.
+ */
 export type CommandInput = readonly [name: string, ...args: (ValueInput | number | bigint)[]];
 
 export type Operated = {
-  /** One for each command that ran. One of the type `error` has changed nothing. */
+  /** Each command that ran has one result. A command with an `error` has changed nothing. */
   readonly results: readonly Result[];
-  /** The node that applied the commands. */
+  /** This node applied the commands. */
   readonly node: string;
   /** Fewer than R owners answered, so the results may lack earlier changes. */
   readonly degraded: boolean;
@@ -38,7 +40,7 @@ const bytesOfArgument = (argument: ValueInput | number | bigint): Uint8Array =>
       : argument,
   );
 
-/** Throws CoterieError BAD_ARGUMENT: a larger number has been rounded already. */
+/** Throws CoterieError BAD_ARGUMENT unless `value` is a safe integer or a 64-bit bigint. */
 export const checkedInteger = (value: number | bigint): number | bigint => {
   if (
     typeof value === 'bigint' ? BigInt.asIntN(64, value) === value : Number.isSafeInteger(value)
@@ -48,7 +50,7 @@ export const checkedInteger = (value: number | bigint): number | bigint => {
   throw badArgument('an integer', 'a number below 2^53 or a bigint of 64 bits', value);
 };
 
-/** By the words of Redis, which the nodes use. */
+/** Nodes word their errors as Redis does, and these patterns map the texts to error codes. */
 const CODES = [
   [/^WRONGTYPE/, 'WRONG_TYPE'],
   [/^REFUSED/, 'NOT_READY'],
@@ -65,10 +67,13 @@ export const succeeded = (result: Result): Result => {
   throw new CoterieError(code, text.replace(/^\w+ /, ''));
 };
 
-/** Any time will do that PERSIST can then take away. */
+/** This lifetime is arbitrary, since PERSIST removes it at once. */
 const A_DAY_MS = 86_400_000;
 
-/** Throws CoterieError BAD_ARGUMENT. A prefix's time-to-live spares only a key that lost its expiry. */
+/**
+ * Returns the commands that set a lifetime. For Infinity they set an expiry and remove it, since
+ * only that exempts a key from its prefix's time-to-live. Throws CoterieError BAD_ARGUMENT.
+ */
 export const expiring = (ttlMs: number, renew: boolean): readonly CommandInput[] => {
   checkTtlMs(ttlMs);
   if (ttlMs === Infinity) return [['pexpire', A_DAY_MS], ['persist']];

@@ -1,4 +1,4 @@
-/** All that a handle needs of a client. */
+/** Declares all that a handle needs of a client. */
 import type { Key } from '../../core/base/ids.ts';
 import type { CommandInput, Operated } from '../calls/commands.ts';
 import type { OperateOptions, SiteReadOptions } from '../calls/options.ts';

@@ -1,14 +1,18 @@
 /**
  * Fetches tokens through the program's function, once for all connections of a client (RULES A23).
- * It sets no timer: a failed call is repeated when a node asks again, or a connection needs a token.
+ * It sets no timer: a failed call is repeated when a node asks again, or a connection needs a
+ * token.
  */
 import { TOKEN_CHARACTERS_MAX } from '../../core/access/claims.ts';
 import type { Clock } from '../../ports/clock.ts';
 
-/** Gives no token if the user is not logged in. */
+/** Returns the user's token, or nothing if the user is not logged in. */
 export type FetchToken = () => string | null | undefined | Promise<string | null | undefined>;
 
-/** The function with callbacks, which the simulator can run too. It never answers within the call. */
+/**
+ * The token function takes callbacks here, so that the simulator can run it. It never calls them
+ * synchronously.
+ */
 export type TokenSource = (
   gave: (answer: unknown) => void,
   threw: (error: unknown) => void,
@@ -16,21 +20,21 @@ export type TokenSource = (
 
 export type Fetched = {
   readonly token: string | undefined;
-  /** Whether it cannot have expired while it was kept or awaited, so that a refusal is final. */
+  /** A new token cannot have expired while it was cached or awaited, so its refusal is final. */
   readonly isNew: boolean;
-  /** Whether the program asked for it, so that no connection may begin with an earlier one. */
+  /** The program asked for this token, so no connection may begin with an earlier one. */
   readonly isDemanded?: boolean;
 };
 
-/** An open connection. */
+/** Each open connection is a user of the tokens. */
 export type TokenUser = {
   useToken(fetched: Fetched): void;
   tokenFailed(reason: string): void;
-  /** Whether its node may still go by an earlier token. */
+  /** This is true while the connection's node may still apply an earlier token. */
   readonly isChangingToken: boolean;
 };
 
-/** A call that failed is not repeated sooner, and one that hangs is not awaited longer. */
+/** A failed call may be repeated after `PAUSE_MS`, and one that hangs after `PATIENCE_MS`. */
 const PAUSE_MS = 1000;
 export const PATIENCE_MS = 10_000;
 
@@ -41,23 +45,23 @@ const SIGNED_TOKEN = /^[\w-]+\.[\w-]+\.[\w-]*$/;
 export const UNANSWERED = 'the token function has not answered';
 
 export class Tokens {
-  /** When a connection last had to wait for the function, ms; Infinity until that gives a result. */
+  /** A connection last waited for a token at this time, which is Infinity during the wait. */
   lackedAtMs = -Infinity;
-  /** Whether `renew` awaits a result of the function. */
+  /** This is true while `renew` awaits a result of the token function. */
   isDemanded = false;
   readonly #source: TokenSource;
   readonly #clock: Clock;
   readonly #users = new Set<TokenUser>();
   readonly #renewals = new Set<(failure?: string) => void>();
-  /** The last token that was fetched, unless a node has refused it. */
+  /** This is the last token that was fetched, unless a node has refused it. */
   #current: string | undefined;
-  /** After a signed token, only signed ones count: an error page may be a single word. */
+  /** After a signed token, only signed ones are accepted, since an error page may be one word. */
   #form = ANY_TOKEN;
   /** Calls are numbered from 1. The results of those up to `#outdated` are discarded. */
   #calls = 0;
   #outdated = 0;
   #nextCallMs = -Infinity;
-  /** Why the last call failed, if it has. */
+  /** This says why the last call failed, if it has. */
   #failure: string | undefined;
 
   constructor(source: TokenSource, clock: Clock) {
@@ -65,7 +69,7 @@ export class Tokens {
     this.#clock = clock;
   }
 
-  /** Why no connection can begin, if the function is the cause. */
+  /** Returns why no connection can begin, if the token function is the cause. */
   get problem(): string | undefined {
     return this.lackedAtMs === Infinity ? (this.#failure ?? UNANSWERED) : undefined;
   }
@@ -88,14 +92,14 @@ export class Tokens {
     if (this.#current === token) this.#current = undefined;
   }
 
-  /** Calls the function, unless a call is awaited or has just failed. */
+  /** Calls the token function, unless a call is pending or has just failed. */
   refresh(): void {
     if (this.#clock.monotonicMs() >= this.#nextCallMs) this.#call();
   }
 
   /**
-   * Calls the function now. `done` hears when the open connections go by the result, or by a later
-   * one, unless the returned function was called before.
+   * Calls the token function now, and calls `done` on failure or once all open connections use the
+   * new token or a later one. The returned function cancels the call of `done`.
    */
   renew(done: (failure?: string) => void): () => void {
     this.#outdated = this.#calls;

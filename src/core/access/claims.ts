@@ -1,4 +1,4 @@
-/** The claims of a signed token, a JWT, and whether its issuer may make them. */
+/** Parses the claims of a signed token (a JWT), and checks that its issuer may make them. */
 import { allows, parseGrant } from './access.ts';
 import type { Grant } from './access.ts';
 import { showKey } from '../base/ids.ts';
@@ -16,15 +16,15 @@ export type Claims = {
   readonly audiences: readonly unknown[];
   readonly grants: readonly Grant[];
   readonly expiresAtMs: number;
-  /** Infinity if the token does not say. */
+  /** The time is Infinity if the token has no `iat`. */
   readonly issuedAtMs: number;
   readonly notBeforeMs: number;
 };
 
-/** A token whose signature is that of `issuer`. */
+/** The signature of such a token has been verified with the key of `issuer`. */
 export type SignedToken = { readonly issuer: Issuer; readonly claims: Claims };
 
-/** Returns text that says what is wrong, if anything is. It repeats nothing of the token. */
+/** Returns the claims, or else an error message that quotes nothing from the token. */
 export const claimsOf = (payload: Readonly<Record<string, unknown>>): Claims | string => {
   const { sub, aud, roles, exp, iat = Infinity, nbf = 0 } = payload;
   if (typeof sub !== 'string' || sub === '' || sub.length > SUBJECT_CHARACTERS_MAX) {
@@ -56,7 +56,7 @@ const grantsOf = (roles: unknown): readonly Grant[] | undefined => {
 
 export const EXPIRED = 'the token has expired';
 
-/** Why the token is not valid at `nowMs`, if so. */
+/** Returns why the token is invalid at `nowMs`, or undefined if it is valid. */
 export const faultOf = ({ issuer, claims }: SignedToken, nowMs: number): string | undefined => {
   const { audiences, grants, expiresAtMs, issuedAtMs, notBeforeMs } = claims;
   if (!audiences.includes(issuer.audience)) return "the token's aud is not its issuer's audience";

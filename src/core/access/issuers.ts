@@ -1,11 +1,11 @@
-/** The part of the tokens file that lets applications sign tokens for their users. */
+/** Parses the part of the tokens file that lets applications sign tokens for their users. */
 import { knob } from '../base/knobs.ts';
 import { parseOrigin } from '../input/addresses.ts';
 import { parseCount, parseDuration, parseSize } from '../input/quantities.ts';
 import { parseGrant } from './access.ts';
 import type { Grant } from './access.ts';
 
-/** Of one node. Each channel of a subscription counts as a watch. */
+/** The limits apply at each node. Each channel of a subscription counts as a watch. */
 export type Limits = Readonly<
   Record<
     'connections' | 'watches' | 'framesPerSecond' | 'bytesPerSecond' | 'stepsPerSecond',
@@ -13,14 +13,14 @@ export type Limits = Readonly<
   >
 >;
 
-/** While its key is replaced, an issuer has two entries. */
+/** During a key rotation, an issuer has one entry for each key. */
 export type Issuer = {
   readonly name: string;
-  /** A public key: PEM, or only the base64 in it. */
+  /** The public key is PEM text, or only the base64 in it. */
   readonly key: string;
   readonly audience: string;
   readonly lifetimeMs: number;
-  /** The most that it may grant. */
+  /** The issuer's tokens may grant no more than this. */
   readonly grants: readonly Grant[];
   readonly perSubject: Limits & { readonly valueBytes: number };
   readonly total: Limits;
@@ -28,9 +28,9 @@ export type Issuer = {
 
 export type Issuers = {
   readonly list: readonly Issuer[];
-  /** Browser origins that may connect, besides those of the setting. */
+  /** These browser origins may connect, besides those of the setting `origins`. */
   readonly origins: readonly string[];
-  /** Seals the contexts that holders of signed tokens get (RULES A3). */
+  /** This secret seals the contexts that holders of signed tokens get (RULES A3). */
   readonly contextSecret: Uint8Array;
 };
 

@@ -12,21 +12,21 @@ export type DeadlineClock = {
   isCatchingUp(): boolean;
 };
 
-/** A client pays for its requests apart from its pushes, which other clients can cause. */
+/** A client has separate budgets for requests and pushes, since other clients can cause pushes. */
 export type Budget = 'requests' | 'pushes';
 
 /** Charges a client for steps of work, by default to its requests (RULES A23). */
 export type Charge = (steps: number, budget?: Budget) => void;
 
-/** A write begins only while it has this share of its timeout left, or else this many ms. */
+/** A write begins only with this share of its timeout left, or this many ms if that is less. */
 const [RESERVE_SHARE, RESERVE_MS_MAX] = [1 / 10, 250];
 
 type Timed = { readonly timeoutMs: number; readonly beginByMs?: number | undefined };
 
 export class Deadline {
-  /** The time of its clock at which it passes. */
+  /** The deadline passes at this time of its clock. */
   readonly atMs: number;
-  /** It is set only for a request with a signed token, whose subject pays for the work. */
+  /** Only a request with a signed token has this function, which charges its subject for work. */
   charge: Charge | undefined;
   readonly #clock: DeadlineClock;
   readonly #stalls: number;
@@ -57,7 +57,7 @@ export class Deadline {
     return new Deadline(this.#clock, timeoutMs, this.#stalls);
   }
 
-  /** The time for a timer or a message: whole milliseconds, and at least one. */
+  /** Returns the time left in whole milliseconds, and at least 1, for a timer or a message. */
   get leftMs(): number {
     return Math.max(1, Math.round(this.atMs - this.#clock.nowMs()));
   }
@@ -66,17 +66,17 @@ export class Deadline {
     return this.#clock.nowMs() >= this.atMs;
   }
 
-  /** For how much longer a write may begin. */
+  /** Returns for how much longer a write may begin. */
   get beginWithinMs(): number {
     return this.#beginByMs - this.#clock.nowMs();
   }
 
-  /** Whether a write has missed its begin-by time, or would probably end as unknown. */
+  /** Returns whether a write has missed its begin-by time, or would probably end as unknown. */
   get isNear(): boolean {
     return this.beginWithinMs <= 0;
   }
 
-  /** Whether the request may have waited through a stall, so that its client may have given it up. */
+  /** Returns whether the request may have waited through a stall, and so been abandoned. */
   get hasStalled(): boolean {
     return this.#clock.stalls() > this.#stalls;
   }
@@ -94,11 +94,11 @@ export const earliestOf = (requests: Requests): Deadline =>
 export const latestOf = (requests: Requests): Deadline =>
   requests.reduce((a, b) => (b.deadline.atMs > a.deadline.atMs ? b : a)).deadline;
 
-/** The moment at which input was read from a socket. Its requests get their deadlines from it. */
+/** An arrival is the moment when input was read from a socket. Deadlines count from it. */
 export class Arrival {
   readonly #clock: DeadlineClock;
   readonly #atMs: number;
-  /** The stalls that were certainly over before the input was sent. */
+  /** This many stalls were certainly over before the input was sent. */
   readonly #stalls: number;
 
   constructor(clock: DeadlineClock) {

@@ -6,9 +6,9 @@
 export type Knob = {
   readonly name: string;
   readonly usual: number;
-  /** The values from which a seed may choose instead. */
+  /** A seed may choose one of these values instead. */
   readonly lowered: readonly number[];
-  /** The value in force. Code reads it where it needs it, and never while its module loads. */
+  /** This value is in force. Read it at each use, and never while a module loads. */
   readonly value: number;
 };
 

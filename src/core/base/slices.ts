@@ -7,13 +7,13 @@ import type { Knob } from './knobs.ts';
 
 export type Slices<T> = Generator<number, T, void>;
 
-/** What it costs to decode, encode or look up one member, field, key or word. */
+/** Decoding, encoding or looking up one member, field, key or word costs this many steps. */
 export const ENTRY_STEPS = 100;
 /** So many bytes are copied in one step. */
 export const BYTES_PER_STEP = 16;
-/** Yielded before work that cannot be sliced, so that it begins only in a turn that is not spent. */
+/** Yield this before work that cannot be sliced, so that it begins in a turn with budget left. */
 export const AWAIT_BUDGET = 0;
-/** Yielding more often would cost as much as the work. */
+/** A slice has this many steps, since yielding more often would cost as much as the work. */
 export const SLICE_STEPS: Knob = knob('slices.steps', 32 * ENTRY_STEPS, [1, 300]);
 
 /** Runs all slices at once. */
@@ -24,7 +24,7 @@ export const whole = <T>(slices: Slices<T>): T => {
   }
 };
 
-/** For a function that is sliced in some cases only. */
+/** Returns whether a function that slices only some of its work has returned slices. */
 export const isSliced = <T>(outcome: T | Slices<T>): outcome is Slices<T> =>
   (outcome as Partial<Slices<T>> | null | undefined)?.next !== undefined;
 
@@ -54,12 +54,12 @@ export function* mapped<T, U>(
   return all;
 }
 
-/** The result of `outcome`, whether that is sliced or not. */
+/** Returns the result of `outcome`, whether that is sliced or not. */
 export function* settled<T>(outcome: T | Slices<T>): Slices<T> {
   return isSliced(outcome) ? yield* outcome : outcome;
 }
 
-/** The same slices, whose steps are also added to `count`. */
+/** Runs `slices`, and adds their steps to `count`. */
 export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices<T> {
   for (;;) {
     const next = slices.next();
@@ -69,7 +69,7 @@ export function* counted<T>(slices: Slices<T>, count: { steps: number }): Slices
   }
 }
 
-/** The same slices, whose steps are also told to `charge`, if there is one. */
+/** Wraps `slices` so that `charge`, if given, gets the sum of their steps at the end. */
 export const charged = <T>(slices: Slices<T>, charge?: (steps: number) => void): Slices<T> =>
   charge === undefined ? slices : charging(slices, charge);
 
@@ -85,7 +85,7 @@ function* charging<T>(slices: Slices<T>, charge: (steps: number) => void): Slice
 /** So many strings are sorted in one slice. */
 const SORTED_AT_ONCE = knob('slices.sortedAtOnce', 2048, [1, 3]);
 
-/** A merge sort, in the order of code units. */
+/** Sorts `texts` by their code units, with a merge sort. */
 export function* sorted(texts: readonly string[]): Slices<readonly string[]> {
   if (texts.length <= SORTED_AT_ONCE.value) {
     yield texts.length * ENTRY_STEPS + 1;

@@ -1,4 +1,4 @@
-/** A long result whose items are decoded only as they are sent (RULES L6). */
+/** A listing is a long result whose items are decoded only as they are sent (RULES L6). */
 import { bytesOfString } from '../base/ids.ts';
 import type { Result } from './results.ts';
 
@@ -7,9 +7,9 @@ export type ListResult = Extract<Result, { readonly items: unknown }>;
 export class Listing {
   readonly type: ListResult['type'];
   readonly count: number;
-  /** About the size of its items together. */
+  /** The items have about this size in total. */
   readonly bytes: number;
-  /** The memory that it keeps from being freed. */
+  /** The listing keeps this much memory from being freed. */
   readonly heldBytes: number;
   /** Gives the same items at each call. */
   readonly each: () => Iterable<Result>;
@@ -28,10 +28,10 @@ export class Listing {
   }
 }
 
-/** What a name takes in memory besides its bytes. */
+/** A name takes this much memory besides its bytes. */
 export const NAME_BYTES = 64;
 
-/** A listing of `count` byte strings, which have `bytes` together. */
+/** Returns a listing of `count` byte strings, which have `bytes` together. */
 export const listingOfNames = (
   type: Listing['type'],
   names: Iterable<string>,
@@ -53,5 +53,5 @@ export const countOfItems = (list: ListResult): number =>
 export const eachItemOf = (list: ListResult): Iterable<Result> =>
   list instanceof Listing ? list.each() : list.items;
 
-/** Whether a list of `count` items is too long to be encoded or decoded at once. */
+/** Returns whether a list of `count` items is too long to be encoded or decoded at once. */
 export const isLong = (count: number): boolean => count > 1024;

@@ -1,4 +1,4 @@
-/** Brings collections into the form that commands read, and into the one that a write stores (RULES L). */
+/** Converts collections to the forms that commands read and that writes store (RULES L). */
 import { knob } from '../base/knobs.ts';
 import { eachOf } from '../base/slices.ts';
 import type { Slices } from '../base/slices.ts';
@@ -11,20 +11,20 @@ import type { Collection, Dotted, Field, State } from './state.ts';
 export type StoredFormTerms = {
   readonly dotOf: () => Dotted;
   readonly inlineBytesMax: number;
-  /** Undefined if the key has another type. */
+  /** Returns undefined if the key has another type. */
   readonly size: () => Size | undefined;
 };
 
-/** About what a member or field takes in a state besides its name and value. */
+/** A member or field takes about this much in a state, besides its name and value. */
 const ENTRY_BYTES = 16;
-/** About what each further run of increments adds to a field (RULES T3). */
+/** Each further run of increments adds about this much to a field (RULES T3). */
 const RUN_BYTES = 5;
-/** So many changes are few enough for any command to write them into their segments at once. */
+/** Up to this many changes may stay pending, since any command can apply so few in one slice. */
 const CHANGES_KEPT_MAX = knob('segments.keptChanges', 64, [0, 2]);
 
 export const inlineBytesOf = ({ count, bytes }: Size): number => bytes + ENTRY_BYTES * count;
 
-/** Computes a merge as far as its segments are at hand (L2), and writes many changes into theirs. */
+/** Merges the segments that are available (L2), and applies pending changes if there are many. */
 export function* prepared({ members, fields, sorted, list }: State): Slices<void> {
   for (const entries of [members, fields, sorted?.scores, list?.elements]) {
     if (!(entries instanceof SegmentedMap)) continue;
@@ -38,7 +38,7 @@ export function* prepared({ members, fields, sorted, list }: State): Slices<void
   }
 }
 
-/** L1: members or fields as a write stores them, in segments or in the state. */
+/** Returns members or fields as a write stores them: in segments, or inline in the state (L1). */
 export function* storedForm<T extends Field | readonly Dotted[]>(
   kind: EntryKind<T>,
   entries: Collection<T>,
@@ -68,7 +68,7 @@ export function* storedForm<T extends Field | readonly Dotted[]>(
   return yield* segmented.sealed(dotOf(), inlineBytesMax);
 }
 
-/** The runs, removed ones included, beyond the first of each field. */
+/** Counts the runs, removed ones included, beyond the first of each field. */
 const furtherRunsIn = (entries: ReadonlyMap<string, Field | readonly Dotted[]>): number => {
   let count = 0;
   for (const entry of entries.values()) {

@@ -7,9 +7,9 @@ import { TIMEOUT_MS } from './query.ts';
 
 type Replacement = {
   readonly value: Uint8Array;
-  /** What the page has seen. Siblings that were written since then stay. */
+  /** The context covers what the page has read. Siblings that were written since then stay. */
   readonly context: Uint8Array;
-  /** Whether the key had an expiry when the edit began. */
+  /** This says whether the key had an expiry when the edit began. */
   readonly hadExpiry?: boolean | undefined;
 };
 

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../core/base/errors.ts';
 import type { HandledReply, HandledRequest } from '../../wire/client-messages.ts';
 import type { Config } from '../config/config.ts';
 
-/** Other requests, such as watches and admin commands, may take long on an idle node too. */
+/** Only these requests count, since watches and admin commands may be slow on an idle node too. */
 const COUNTED: ReadonlySet<HandledRequest['type']> = new Set(['get', 'put', 'operate', 'range']);
 /** Load can cause these errors. */
 const FAILURES: ReadonlySet<ErrorCode> = new Set([
@@ -36,7 +36,9 @@ export class Overload {
     if (hasFailed || ms > SLOW_SHARE * this.#config.requestTimeoutMs) this.#slowOrFailed += 1;
   }
 
-  /** Judges the requests since the last check, and returns whether the node counts as overloaded. */
+  /**
+   * Judges the requests since the last check, and returns whether the node counts as overloaded.
+   */
   check(nowMs: number): boolean {
     if (this.#slowOrFailed > TOLERATED_SHARE * this.#answered) this.#untilMs = nowMs + REPORTED_MS;
     this.#answered = 0;

@@ -28,7 +28,7 @@ type Dependencies = Pick<NodeBasics, 'config' | 'state'> & {
 
 export type ChargeAnswer = (request: HandledRequest, reply: ServerReply, charge: Charge) => void;
 
-/** The function that it returns may charge after its call. */
+/** Returns a function that charges for an answer, possibly after an asynchronous read. */
 export const answerCharges =
   (dependencies: Dependencies): ChargeAnswer =>
   (whole, reply, charge) => {
@@ -38,7 +38,7 @@ export const answerCharges =
     // A publisher pays for finding each subscriber, who pays for being sent the message.
     if (request.type === 'publish') return charge(Number(results[0] ?? 0) * ENTRY_STEPS);
     if (request.type === 'operate') {
-      // Each word may be an entry that all owners write.
+      // Each argument may be an entry that all owners write.
       for (const { args } of request.commands) charge(args.length * ROW_STEPS);
       for (const list of results.filter(isList)) charge(countOfItems(list) * ENTRY_STEPS);
     } else if (request.type !== 'get' && request.type !== 'put') return;
@@ -51,7 +51,7 @@ export const answerCharges =
     });
   };
 
-/** It does not call `hear` if no copy can be read. */
+/** Calls `hear` with one replica's record of `key`, or never if none can be read. */
 const readOneCopy = (
   { config, replica, ring, router, stalls, state }: Dependencies,
   key: Key,

@@ -53,35 +53,35 @@ export type ClientPortParts = (FlowParts & TokenParts) & {
   readonly config: RequestLimits &
     Pick<Config, 'requestsPerSecondMax' | 'helloTimeoutMs' | 'watches'>;
   readonly handler: ClientHandler;
-  /** Told of each request that is refused before the handler sees it. */
+  /** This is called for each request that is refused before the handler sees it. */
   readonly turnedAway?: (op: ClientRequest['type'], code: ErrorCode) => void;
 };
 
 export type PortState = { readonly state: 'serving' | 'going-away' };
 
 const CLIENT_CLOSE = {
-  /** A wrong token, or none where one is needed. */
+  /** The token is wrong, or is required and missing. */
   unauthorized: 4401,
-  /** A frame of the protocol between nodes. */
+  /** The client sent a frame of the protocol between nodes. */
   foreign: 4403,
-  /** No HELLO in time. */
+  /** The client sent no HELLO in time. */
   silent: 4408,
   /** The subject or the issuer of a signed token is at a limit. */
   limited: 4429,
 } as const;
 
-/** What a request or a part of one costs, besides a step for each byte of it and of its reply. */
+/** A request, or a part of one, costs this much plus a step for each byte in and out. */
 const REQUEST_STEPS = 4 * ENTRY_STEPS;
-/** A larger frame is decoded only in a turn that is not spent. */
+/** A frame of this size or more is decoded only in a turn that has budget left. */
 const SMALL_FRAME_BYTES = 256 * ENTRY_STEPS;
 
-/** Refusals before HELLO; the next one cuts the connection. */
+/** A client may be refused this often before HELLO. The next refusal ends its connection. */
 const STRANGER_REFUSALS_MAX = 8;
 
 /** Answers from this size on are announced: on a slow wire they take longer than a heartbeat. */
 const LARGE_BYTES = 64 * 1024;
 
-/** Clients use the nodes' time only if theirs is further off than this, ms. */
+/** Clients use the nodes' time only if their own clock differs by more than this. */
 const NEAR_MS = 5000;
 
 const wordsIn = (request: ClientRequest): number =>
@@ -104,17 +104,17 @@ export class ClientSession implements ConnectionEvents {
   readonly #watches: ConnectionWatches;
   readonly #flow: FlowControl;
   readonly #reads: LargeReads;
-  /** Unread bytes of messages that other subscribers share. They are counted elsewhere. */
+  /** These unread bytes belong to messages that subscribers share, and the mailboxes count them. */
   #sharedBytes = 0;
   #state: 'awaiting-hello' | 'serving' | 'closing' = 'awaiting-hello';
   readonly #silence: Timer;
   readonly #rate: Rate;
-  /** Before HELLO. */
+  /** Only the refusals before HELLO are counted. */
   #refusals = 0;
   readonly #token: ConnectionToken;
   /**
-   * What the clock that WELCOME told showed when our monotonic one was at 0. If it told none, the
-   * client's own clock, by its first put.
+   * This is the offset from the node's monotonic clock to the time that WELCOME gave the client. If
+   * WELCOME gave none, the timestamp of the client's first put is used.
    */
   #originMs: number | undefined;
 
@@ -155,7 +155,7 @@ export class ClientSession implements ConnectionEvents {
     const flow = this.#flow;
     const isLarge = frame.length >= SMALL_FRAME_BYTES;
     const savesCopy = isLarge && flow.nextInput === undefined && this.#mayDecode(frame);
-    // HELLO never waits, since a stranger may send only a few bytes.
+    // HELLO is never queued, since a client may send only a few bytes before it is accepted.
     if (this.#state === 'serving' && !savesCopy)
       return flow.guard(() => flow.queue(new Uint8Array(frame)));
     flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
@@ -184,7 +184,7 @@ export class ClientSession implements ConnectionEvents {
     this.#regulate();
   }
 
-  /** What is left in the socket from before a stall has to be read now, or it would pass for new. */
+  /** Input from before a stall is decoded at once, since later it would be mistaken for new. */
   #mayDecode({ length }: Uint8Array): boolean {
     if (this.#parts.stalls.isCatchingUp()) return true;
     return !this.#flow.awaitsTurn && (length < SMALL_FRAME_BYTES || this.#flow.spend(AWAIT_BUDGET));
@@ -298,7 +298,7 @@ export class ClientSession implements ConnectionEvents {
     this.#send(id, refusal);
   }
 
-  /** Counts the request, too, since the handler never sees it. */
+  /** Refuses a request and counts it, since the handler never sees it. */
   #turnAway(id: number, { type }: ClientRequest, error: CoterieError): void {
     this.#parts.turnedAway?.(type, error.code);
     this.#refuse(id, error);
@@ -326,7 +326,7 @@ export class ClientSession implements ConnectionEvents {
     if (this.#port.state === 'going-away') this.push({ type: 'going-away' });
   }
 
-  /** Why this connection may start no request now, if so. */
+  /** Returns why this connection may not start the request now, or undefined if it may. */
   #refusalOf(id: number, type: ClientRequest['type'], bytes: number): CoterieError | undefined {
     const { budget, config } = this.#parts;
     const { inFlightMax } = config;
@@ -335,10 +335,10 @@ export class ClientSession implements ConnectionEvents {
     if (this.#isInUse(id)) {
       return new CoterieError('DUPLICATE_REQUEST', `the id ${id} is in flight already`);
     }
-    // It asks whether this node is alive: a page takes a refused one for silence, and hangs up.
+    // A page would take a refused ping for a dead node, and close the connection.
     if (type === 'ping' || type === 'token') return undefined;
     if (!this.#flow.mayReply) return overloaded(READ_FIRST.message);
-    // Room was reserved only for a request of a frame's size, and its words take more.
+    // Memory was reserved only for the frame, and the decoded arguments take more.
     if (!this.#flow.mayStart || (bytes > config.links.clientFrameBytesMax && budget.isShort)) {
       return overloaded('this node is short of memory: wait for the requests in flight');
     }
@@ -405,7 +405,7 @@ export class ClientSession implements ConnectionEvents {
     }
   };
 
-  /** Long replies are encoded in slices, one after another. Each stays in flight until then. */
+  /** Encodes long replies in slices, one at a time. A request is in flight until that is done. */
   #sendLong(id: number, request: HandledRequest, reply: OperatedReply): void {
     const heldBytes = heldBytesOf(reply);
     const isAwaited = (): boolean => this.#inFlight.get(id) === request;
@@ -439,7 +439,7 @@ export class ClientSession implements ConnectionEvents {
     this.#send(id, tooMany === undefined ? READ_FIRST : failedReply(tooMany));
   }
 
-  /** Why the token does not allow an open watch any more. An invalid one ends the connection. */
+  /** Returns why the token forbids an open watch, if so. An invalid token ends the connection. */
   #denialOf(request: HandledRequest): CoterieError | undefined {
     const denial = this.#token.denialOf(request);
     if (typeof denial !== 'string') return denial;
@@ -452,8 +452,8 @@ export class ClientSession implements ConnectionEvents {
   }
 
   /**
-   * Large values may be ready faster than a client can read them. One that is behind is told to ask
-   * again, rather than cut off for answers that it had no time to read.
+   * Replaces the reply to a read with a retryable error if the client has too much unread. Large
+   * values may be ready faster than a client can read them, which must not end its connection.
    */
   #paced(request: HandledRequest, reply: ServerReply): ServerReply {
     return this.#flow.mayReply || !isRead(request, reply) ? reply : inPlaceOf(reply, READ_FIRST);
@@ -469,7 +469,7 @@ export class ClientSession implements ConnectionEvents {
   #refuse(id: number, error: CoterieError): void {
     const isStranger = this.#state === 'awaiting-hello';
     if (isStranger && ++this.#refusals > STRANGER_REFUSALS_MAX) this.cut();
-    // Under the id of a request in flight it would pass for its answer.
+    // Under the id of a request in flight, the refusal would be mistaken for its answer.
     else this.#send(this.#isInUse(id) ? PUSH_ID : id, failedReply(error));
   }
 
@@ -502,7 +502,7 @@ export class ClientSession implements ConnectionEvents {
     else this.#regulate();
   }
 
-  /** Without a goodbye, which would wait for a client that does not read. */
+  /** Ends the connection without a close frame, which would wait for the client to read. */
   cut(): void {
     this.#state = 'closing';
     this.#flow.close();

@@ -1,4 +1,4 @@
-/** The token of one client connection: one of the tokens file, a signed one, or none that is needed. */
+/** Checks the token of one client connection, whether it is in the tokens file or signed. */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import type { ServedRequest } from '../capability/client-requests.ts';
@@ -7,7 +7,7 @@ import type { Refused, SignedClients } from './signed-clients.ts';
 import { SignedConnection } from './signed-connection.ts';
 
 export type TokenParts = {
-  /** What the bearer of a token may do; if absent, all clients may do everything. */
+  /** Returns what the bearer of a token may do. Without it, all clients may do everything. */
   readonly admit?: Admit | undefined;
   readonly signed?: SignedClients;
   readonly needs: ServedRequest['needs'];
@@ -46,14 +46,14 @@ export class ConnectionToken {
     return this.#listed?.isValid() === false ? UNAUTHORIZED.why : this.signed?.fault();
   }
 
-  /** `request` as the node takes it, or its refusal. It counts towards the token's rates. */
+  /** Counts `request` against the token's rates, and returns the request to run or its refusal. */
   admit(request: HandledRequest, bytes: number): HandledRequest | CoterieError | string {
     const { needs } = this.#parts;
     if (this.signed === undefined) return this.#listed?.refusalOf(needs(request)) ?? request;
     return this.signed.fault() ?? this.signed.admit(request, needs(request), bytes);
   }
 
-  /** Why a request that is under way is not allowed any more, if so. */
+  /** Returns why a request that is under way is not allowed any more, if so. */
   denialOf(request: HandledRequest): CoterieError | string | undefined {
     const { needs } = this.#parts;
     if (this.signed === undefined) return this.#listed?.denialOfNeeds(needs(request));

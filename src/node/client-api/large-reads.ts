@@ -1,6 +1,6 @@
 /**
- * Puts off the reads of one client connection whose results turn out large while there is no room
- * for them (RULES A20). Each runs again once it has room, within its deadline.
+ * Defers a connection's reads whose results turn out too large for the free memory (RULES A20).
+ * Each read runs again once memory is reserved for it, within its deadline.
  */
 import type { Deadline } from '../../core/base/deadline.ts';
 import { isList } from '../../core/datatypes/listing.ts';
@@ -19,14 +19,14 @@ type Waiting = { readonly room: Room; readonly timer: Timer; end: Answer; repeat
 
 const NO_ROOM = failedReply(overloaded('this node had no memory for so large a reply in time'));
 
-/** Whether `reply` holds values, and its request has changed nothing. */
+/** Returns whether `reply` holds values, and its request has changed nothing. */
 export const isRead = (request: HandledRequest, reply: ServerReply): boolean => {
   const { type } = reply.type === 'part' ? reply.answer : reply;
   if (type === 'operated') return request.type === 'operate' && isReadOnly(request);
   return type === 'value' || type === 'replica-is' || type === 'rows';
 };
 
-/** The memory of the collections in a reply. Plain values are left out, since they never wait. */
+/** Returns the memory of a reply's collections. Plain values never wait, and do not count. */
 export const heldBytesOf = (reply: ServerReply): number => {
   if (reply.type === 'value') return reply.content ? bytesOfContent(reply.content).length : 0;
   if (reply.type !== 'operated' || !reply.results.some(isList)) return 0;

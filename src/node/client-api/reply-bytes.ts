@@ -1,15 +1,15 @@
-/** About how large a reply is, found without encoding it. */
+/** Estimates the size of a reply without encoding it. */
 import { bytesIn } from '../../core/datatypes/results.ts';
 import type { ChangedRow, ServerReply } from '../../wire/client-messages.ts';
 import { bytesOfContent } from '../../wire/content-bytes.ts';
 
-/** What a reply, or a row of one, has besides its values. */
+/** A reply, or a row of one, takes about this much besides its values. */
 const OVERHEAD_BYTES = 100;
 
 const sum = <T>(items: readonly T[], bytesOf: (item: T) => number): number =>
   items.reduce((total, item) => total + bytesOf(item), 0);
 
-/** Whoever has read a large content has encoded it, in slices, and that encoding is shared. */
+/** Measuring a large content is cheap, since its read has already encoded and cached it. */
 const bytesOfRow = ({ values, content }: Pick<ChangedRow, 'values' | 'content'>): number =>
   OVERHEAD_BYTES +
   sum(values, ({ length }) => length) +

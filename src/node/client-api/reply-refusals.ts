@@ -1,11 +1,11 @@
-/** What a client gets in place of a reply that its connection has no room for. */
+/** A client gets these errors in place of a reply that its connection has no room for. */
 import { CoterieError } from '../../core/base/errors.ts';
 import { REPLY_BYTES_MAX } from '../../wire/client-messages.ts';
 import type { ServerReply } from '../../wire/client-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 
-/** How long a client should wait before it asks an overloaded connection again, ms. */
+/** A client should wait this long before it retries on an overloaded connection. */
 const RETRY_AFTER_MS = 50;
 
 export const overloaded = (message: string): CoterieError =>
@@ -18,7 +18,7 @@ export const READ_FIRST: FailedReply = failedReply(
 export const inPlaceOf = (reply: ServerReply, failure: FailedReply): ServerReply =>
   reply.type === 'part' ? { ...reply, answer: failure } : failure;
 
-/** Why a reply of `bytes` would end a connection that has `unreadBytes` of `bufferBytesMax`, if so. */
+/** Returns an error if a reply of `bytes` is too large, alone or on top of `unreadBytes`. */
 export const replyRefusal = (
   { type }: ServerReply,
   bytes: number,

@@ -1,4 +1,4 @@
-/** Admits the holders of signed tokens, and keeps what their subjects and issuers use (RULES A23). */
+/** Admits the holders of signed tokens, and tracks usage by subject and issuer (RULES A23). */
 import { faultOf } from '../../core/access/claims.ts';
 import type { SignedToken } from '../../core/access/claims.ts';
 import type { Budget } from '../../core/base/deadline.ts';
@@ -25,7 +25,7 @@ export type SignedClientsDependencies = {
   readonly prefixDefaults: PrefixDefaults;
   readonly isStrong: (key: Key) => boolean;
   readonly chargeAnswer: ChargeAnswer;
-  /** Absent if the node has no tokens file. */
+  /** This is absent if the node has no tokens file. */
   readonly tokens: SignedTokens | undefined;
 };
 
@@ -37,16 +37,16 @@ export type Refused = { readonly reason: RefusalReason; readonly why: string };
 
 /** All issuers together leave the rest of `links.connectionsMax` to peers and other clients. */
 const CONNECTIONS_SHARE = 3 / 4;
-/** From this debt on a subject's requests are refused, and its new connections too. */
+/** Beyond this debt a subject's requests are refused, and for frames its new connections too. */
 export const DEBT_MS_MAX = 500;
 /** Each reason is logged at most this often. */
 const LOG_AGAIN_MS = 10_000;
-/** A subject with this debt has saved up all that it can, so nothing about it needs to be kept. */
+/** A subject with this negative debt has its full allowance, so its usage can be forgotten. */
 const UNUSED_MS = -1000;
 
 export class SignedClients {
   readonly dependencies: SignedClientsDependencies;
-  /** What all subjects have been charged so far. */
+  /** These totals are what all subjects have been charged so far. */
   readonly charged: Record<'bytesOut' | 'steps', Record<Budget, number>> = {
     bytesOut: { requests: 0, pushes: 0 },
     steps: { requests: 0, pushes: 0 },
@@ -60,7 +60,7 @@ export class SignedClients {
     this.dependencies = dependencies;
   }
 
-  /** The token if it is valid now; else text that says why not. */
+  /** Returns the token if it is valid now, or else the reason why it is not. */
   verified(text: string): SignedToken | string {
     const { tokens, clock } = this.dependencies;
     const token = tokens?.verify(text) ?? 'this node has no tokens file';
@@ -69,7 +69,7 @@ export class SignedClients {
     return fault === undefined ? token : this.count('token', fault, token);
   }
 
-  /** Whoever is admitted counts as a connection of both usages, and has to take that back. */
+  /** Counts an admitted connection for its subject and issuer. Closing it must undo both counts. */
   admit(text: string): Admitted | Refused {
     const token = this.verified(text);
     if (typeof token === 'string') return { reason: 'token', why: token };
@@ -97,7 +97,7 @@ export class SignedClients {
     return { token, usages };
   }
 
-  /** They take the limits of the token's issuer. */
+  /** Returns the usages of the token's subject and issuer, updated to the issuer's limits. */
   usagesOf({ issuer, claims }: SignedToken): Usages {
     const usageIn = (all: Map<string, Usage>, name: string, limits: Usage['limits']): Usage => {
       const usage = all.get(name) ?? new Usage(limits);

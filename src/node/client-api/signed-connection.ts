@@ -26,15 +26,18 @@ import { shownReply, signedRefusal, unsealed } from './signed-requests.ts';
 import type { Reseal } from './signed-requests.ts';
 
 const FLOOD_MS = 10_000;
-/** Of a subject. So few that a client which keeps to them is slowed down, and not refused. */
+/**
+ * A subject may have this many requests in flight. The limit is so low that a client which obeys it
+ * is slowed down rather than refused.
+ */
 const IN_FLIGHT_MAX = 32;
-/** A larger MORE carries something else too, so it is never free. */
+/** A MORE frame beyond this size carries other data too, so it counts against the rates. */
 const MORE_BYTES_MAX = 32;
-/** What it costs to send a batch and to read its MORE. This bounds the number of small batches. */
+/** Sending a batch and reading its MORE costs this much, which bounds the rate of small batches. */
 const BATCH_STEPS = 50 * ENTRY_STEPS;
 const BOTH = ['subject', 'issuer'] as const;
 
-/** The keys, commands or channels of a request. Each counts as a frame. */
+/** Counts the keys, commands or channels of a request. Each counts as a frame. */
 const partsIn = (request: HandledRequest): number => {
   if ('requests' in request) return request.requests.length;
   return request.type === 'operate' ? request.commands.length : watchesIn(request);
@@ -48,7 +51,7 @@ export class SignedConnection {
   readonly #usages: Usages;
   readonly #resume: () => void;
   #token: SignedToken;
-  /** When to ask the client for a new token, ms since 1970. */
+  /** The client is asked for a new token at this time, in ms since 1970. */
   #askAtMs = 0;
   #pause: Timer | undefined;
 
@@ -61,7 +64,7 @@ export class SignedConnection {
     this.#askLater();
   }
 
-  /** Why the token is not valid any more, if so. */
+  /** Returns why the token is not valid any more, if so. */
   fault(): string | undefined {
     const { tokens, clock } = this.#clients.dependencies;
     const { issuer, claims } = this.#token;
@@ -76,7 +79,7 @@ export class SignedConnection {
     return fault;
   }
 
-  /** True when half of the token's time has passed, and again after each half of the rest. */
+  /** Returns true after half of the token's lifetime, and again after each half of the rest. */
   isTimeToAsk(): boolean {
     if (this.#clients.dependencies.clock.wallMs() < this.#askAtMs) return false;
     this.#askLater();
@@ -103,7 +106,9 @@ export class SignedConnection {
     return new CoterieError('FORBIDDEN', `the token does not grant ${wanted} here`);
   }
 
-  /** Counts a frame, unless it is the MORE for a batch. Returns why to close the connection, if so. */
+  /**
+   * Counts a frame, unless it is the MORE for a batch. Returns why to close the connection, if so.
+   */
   received(bytes: number, answersBatch: boolean): string | undefined {
     if (answersBatch && bytes <= MORE_BYTES_MAX) return undefined;
     const { clock } = this.#clients.dependencies;
@@ -124,7 +129,7 @@ export class SignedConnection {
     return this.#pause !== undefined;
   }
 
-  /** `request` as the node takes it, or why it is refused. It had a frame of `bytes`. */
+  /** Returns the request to run, or its refusal. `bytes` is the size of the request. */
   admit(
     request: HandledRequest,
     needs: readonly Need[],
@@ -148,7 +153,7 @@ export class SignedConnection {
     return unsealed(request, this.#reseal);
   }
 
-  /** Whether its watches have to wait. */
+  /** Returns whether the connection's watches must wait because the budget of pushes is in debt. */
   get isBehind(): boolean {
     const nowMs = this.#clients.dependencies.clock.monotonicMs();
     return BOTH.some((whose) => this.#usages[whose].debtMs('pushes', nowMs) > 0);
@@ -158,7 +163,7 @@ export class SignedConnection {
     this.#usages.subject.requests += change;
   }
 
-  /** Counts an answer, sent or not. The first batch of a watch is one. */
+  /** Charges for an answer, sent or not. The first batch of a watch counts as an answer. */
   countAnswer(request: HandledRequest, reply: ServerReply): void {
     this.#spend('requests', 'bytesOut', bytesOfReply(reply));
     this.#clients.dependencies.chargeAnswer(request, reply, this.charge);
@@ -184,7 +189,7 @@ export class SignedConnection {
     return shownReply({ ...reply, limits }, this.#reseal);
   }
 
-  /** Why it may not keep the watch or the subscription that `request` has opened, if so. */
+  /** Returns an error if the watch or subscription that `request` has opened exceeds a limit. */
   watchRefusal(request: HandledRequest): CoterieError | undefined {
     for (const whose of BOTH) {
       const { watches, limits } = this.#usages[whose];
@@ -199,7 +204,7 @@ export class SignedConnection {
     for (const whose of BOTH) this.#usages[whose].watches += change * watchesIn(request);
   }
 
-  /** Call once. */
+  /** Call this only once, since it lowers the counts of connections. */
   close(): void {
     if (this.#pause !== undefined) this.#clients.dependencies.clock.clearTimeout(this.#pause);
     for (const whose of BOTH) this.#usages[whose].connections -= 1;
@@ -215,7 +220,7 @@ export class SignedConnection {
     this.#askAtMs = (nowMs + this.#token.claims.expiresAtMs) / 2;
   }
 
-  /** The issuer does not pay for a subject in debt. */
+  /** Charges the subject, and also the issuer unless the subject's debt is over `DEBT_MS_MAX`. */
   #spend(budget: Budget, unit: 'bytesOut' | 'steps', amount: number): void {
     const [{ subject, issuer }, traffic] = [this.#usages, `${budget}.${unit}` as const];
     const nowMs = this.#clients.dependencies.clock.monotonicMs();

@@ -1,6 +1,6 @@
 /**
- * What the holder of a signed token may ask, and what it is told (RULES A23). The lists name all
- * that is allowed, so a request, option or command that is added later is refused.
+ * Decides what the holder of a signed token may ask, and what it is told (RULES A23). The lists
+ * name all that is allowed, so a request, option or command that is added later is refused.
  */
 import { databaseOf } from '../../core/base/databases.ts';
 import { CoterieError } from '../../core/base/errors.ts';
@@ -21,7 +21,7 @@ import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 
 export type RequestTerms = {
   readonly valueBytesMax: number;
-  /** That of a request which names none. */
+  /** A request that names no timeout gets this one. */
   readonly usualTimeoutMs: number;
   readonly prefixDefaults: PrefixDefaults;
   readonly nowMs: number;
@@ -31,7 +31,7 @@ export type RequestTerms = {
 const setOf = (words: string): ReadonlySet<string> => new Set(words.split(/\s+/));
 const fields = (words: string): ReadonlySet<string> => setOf(`type timeoutMs ${words}`);
 
-/** The fields that each request may have. */
+/** Each type of request may have only these fields. */
 export const SIGNED_FIELDS: Readonly<Partial<Record<HandledRequest['type'], ReadonlySet<string>>>> =
   {
     get: fields('key degraded mode typed'),
@@ -46,16 +46,19 @@ export const SIGNED_FIELDS: Readonly<Partial<Record<HandledRequest['type'], Read
     subscribe: fields('names'),
   };
 
-/** A field with such a value asks for nothing special. */
+/** Any request may have these fields with their default values. */
 const USUAL: Readonly<Record<string, unknown>> = { strict: false, scope: 'site', kind: 'channel' };
 
-/** The commands that the client's methods send. */
+/** Only the commands that the client's methods send are allowed. */
 export const SIGNED_COMMANDS: ReadonlySet<string> = setOf(`get set del incrby pttl pexpire persist
   smembers scard sismember sadd srem hgetall hlen hexists hget hset hdel hincrby
   zrange zrevrangebyscore zcard zscore zrevrank zadd zincrby zrem zremrangebyscore
   lrange llen rpush ltrim rpop lpop`);
 
-/** The options of commands that could otherwise do more, by where they begin. A number is a lifetime. */
+/**
+ * The arguments of these commands, from the index `from` on, must match `options`. A captured
+ * number is a lifetime in ms.
+ */
 const OPTIONS: Readonly<Record<string, readonly [from: number, options: RegExp]>> = {
   set: [1, /^(?:|keepttl|px (\d+))$/i],
   pexpire: [0, /^(\d+)(?: nx)?$/i],
@@ -75,7 +78,7 @@ const firstOf = <T>(
 ): CoterieError | undefined =>
   items.reduce<CoterieError | undefined>((found, item) => found ?? refusalOf(item), undefined);
 
-/** Why no holder of a signed token may ask this, whatever its roles. */
+/** Returns an error if no signed token allows `request`, whatever its roles. */
 export const signedRefusal = (
   request: HandledRequest,
   terms: RequestTerms,
@@ -114,11 +117,11 @@ const operationRefusal = (
   terms: RequestTerms,
 ): CoterieError | undefined => {
   if (commands.length > MANY_MAX) return forbidden(`over ${MANY_MAX} commands at once`);
-  // Among others, a read of a large collection would hold up its key's writes.
+  // In an operation with writes, a read of a large collection would delay the key's other writes.
   const isRead = (command: Command): boolean =>
     isReadOnly({ commands: [command], stopsAtError: false });
   if (commands.length > 1 && commands.some(isRead)) return forbidden('a read among other commands');
-  // Any client's stamp is refused beyond the same limit, in a way that lets the SET go on (T7).
+  // All clients' stamps are checked against this limit elsewhere, so that the SET can go on (T7).
   const isStamp = stamped === true && !terms.isStrong(key);
   return (
     (isStamp ? undefined : dateRefusal(writtenAt, terms)) ??
@@ -168,10 +171,10 @@ const sizeRefusal = (
   return new CoterieError('VALUE_TOO_LARGE', message, { valueBytesMax });
 };
 
-/** Turns a context of the nodes into one of a holder, and back. */
+/** Converts a context from the nodes' seal to the seal for holders of signed tokens, or back. */
 export type Reseal = (context: Uint8Array) => Uint8Array;
 
-/** `request` with contexts as the nodes seal them. */
+/** Returns `request` with contexts as the nodes seal them. */
 export const unsealed = (request: HandledRequest, reseal: Reseal): HandledRequest => {
   const opened = (put: PutRequest): PutRequest => ({ ...put, contexts: put.contexts.map(reseal) });
   if (request.type === 'put') return opened(request);
@@ -179,7 +182,7 @@ export const unsealed = (request: HandledRequest, reseal: Reseal): HandledReques
   return { ...request, requests: request.requests.map(opened) };
 };
 
-/** `reply` without addresses, and with contexts as a holder gets them. */
+/** Returns `reply` without addresses, and with its contexts sealed for a token's holder. */
 export const shownReply = (reply: ServerReply, reseal: Reseal): ServerReply => {
   if ('addresses' in reply) return { ...reply, addresses: [] };
   if ('context' in reply) return { ...reply, context: reseal(reply.context) };

@@ -1,4 +1,4 @@
-/** What one subject, or all subjects of an issuer, use of this node. */
+/** Tracks what one subject, or all subjects of an issuer, use of this node. */
 import type { Limits } from '../../core/access/issuers.ts';
 import type { Budget } from '../../core/base/deadline.ts';
 import { Rate } from '../../core/load/rate.ts';
@@ -15,11 +15,11 @@ const LIMIT_OF = {
 export type Traffic = keyof typeof LIMIT_OF;
 
 export class Usage {
-  /** A reload of the tokens file changes them. */
+  /** A reload of the tokens file changes the limits. */
   limits: Limits;
   connections = 0;
   watches = 0;
-  /** Those that the node works on, even if they were cancelled or their connection has closed. */
+  /** A request counts while the node works on it, even after a cancel or a disconnect. */
   requests = 0;
   readonly #rates: Partial<Record<Traffic, Rate>> = {};
 
@@ -27,13 +27,13 @@ export class Usage {
     this.limits = limits;
   }
 
-  /** Counts `amount`, and returns the debt as `Rate.spend` does. `nowMs` is monotonic, also below. */
+  /** Counts `amount`, and returns the debt as `Rate.spend` does. `nowMs` is monotonic time. */
   spend(traffic: Traffic, amount: number, nowMs: number): number {
     const perSecond = this.limits[LIMIT_OF[traffic]];
     return (this.#rates[traffic] ??= new Rate(perSecond, nowMs)).spend(perSecond, nowMs, amount);
   }
 
-  /** The ms until all traffic of `budget` is within its limit again, but for the last `bytesIn`. */
+  /** Returns the time until `budget` is within its limits, ignoring the last `bytesIn` received. */
   debtMs(budget: Budget, nowMs: number, bytesIn = 0): number {
     const debtOf = (traffic: Traffic): number => this.spend(traffic, 0, nowMs);
     const servedMs = Math.max(debtOf(`${budget}.bytesOut`), debtOf(`${budget}.steps`));

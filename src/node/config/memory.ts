@@ -1,6 +1,6 @@
 /**
- * How the setting `memory` is divided among a node's caches and buffers. They get about 60 %. The
- * rest is for Node.js, for the requests under way, and for garbage that is not collected yet.
+ * Divides the setting `memory` among a node's caches and buffers, which get about 60 %. The rest is
+ * for Node.js, for the requests under way, and for garbage that is not collected yet.
  */
 import type { Config } from './config.ts';
 
@@ -10,15 +10,15 @@ const MiB = 1024 * 1024;
 export const MEMORY_BYTES_MIN: number = 384 * MiB;
 
 /**
- * The limits that follow from `memory`: their part of it, and the most that is of any use. None of
- * them decides how large a command, a reply or a message may be.
+ * Each of these limits gets a part of `memory`, up to the most that is useful. None of them decides
+ * how large a command, a reply or a message may be.
  */
 const SHARES: ReadonlyMap<string, readonly [part: number, bytesMax: number]> = new Map([
   ['replica.rowCacheBytes', [1 / 16, Infinity]],
-  // Part of this and of the clients' memory is in the heap, whose limit does not grow beyond 4 GiB.
+  // This cache and the clients' memory are partly in the heap, whose limit stops at 4 GiB.
   ['collections.cacheBytes', [1 / 16, 1024 * MiB]],
   ['replica.bufferedBytesMax', [1 / 16, 256 * MiB]],
-  // A start reads the whole log.
+  // The log stays small, since a node reads all of it when it starts.
   ['replica.logBytes', [1 / 32, 40 * MiB]],
   ['allPeersBytesMax', [1 / 8, Infinity]],
   ['allClientsBytesMax', [1 / 4, 1024 * MiB]],
@@ -26,14 +26,14 @@ const SHARES: ReadonlyMap<string, readonly [part: number, bytesMax: number]> = n
 
 export const SIZED_BY_MEMORY: readonly string[] = [...SHARES.keys()];
 
-/** What `memoryBytes` gives the limit `name`, in whole MiB; undefined if it does not size it. */
+/** Returns the share of the limit `name`, rounded down to MiB, or undefined if it has none. */
 export const shareOf = (name: string, memoryBytes: number): number | undefined => {
   const share = SHARES.get(name);
   if (share === undefined || memoryBytes === 0) return undefined;
   return Math.min(Math.floor((share[0] * memoryBytes) / MiB) * MiB, share[1]);
 };
 
-/** What all clients together may hold. It always has room for the most that one client may hold. */
+/** Returns the memory limit of all clients together, which always covers one client's maximum. */
 export const allClientsBytesOf = ({
   allClientsBytesMax,
   clientBufferBytesMax,

@@ -1,6 +1,6 @@
 /**
- * Turns records into what readers are shown, within the budget of turns (RULES A19). A collection is
- * decoded and encoded in slices, from segments that it holds, and once for all who wait for it.
+ * Turns records into what readers are shown, within the budget of turns (RULES A19). A collection
+ * is decoded and encoded in slices, from segments that it holds, and once for all who wait for it.
  */
 import type { Charge } from '../../core/base/deadline.ts';
 import type { Key } from '../../core/base/ids.ts';
@@ -31,34 +31,36 @@ export type Viewing = {
   readonly rows: readonly { readonly key: Key; readonly record: RecordOfKey }[];
   readonly mode: Mint['mode'];
   readonly nowMs: number;
-  /** Of readers that share a decoding, the first pays for it. */
+  /** When readers share a decoding, only the first is charged for it. */
   readonly charge?: Charge | undefined;
 };
 
-/** `untilMs` is when it stops being shown, if ever. */
+/** `untilMs` is when the view expires, if ever. */
 export type View = Shown & { readonly untilMs: number | undefined };
 
 type Hear = (views: readonly View[] | FailedReply) => void;
 
-/** The decoding of one typed record. */
+/** The concurrent readers of a typed record share one decoding. */
 type Decoding = {
   readonly name: string;
   readonly key: Key;
   readonly record: RecordOfKey;
   readonly nowMs: number;
   readers: number;
-  /** Has the record's segments, until it is decoded. */
+  /** This source keeps the record's segments in memory until the record is decoded. */
   held: SegmentSource | undefined;
   view: View | undefined;
 };
 
-/** Typed records up to this size together are shown in one slice, and their decoding is not shared. */
+/**
+ * Typed records up to this size together are shown in one slice, and their decoding is not shared.
+ */
 const TINY_BYTES = knob('viewer.tinyBytes', 4096, [0, 100]);
 /** Tiny, short and long records have a queue each, so that none waits behind far larger ones. */
 const SHORT_BYTES = knob('viewer.shortBytes', 128 * 1024, [0, 300]);
-/** Beyond this, a record's segments are loaded only when its turn comes, and may be gone by then. */
+/** Once this much is held, segments are loaded only for decoding, and may be gone by then. */
 const HELD_BYTES_MAX = knob('viewer.heldBytes', 32 * 1024 * 1024, [1, 1000]);
-/** What it costs to handle a row. */
+/** Handling a row costs this many steps. */
 const ROW_STEPS = 2 * ENTRY_STEPS;
 
 export class RecordViewer {
@@ -162,8 +164,8 @@ export class RecordViewer {
   }
 
   #join({ key, record }: Viewing['rows'][number], { mode, nowMs }: Viewing): Decoding {
-    // Something may expire between two readers, and no timer would tell the later one of that.
-    // The merge of several siblings may even end at a time that none of them has.
+    // Readers share a decoding only if nothing has expired between them, since no timer would tell
+    // the later reader. Merged siblings may expire at a time that none of them has.
     const { siblings } = record;
     const time = siblings.length === 1 ? expired(siblings[0]!, nowMs) : nowMs;
     const name = `${mode} ${time} ${key}`;
@@ -209,7 +211,7 @@ export class RecordViewer {
   }
 }
 
-/** Of a record without segments. */
+/** Returns the view of a record that has no segments. */
 export const viewOf = (record: RecordOfKey, mode: Mint['mode'], nowMs: number): View => {
   const { values, content } = shownOf(record, mode, nowMs);
   const untilMs = shownUntil(record, mode, nowMs);
@@ -221,7 +223,7 @@ const typedBytesIn = (record: RecordOfKey): number =>
     ? record.siblings.reduce((sum, { value }) => sum + value.length, segmentBytesIn(record))
     : 0;
 
-/** What it costs to send `view` to one reader. A collection is encoded by now, unless it is tiny. */
+/** Returns the cost of sending a view to one reader. Only tiny collections are not yet encoded. */
 const stepsOf = ({ values, content }: View): number => {
   const encoded = content === undefined ? 0 : bytesOfContent(content).length;
   return ROW_STEPS + values.reduce((sum, { length }) => sum + length, encoded) / BYTES_PER_STEP;

@@ -1,4 +1,6 @@
-/** Lets an operator end a removed node's time to return (`coterie node remove --gone`, RULES C8). */
+/**
+ * Lets an operator end a removed node's time to return (`coterie node remove --gone`, RULES C8).
+ */
 import { CoterieError } from '../../core/base/errors.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import type { MembershipEvent } from '../../core/ring/members.ts';
@@ -15,20 +17,20 @@ type Dependencies = Pick<NodeBasics, 'self' | 'config' | 'clock' | 'trace' | 'st
   readonly issue: (event: MembershipEvent) => void;
 };
 
-/** The answer to `membership.gone`, which is asked again until the state is `gone` or `left`. */
+/** The caller repeats `membership.gone` until the state in this result is `gone` or `left`. */
 export type GoneResult = {
-  /** `left`: the node has handed over its data by itself. */
+  /** `left` means that the node has handed over its data by itself. */
   readonly state: 'not-removed' | 'may-return' | 'gone' | 'left';
-  /** What has to pass before a node that may return is declared gone. */
+  /** These obstacles must clear before a node that may return is declared gone. */
   readonly waitsFor: readonly string[];
 };
 
-/** A removed node that runs has dialled again after so many of the longest pauses between dials. */
+/** A removed node that still runs will have redialled within this many times `redialMaxMs`. */
 const REDIALS = 5;
 
 export class GoneCommand {
   readonly #dependencies: Dependencies;
-  /** For each removed node that may return and is out of reach, since when this node knows both. */
+  /** This maps each removed node that may return to the time since which it is seen as absent. */
   #absentSinceMs: ReadonlyMap<NodeId, number> = new Map();
 
   constructor(dependencies: Dependencies) {

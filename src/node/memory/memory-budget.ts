@@ -1,7 +1,7 @@
 /**
- * The memory of all clients of a node, on both ports (RULES A20). A connection *holds* its requests,
- * its transaction and its unread replies, and *reserves* room for replies in flight. A watch holds
- * its unread changes.
+ * The memory of all clients of a node, on both ports (RULES A20). A connection *holds* its
+ * requests, its transaction and its unread replies, and *reserves* room for replies in flight. A
+ * watch holds its unread changes.
  *
  *     0 ── connections may borrow ── ¼ ── ½ ── large requests and replies wait ── 1 ── cuts
  */
@@ -14,22 +14,22 @@ import { RoomQueue } from './room-queue.ts';
 export type Usage = {
   readonly held: number;
   readonly reserved: number;
-  /** These bytes of replies are unread. They count from a reply that had room until few are left. */
+  /** These unread bytes count from a reply that was granted room until few of them are left. */
   readonly granted?: number;
 };
 
 export type Holder = {
-  /** Ends the holder, which records within this call that it holds nothing. */
+  /** Ends the holder, which must record a usage of zero before this call returns. */
   cut(reason: 'memory' | 'unread'): void;
-  /** Returns for how long its client has taken none of the output that waits for it. */
+  /** Returns for how long the holder's client has read none of its pending output. */
   unreadMs?(): number;
 };
 
-/** Holders that share their bytes, as the subscribers of one message do. */
+/** The holders in a pool share their bytes, as the subscribers of one message do. */
 export type Pool = {
-  /** What all of them hold, with each byte counted once. */
+  /** The holders have this much together, with each byte counted once. */
   readonly bytes: number;
-  /** Each with what it would hold alone. */
+  /** Returns each holder with the bytes that it would hold alone. */
   holders(): readonly (readonly [Holder, number])[];
 };
 
@@ -46,7 +46,9 @@ const SHORT_FROM = 1 / 2;
 const BORROW_UNTIL = knob('flow.borrowUntil', 1 / 4, [0]);
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
 const CUT_UNTIL = 127 / 128;
-/** While memory is short, the clients that have read nothing for two heartbeats may keep this part. */
+/**
+ * While memory is short, the clients that have read nothing for two heartbeats may keep this part.
+ */
 const UNREAD_SHARE = 1 / 8;
 
 /** The oldest reply that waits for room goes on once none has got any for so long. */
@@ -80,7 +82,7 @@ export class MemoryBudget {
     };
   }
 
-  /** How many holders were cut off, and how many requests and replies have had to wait. */
+  /** Returns how many holders were cut off, and how many requests and replies have had to wait. */
   get counts(): { readonly cuts: number; readonly waits: number } {
     const waits = Object.values(this.rooms).reduce((sum, queue) => sum + queue.waits, 0);
     return { cuts: this.#cuts, waits };
@@ -100,7 +102,7 @@ export class MemoryBudget {
     return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }
 
-  /** The bytes that anybody may take without a reservation. */
+  /** Returns the bytes that anybody may take without a reservation. */
   get spareBytes(): number {
     return BORROW_UNTIL.value * this.bytesMax - this.heldBytes;
   }
@@ -119,7 +121,9 @@ export class MemoryBudget {
     else if (before !== NO_USAGE) this.#usages.delete(holder);
   }
 
-  /** How many bytes of replies a holder that uses `own` may have now, unread or in flight. */
+  /**
+   * Returns how many bytes of replies a holder that uses `own` may have now, unread or in flight.
+   */
   allowanceOf(own: Usage, shareBytes: number, limit: 'own share' | 'may borrow'): number {
     const others = this.heldBytes + this.#reserved - own.held - own.reserved;
     const share = Math.min(shareBytes, this.bytesMax - others);
@@ -128,7 +132,7 @@ export class MemoryBudget {
       : Math.max(share, BORROW_UNTIL.value * this.bytesMax - others);
   }
 
-  /** Whether memory is short, and would be if all holders had `heldBytes`. */
+  /** Returns whether memory is short, and would be if all holders had `heldBytes`. */
   isTooMuch(heldBytes: number): boolean {
     return this.isShort && heldBytes * this.#usages.size >= SHORT_FROM * this.bytesMax;
   }
@@ -145,7 +149,9 @@ export class MemoryBudget {
     this.#isCutting = false;
   }
 
-  /** Cuts off clients that do not read, if others need their memory. Call it once a gossip round. */
+  /**
+   * Cuts off clients that do not read, if others need their memory. Call it once a gossip round.
+   */
   cutUnread(): void {
     const patienceMs = 2 * this.#config.links.heartbeatMs;
     const unread = this.#ranked().filter(({ unreadMs }) => unreadMs >= patienceMs);
@@ -159,7 +165,7 @@ export class MemoryBudget {
     }
   }
 
-  /** Those that have read nothing for the most seconds come first, and among equals the largest. */
+  /** Sorts the holders by the seconds since they last read, and then by size, both descending. */
   #ranked(): readonly Ranked[] {
     const secondsOf = ({ unreadMs }: Ranked): number => Math.floor(unreadMs / 1000);
     return [

@@ -8,9 +8,9 @@ import { gauge, one, total } from '../telemetry/metric-kinds.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 
 export type ProcessMemory = {
-  /** The setting `memory`; 0 if there is none. */
+  /** This is the setting `memory`, or 0 if it is not set. */
   readonly budgetBytes: number;
-  /** The resident memory of the process, without the pages of files. */
+  /** Returns the resident memory of the process, without the pages of files. */
   readonly residentBytes: () => number;
 };
 

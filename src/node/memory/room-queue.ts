@@ -1,25 +1,25 @@
-/** Lets large requests or replies into the memory for clients a few at a time, oldest first (RULES A20). */
+/** Grants memory to large requests or replies a few at a time, oldest first (RULES A20). */
 import { knob } from '../../core/base/knobs.ts';
 import type { Clock } from '../../ports/clock.ts';
 
-/** Memory that is reserved for one request or reply, or that it waits for. */
+/** A room is a reservation of memory for one request or reply, granted or still pending. */
 export type Room = { readonly isGranted: boolean; release(): void };
 
 export type RoomTerms = {
   /** Room is granted while less than this part of the total is held, or reserved in this queue. */
   readonly share: number;
-  /** Whatever others hold, it is also granted while granted replies take less than this part. */
+  /** Room is always granted while granted replies take less than this part of the total. */
   readonly shareMin: number;
-  /** If none was granted for so long, the oldest waiter goes on in any case. */
+  /** If no room was granted for this long, the oldest waiter gets it in any case. */
   readonly patienceMs: number;
-  /** The earlier reservations then count no more, since their clients may never use them. */
+  /** If true, a grant after `patienceMs` releases earlier ones, which clients may never use. */
   readonly lapses: boolean;
 };
 
 type Total = Readonly<Record<'bytesMax' | 'heldBytes' | 'grantedBytes', number>>;
 type Claim = { isGranted: boolean; readonly bytes: number; readonly granted: () => void };
 
-/** How often the queue checks whether holders have freed memory. */
+/** The queue checks this often whether holders have freed memory. */
 const POLL_MS = 10;
 /** A waiter needs at most this part of the total to be free, so that the largest gets room too. */
 const NEEDED_MAX = 1 / 8;
@@ -27,7 +27,7 @@ const NEEDED_MAX = 1 / 8;
 const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
 
 export class RoomQueue {
-  /** How many have had to wait so far. */
+  /** This many reservations have had to wait so far. */
   waits = 0;
   readonly #clock: Clock;
   readonly #total: Total;

@@ -1,4 +1,4 @@
-/** What operations need of a node. */
+/** Declares what operations need of a node. */
 import type { DeadlineClock } from '../../core/base/deadline.ts';
 import type { ScriptEngine } from '../../core/datatypes/commands/scripts.ts';
 import type { NodeBasics } from '../capability/capability.ts';

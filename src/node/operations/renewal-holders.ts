@@ -1,4 +1,6 @@
-/** Which nodes a round must hear before it builds on a key that looks expired (RULES T1). */
+/**
+ * Decides which nodes a round must hear before it builds on a key that looks expired (RULES T1).
+ */
 import type { NodeId } from '../../core/base/ids.ts';
 import { isReadOnly } from '../../core/datatypes/operation.ts';
 import { isPlainSet } from '../../core/datatypes/stamped-set.ts';
@@ -6,7 +8,7 @@ import type { Dependencies } from './dependencies.ts';
 import { quorumsOf } from './operation-terms.ts';
 import type { Waiting } from './round.ts';
 
-/** The other nodes that a write would go to: the owners in reach, and a fallback for each other one. */
+/** Returns the other nodes that a write would go to: reachable owners, and fallbacks. */
 export const renewalHoldersOf = (
   round: readonly Waiting[],
   dependencies: Dependencies,

@@ -1,6 +1,6 @@
 /**
- * Applies the operations of one round to what was read, and replicates the outcome (RULES T1). A long
- * round is computed in slices, during which only the later operations of its key wait (L7).
+ * Applies the operations of one round to what was read, and replicates the outcome (RULES T1). A
+ * long round is computed in slices, during which only the later operations of its key wait (L7).
  */
 import type { GetReply } from '../../../actors/get.ts';
 import type { OperationInput } from '../../../actors/operation.ts';
@@ -26,13 +26,13 @@ import type { Dependencies } from './dependencies.ts';
 import { quorumsOf, writeRefusal } from './operation-terms.ts';
 
 export type Waiting = Pick<OperationInput, 'request' | 'operation' | 'deadline'> & {
-  /** Until it is written or answered. One that its timeout has answered must not be applied later. */
+  /** An operation is queued until it is written or answered, so none is applied after a timeout. */
   isQueued: boolean;
 };
 
 export type Found = Extract<GetReply, { readonly type: 'value' }>;
 
-/** All with the same key and quorums. */
+/** All operations of a round have the same key and quorums. */
 type Round = readonly Waiting[];
 
 type Work = {
@@ -47,7 +47,7 @@ const NO_OWNER = failed('QUORUM_NOT_MET', 'no owner of the key could be read', {
   outcome: 'refused',
 });
 
-/** The operations that it leaves queued get another round. */
+/** Applies one round. The operations that stay queued get another round. */
 export function* applyRound(dependencies: Dependencies, work: Work): Slices<void> {
   const { self, nursery, random, replica, store } = dependencies;
   const { read, prefetched, counts } = work;
@@ -64,7 +64,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   const putId = hexOf(random.bytes(8)) as PutId;
   const open = replica.openState(key, putId, read?.record ?? EMPTY_RECORD);
   if (open.holdsExpired && work.foundExpired() === 'read-again') return;
-  // Judged after the write has been dated, so that a freeze in between cannot date it later.
+  // Deadlines are checked after the write is dated, so that a stall cannot give it a later date.
   const timely = queued.filter(mayBegin);
   const round: Waiting[] = [];
   const computing = computed(dependencies, key, open, timely, round);
@@ -75,7 +75,7 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   if (outcome === undefined) return;
   const isSame = outcome.state === open.state;
   const staysSame = isSame && !outcome.results.every(isOvertaken);
-  // A13: that there is nothing to delete must not be said without an owner.
+  // Only an owner's copy can show that there is nothing to delete (A13).
   const isUnfounded = staysSame && degraded && !isCompleteOwner(dependencies, key);
   let minted = isSame ? undefined : open.mintNext(outcome.state);
   if (staysSame && !isUnfounded && lacksDisks(dependencies, round, open)) minted = open.mintSame();
@@ -97,8 +97,8 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
 }
 
 /**
- * Computes the first of `timely`, and adds them to `round`. It changes nothing else. There is no
- * outcome if it may not be written any more, because of what happened between its slices (L7).
+ * Computes a prefix of `timely` without writing it, and adds those operations to `round`. Returns
+ * undefined if something that happened between the slices forbids the write (L7).
  */
 function* computed(
   dependencies: Dependencies,
@@ -109,7 +109,7 @@ function* computed(
 ): Slices<Outcome | undefined> {
   const { config, features, nursery, prefixDefaults, random } = dependencies;
   const { ring, scripts, turns } = dependencies;
-  // Field by field: two spreads cost more than a SET itself.
+  // The fields are copied one by one, since two spreads cost more than a SET itself.
   const { nowMs, id, writer, mark } = open.write;
   const limits = limitsWith(config, features.enabled);
   const defaultTtlMs = defaultsOf(prefixDefaults, key).ttlMs;
@@ -175,7 +175,7 @@ const replicate = (
   router.shared.replicate(write, membersOf(round), hear);
 };
 
-/** Whether writes that have changed nothing rely on a record that may not be as durable as they ask. */
+/** Returns whether no-op writes rely on a record that may be less durable than they require. */
 const lacksDisks = (dependencies: Dependencies, round: Round, open: OpenState): boolean => {
   if (open.record.siblings.length === 0 || round.every((it) => isReadOnly(it.operation)))
     return false;

@@ -1,4 +1,4 @@
-/** Takes a new connection through its greeting, and closes it unless a node of this cluster is there. */
+/** Runs the handshake of a new connection, and closes it unless the peer is of this cluster. */
 import type { Timer } from '../../ports/clock.ts';
 import type { Connection } from '../../ports/links.ts';
 import { decodePeerFrame } from '../../wire/peer-codec.ts';
@@ -13,7 +13,7 @@ import type { PeersParts } from './peers-parts.ts';
 export const PEER_PROTOCOL = 1;
 
 const UNPROVED = 'not admitted';
-/** Largest frame before the greeting is done. */
+/** No frame may be larger than this until the handshake is done. */
 const GREETING_BYTES_MAX = 4096;
 
 export class Handshake {
@@ -52,7 +52,7 @@ export class Handshake {
     this.#parts.clock.clearTimeout(this.#timeout);
   }
 
-  /** Closes the connection if `frame` is malformed, or too large for a stranger. */
+  /** Closes the connection if `frame` is malformed, or too large during the handshake. */
   decode(frame: Uint8Array): readonly PeerMessage[] | undefined {
     const connection = this.#connection;
     if (!this.#isDone && frame.length > GREETING_BYTES_MAX) {
@@ -71,7 +71,7 @@ export class Handshake {
     }
   }
 
-  /** Returns the peer's hello once it is accepted. `heardCluster` counts while this node has none. */
+  /** Returns the peer's hello once it is accepted. A node without a cluster uses `heardCluster`. */
   take(message: PeerMessage, heardCluster: string): Hello | 'pending' | 'closed' {
     const step = this.#greeting.take(message);
     if (step.type === 'say') {
@@ -100,7 +100,7 @@ export class Handshake {
       trace.log('error', 'peer.duplicate', { remote: connection.remote });
       return this.#close(PEER_CLOSE.wrongCluster, 'duplicate node id');
     }
-    if (welcome !== undefined) say(connection, welcome); // So that strangers see it on both sides.
+    if (welcome !== undefined) say(connection, welcome); // Both sides then see any mismatch.
     const ours = own.cluster || heardCluster;
     const strangers = hello.cluster !== ours && hello.cluster !== '' && ours !== '';
     if (strangers || hello.protocol !== PEER_PROTOCOL) {
@@ -110,7 +110,7 @@ export class Handshake {
       const wanted = `cluster ${ours}, protocol ${PEER_PROTOCOL}`;
       return this.#close(PEER_CLOSE.wrongCluster, wanted);
     }
-    // It would take this cluster for its own. If it is meant for this one, it dials its seeds itself.
+    // A node without a cluster would adopt this one. If it should join, it dials its seeds itself.
     const isUnmeant = route?.node !== undefined && route.node !== hello.node;
     if (isUnmeant && hello.cluster === '' && ours !== '') {
       dialFailed(route, `${hello.node} answers there, and is in no cluster`, trace);

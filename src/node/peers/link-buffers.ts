@@ -11,7 +11,7 @@ export const bufferedBytesOf = (links: OpenLinks): number => {
   return bytes;
 };
 
-/** What `link` may have queued. While all `links` together hold too much, that is an equal share. */
+/** Returns the limit of `link`, which is an equal share while all `links` hold too much. */
 export const bufferLimitOf = (
   link: Link,
   links: OpenLinks,

@@ -1,16 +1,16 @@
-/** The codes with which one node closes its connection to another. */
+/** A node closes its connection to a peer with one of these codes. */
 export const PEER_CLOSE = {
   duplicate: 4000,
   idle: 4001,
   silent: 4408,
   wrongCluster: 4409,
-  /** To one that was removed too long ago to come back (RULES C8): it stops. */
+  /** The peer was removed and may no longer return, so it must stop (RULES C8). */
   retired: 4410,
-  /** One code and one text for every proof that is missing, wrong, replayed or reflected. */
+  /** The peer's proof is missing, wrong, replayed or reflected. All four get the same text. */
   unproved: 4401,
-  /** To a node that lacks an enabled cluster feature (RULES B6); the reason names the feature. */
+  /** The peer lacks an enabled cluster feature (RULES B6), which the reason names. */
   lacksFeature: 4412,
-  /** To a second process with the id of a peer that still answers (RULES D4). */
+  /** The peer is a second process with the id of a node that still answers (RULES D4). */
   twin: 4413,
   malformed: 1008,
 } as const;

@@ -1,6 +1,6 @@
 /**
  * Tells a peer's restart from a twin, which is a second process under its id (RULES D4). When a new
- * start greets, the start that is in reach is pinged. The newcomer is a twin if a pong comes.
+ * process connects, the known one is pinged. The newcomer is a twin if a pong comes.
  */
 import { ageText } from '../../core/base/age-text.ts';
 import type { NodeId, StartId } from '../../core/base/ids.ts';
@@ -13,7 +13,9 @@ import type { PeerLink } from './peer-link.ts';
 import type { PeersParts } from './peers-parts.ts';
 
 type Start = { readonly node: NodeId; readonly start: StartId };
-/** The last start of a peer that had a link, and the last of its twins that was logged. */
+/**
+ * This records the last start of a peer that had a link, and the last of its twins that was logged.
+ */
 type Known = { readonly start: StartId; readonly sinceMs: number; twin?: StartId };
 type Newcomer = {
   readonly start: StartId;
@@ -25,7 +27,10 @@ type Send = (to: NodeId, message: PeerMessage) => void;
 
 type Check = {
   readonly held: Start;
-  /** The times in its pings, which every release echoes. A dead process may have sent other pongs. */
+  /**
+   * Only a pong that echoes one of these times counts, since a dead process may have sent others.
+   * Every release echoes them.
+   */
   readonly pings: number[];
   readonly decided: (verdict: Verdict) => void;
   timer?: Timer;
@@ -55,7 +60,7 @@ export class TwinChecks {
     this.#known.set(node, { start, sinceMs: this.#clock.monotonicMs() });
   }
 
-  /** Refuses the newcomer if `held` answers, and else admits it. The result cancels both. */
+  /** Refuses the newcomer if `held` answers, and else admits it. Returns a function to cancel. */
   begin(
     held: PeerLink,
     state: 'open' | 'idle',
@@ -77,7 +82,7 @@ export class TwinChecks {
     });
   }
 
-  /** `peer` keeps to another process with this node's id. Only the younger of the two may exit. */
+  /** Handles being refused as a twin by `peer`. Only the younger of the two processes may exit. */
   refusedBy(peer: NodeId, reason: string): void {
     const { self, clock, trace } = this.#parts;
     const knownMs = Number(/ for (\d{1,15}) ms$/.exec(reason)?.[1] ?? 0);
@@ -111,7 +116,7 @@ export class TwinChecks {
     }
   }
 
-  /** Ends the waits for `held`, which is out of reach, once the caller has finished with its link. */
+  /** Ends the checks of the unreachable `held`, after the caller has finished with its link. */
   lost(held: Start): void {
     for (const check of this.#checksOf(held)) {
       this.#clock.clearTimeout(check.timer!);

@@ -1,6 +1,6 @@
 /**
- * A subscription of one of coterie's own clients. It is served like a watch: its messages wait
- * until the client asks for the next batch.
+ * An inbox is a subscription of one of coterie's own clients. It is served like a watch: its
+ * messages wait until the client asks for the next batch.
  */
 import { knob } from '../../core/base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS } from '../../core/base/slices.ts';
@@ -22,7 +22,7 @@ type Hear = (reply: ChangesReply | FailedReply) => void;
 
 /** A batch ends with the message that brings it to this cost. */
 const BATCH_BYTES = knob('inbox.batchBytes', 512 * 1024, [1, 1000]);
-/** What it costs to frame a batch and hand it to the system. */
+/** Framing a batch and writing it to the socket costs this many steps. */
 const BATCH_STEPS = 1500;
 const NO_CONTEXT = new Uint8Array(0);
 const TOO_SLOW = failed('WATCH_LOST', 'too many messages waited for this subscriber');
@@ -32,7 +32,7 @@ export class Inbox implements MailboxReader, OpenWatch {
   readonly #dependencies: InboxDependencies;
   readonly #request: SubscribeRequest;
   readonly #overflowed: () => void;
-  /** Set while the client waits for a batch. */
+  /** This callback is set while the client waits for a batch. */
   #hear: Hear | undefined;
   #holdBack: HoldBack | undefined;
   #failure: FailedReply | undefined;
@@ -46,7 +46,7 @@ export class Inbox implements MailboxReader, OpenWatch {
     this.mailbox = dependencies.mailboxes.open(this);
   }
 
-  /** The batch that confirms the subscription. */
+  /** Returns the batch that confirms the subscription. */
   get confirmation(): ChangesReply {
     return { ...this.#batchOf([]), caughtUp: true, watch: this };
   }

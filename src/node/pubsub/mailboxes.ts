@@ -1,7 +1,7 @@
 /**
- * The messages that the subscribers at this node have yet to get (RULES P4). A mailbox has only
- * references, so a message is kept and counted once. All mailboxes share one place in the rotation
- * of turns (A19).
+ * Keeps the messages that the subscribers at this node have yet to get (RULES P4). A mailbox has
+ * only references, so a message is kept and counted once. All mailboxes share one place in the
+ * rotation of turns (A19).
  */
 import { knob } from '../../core/base/knobs.ts';
 import { ENTRY_STEPS } from '../../core/base/slices.ts';
@@ -20,25 +20,25 @@ export type MailboxesDependencies = {
 export type MailboxReader = Pick<Holder, 'unreadMs'> & {
   /** Sends what the client can take now, or cuts it off if the mailbox has overflowed. */
   read(): void;
-  /** The node does not serve any more. */
+  /** Ends the subscription, because the node has stopped serving. */
   end(): void;
 };
 
-/** Publishers wait while this share of `clientBufferBytesMax` waits for the node in one mailbox. */
+/** Publishers wait while a mailbox's `unofferedBytes` exceed this share of a client's buffer. */
 const UNOFFERED_EACH = 1 / 4;
-/** They also wait while all have so much. Less would need more writes for the same messages. */
+/** Publishers also wait beyond this total. A lower one would need more socket writes. */
 const UNOFFERED_BYTES_MAX = knob('mailboxes.unofferedBytes', 256 * 1024 * 1024, [1, 2000]);
-/** What a message costs in each mailbox, and for each topic that it belongs to. */
+/** A message takes this much memory in each mailbox, and for each topic that it belongs to. */
 const [REFERENCE_BYTES, DELIVERY_BYTES] = [8, 512];
 
 export class Mailboxes implements Pool {
   readonly #dependencies: MailboxesDependencies;
   readonly #open = new Set<Mailbox>();
-  /** The mailboxes whose readers wait for a turn; oldest first. */
+  /** The readers of these mailboxes wait for a turn, oldest first. */
   readonly #due = new Set<Mailbox>();
-  /** Those of them that publishers wait for. */
+  /** Publishers wait until these mailboxes have been served. */
   readonly #crowded = new Set<Mailbox>();
-  /** How many deliveries of each message lie in mailboxes. */
+  /** This counts how many deliveries of each message lie in mailboxes. */
   readonly #deliveries = new Map<Message, number>();
   readonly #awaitingRoom = new Set<() => void>();
   #bytes = 0;
@@ -49,7 +49,7 @@ export class Mailboxes implements Pool {
     dependencies.budget.addPool(this);
   }
 
-  /** The memory of all unread messages. */
+  /** Returns the memory of all unread messages. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -64,7 +64,7 @@ export class Mailboxes implements Pool {
     return mailbox;
   }
 
-  /** Returns whether further messages have to wait for this node's work. If so, it calls `resume` later. */
+  /** Returns whether publishers must wait for this node. If so, `resume` is called later. */
   holdBack(resume: () => void): boolean {
     const { turns } = this.#dependencies;
     if (this.#isBehind) this.#awaitingRoom.add(resume);
@@ -127,12 +127,12 @@ export class Mailboxes implements Pool {
       this.#due.delete(mailbox);
       if (this.#open.has(mailbox)) mailbox.reader.read();
       turns.spend(ENTRY_STEPS);
-      // What is left of a mailbox that asks for no further turn waits for its client alone.
+      // If the mailbox asked for no further turn, its remaining messages wait only for its client.
       const left = this.#due.has(mailbox) ? Math.min(mailbox.unofferedBytes, mailbox.bytes) : 0;
       this.#setUnoffered(mailbox, left);
     }
     if (this.#isBehind) return;
-    // The first may use up the room, so the order changes each time.
+    // The first publisher to resume may use up the room, so the order is reversed each time.
     for (const resume of [...this.#awaitingRoom].toReversed()) turns.later(resume);
     this.#awaitingRoom.clear();
   };
@@ -140,17 +140,17 @@ export class Mailboxes implements Pool {
 
 export class Mailbox implements Subscriber, Holder {
   readonly reader: MailboxReader;
-  /** The cost of its messages, as if it shared none. */
+  /** The queued messages cost this much, counted as if no other mailbox shared them. */
   bytes = 0;
-  /** The part of that which waits for this node, and not for the client. */
+  /** This part of `bytes` waits for the node to send it, and not for the client to read. */
   unofferedBytes = 0;
-  /** How many messages it has been given so far. */
+  /** The mailbox has received this many messages so far. */
   given = 0;
   readonly #all: Mailboxes;
-  /** The last messages that it was given, of which `#taken` are gone. */
+  /** The first `#taken` slots of the queue are already empty. */
   #queue: (Delivery | undefined)[] = [];
   #taken = 0;
-  /** Messages that are taken, and still in memory while they are being written. */
+  /** These messages have left the queue, but stay in memory while they are being written. */
   #lent: readonly Delivery[] = [];
   #state: 'open' | 'overflowed' | 'closed' = 'open';
 
@@ -159,7 +159,7 @@ export class Mailbox implements Subscriber, Holder {
     this.reader = reader;
   }
 
-  /** Whether it has lost its messages, because they were too many. */
+  /** Returns whether the mailbox has dropped its messages because they took too much memory. */
   get hasOverflowed(): boolean {
     return this.#state === 'overflowed';
   }
@@ -180,7 +180,7 @@ export class Mailbox implements Subscriber, Holder {
     this.#all.schedule(this);
   }
 
-  /** The oldest messages, until they cost `bytes`, of those that it had when `given` was `upTo`. */
+  /** Takes the oldest messages until they cost `bytes`, but none after message number `upTo`. */
   take(bytes: number, upTo: number = this.given): readonly Delivery[] {
     const end = this.#queue.length - (this.given - upTo);
     const left = this.bytes - bytes;

@@ -1,7 +1,7 @@
 /**
- * The nodes that messages and announcements go to, and their health (RULES P2). Any node that serves
- * clients may have subscribers. So these include nodes that the failure detector does not judge:
- * leavers that own nothing any more, and removed nodes that may not know it yet.
+ * Lists the nodes that messages and announcements go to, and their health (RULES P2). Any node that
+ * serves clients may have subscribers. So these include nodes that the failure detector does not
+ * judge: leavers that own nothing any more, and removed nodes that may not know it yet.
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { healthOf } from '../../core/ring/suspicion.ts';
@@ -19,7 +19,7 @@ export type RecipientsDependencies = Pick<NodeBasics, 'self' | 'clock' | 'config
 
 export class Recipients {
   readonly #dependencies: RecipientsDependencies;
-  /** When this node was last seen not to serve yet. */
+  /** This node was last seen starting or joining at this time. */
   #joiningAtMs: number;
 
   constructor(dependencies: RecipientsDependencies) {
@@ -27,7 +27,7 @@ export class Recipients {
     this.#joiningAtMs = dependencies.clock.monotonicMs();
   }
 
-  /** The other nodes in all sites, whatever their health. */
+  /** Returns the other nodes in all sites, whatever their health. */
   all(): readonly NodeId[] {
     const { self, ring } = this.#dependencies;
     return [...new Set([...ring.nodes(), ...this.#departing()])].filter((node) => node !== self);
@@ -37,7 +37,9 @@ export class Recipients {
     return this.all().filter((node) => this.#dependencies.ring.otherSiteOf(node) === undefined);
   }
 
-  /** A node that the failure detector has not judged, such as a new member, is judged by its link. */
+  /**
+   * A node that the failure detector has not judged, such as a new member, is judged by its link.
+   */
   healthOf(node: NodeId): Health {
     const { config, map, peers, ring } = this.#dependencies;
     if (ring.isJudged(node)) return ring.healthOf(node);
@@ -49,7 +51,7 @@ export class Recipients {
     return this.healthOf(node) === 'down';
   }
 
-  /** Whether `node` may be down only because this node has just started or joined, and still dials it. */
+  /** Returns whether `node` may look down only because this node is new and still dials it. */
   isExpected(node: NodeId): boolean {
     const { clock, config, peers, ring } = this.#dependencies;
     if (peers.hasMet(node) || ring.isRemoved(node)) return false;
@@ -62,7 +64,7 @@ export class Recipients {
     if (state() === 'joining') this.#joiningAtMs = clock.monotonicMs();
   }
 
-  /** Without a question, the link to a frozen node would show no silence. */
+  /** Pings departing nodes, since a frozen node is noticed only when it fails to answer. */
   probeDeparting(): void {
     const { peers, ring } = this.#dependencies;
     for (const node of this.#departing()) if (!ring.isJudged(node)) peers.probe(node);

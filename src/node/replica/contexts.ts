@@ -24,7 +24,7 @@ export class Contexts {
     this.#dependencies = dependencies;
   }
 
-  /** The context of a whole record, as a get returns it. */
+  /** Returns the context of a whole record, as a get returns it. */
   ofRecord(key: Key, record: RecordOfKey, fastest: NodeId): Uint8Array {
     return this.sealed(key, contextOf(record), fastest);
   }
@@ -33,7 +33,10 @@ export class Contexts {
     return sealContext(context, fastest, this.#sealOf(key));
   }
 
-  /** The node that answered the preceding read fastest, if the context of `put` names it (paper § 5). */
+  /**
+   * Returns the node that answered the preceding read fastest, if the context of `put` names it
+   * (paper § 5).
+   */
   fastestIn(put: PutCommand): NodeId | undefined {
     for (const bytes of put.contexts) {
       const opened = openContext(bytes, this.#sealOf(put.key));
@@ -42,7 +45,7 @@ export class Contexts {
     return undefined;
   }
 
-  /** What the contexts of `put` have seen together. */
+  /** Returns the join of all contexts of `put`, or an error if one is invalid. */
   ofPut(put: PutCommand): CausalContext | CoterieError {
     let context = BLIND;
     for (const bytes of put.contexts) {

@@ -1,4 +1,4 @@
-/** What a replica gives a write: its dot, or first the state that it is computed from (RULES L7). */
+/** A replica gives a write its dot, and may first give it the state to build on (RULES L7). */
 import type { Minted } from '../../../actors/put.ts';
 import type { State } from '../../core/datatypes/state.ts';
 import type { StateWrite } from '../../core/datatypes/typed-writes.ts';
@@ -10,9 +10,9 @@ import type { MintRefusal } from './mint-refusals.ts';
 export type MintReply = ({ readonly type: 'minted' } & Minted) | MintRefusal;
 
 export type MintedBatch = {
-  /** For each put that was taken, in order: the context for its client, or why it is refused. */
+  /** Each put that was taken has an outcome, in order: its client's context, or its refusal. */
   readonly outcomes: readonly (Uint8Array | MintRefusal)[];
-  /** The record with all of them, and the last context; undefined if every one is refused. */
+  /** This has the record after all puts and the last context, unless every put was refused. */
   readonly minted: Extract<MintReply, { readonly type: 'minted' }> | undefined;
 };
 
@@ -20,24 +20,24 @@ export type OpenState = {
   readonly record: RecordOfKey;
   readonly state: State;
   readonly write: StateWrite;
-  /** Whether the record has content that has expired, and that no write has removed. */
+  /** This says whether the record has content that has expired, and that no write has removed. */
   readonly holdsExpired: boolean;
   /**
    * Call in any later turn, before `mintNext`. Returns whether a next state may still build on this
    * one. Records that have arrived meanwhile then stay beside it, as concurrent writes.
    */
   readonly reopen: () => boolean;
-  /** Whether this node's disk has all of the record. */
+  /** Returns whether this node's disk has all of the record. */
   readonly isOnDisk: () => boolean;
-  /** Instead of `mintNext`: the record as it is, to be replicated once more. */
+  /** Returns the unchanged record, to be replicated again. Call it instead of `mintNext`. */
   readonly mintSame: () => MintReply;
   /** Buffers the next state as one write. Call it before anything else writes the key. */
   readonly mintNext: (state: State) => MintReply;
 };
 
 /**
- * Whether all that has happened between `then` and `now` is that records have arrived. No two writes
- * may go on from the same one (T4), and what was purged must not be written again (A9).
+ * Returns whether `now` differs from `then` only by records that were merged in. No two writes may
+ * build on the same write (T4), and what was purged must not be written again (A9).
  */
 export const hasOnlyGained = (
   then: StoredRecord,

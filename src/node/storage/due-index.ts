@@ -1,12 +1,13 @@
 /**
- * For each Merkle leaf, the earliest times at which one of its records needs work (RULES A21). The
+ * Keeps for each Merkle leaf the earliest times when one of its records needs work (RULES A21). The
  * times may be too early, and so the index only says which leaves are worth reading.
  *
- * A partition's times are saved now and then, each with a part of its leaf's hash. A leaf whose hash
- * is another at the start is due at once. That covers a crash, damage, and writes by an older build.
+ * A partition's times are saved now and then, each with a part of its leaf's hash. A leaf whose
+ * hash differs at the start is due at once. That covers a crash, damage, and writes by an older
+ * build.
  *
  *   meta   "due" │ partition (2)   →   pruneAtLeast (4) │ entries │ CRC-32 (4)
- *   an entry, for each leaf with records:   leaf (2) │ hash (4) │ expiry (4) │ excess (4), in seconds
+ *   an entry per leaf with records:   leaf (2) │ hash (4) │ expiry (4) │ excess (4), in seconds
  */
 import type { PartitionId } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
@@ -17,7 +18,10 @@ import type { Forest } from './forest.ts';
 import type { LeafId } from './leaf-counts.ts';
 import { META } from './meta-rows.ts';
 
-/** `expiry`: the sweep has a value to drop (A15, A18). `excess`: a record can be purged or pruned (A9). */
+/**
+ * At `expiry` the sweep has a value to drop (A15, A18). At `excess` a record can be purged or
+ * pruned (A9).
+ */
 export type Due = 'expiry' | 'excess';
 
 export type DueIndexDependencies = {
@@ -27,25 +31,28 @@ export type DueIndexDependencies = {
   readonly pruneAtLeast: number;
 };
 
-/** Whole seconds for each leaf. */
+/** Each array has one due time for each leaf, in whole seconds. */
 type Times = Readonly<Record<Due, Uint32Array>>;
 
-/** The earliest times of the rows that were read or written in a leaf since its reading began. */
+/** A reading collects the earliest due times of the rows read or written during a leaf's scan. */
 type Reading = LeafId & Record<Due, number>;
 
 const NEVER = 0xffff_ffff;
 const ENTRY_BYTES = 14;
-/** Each change of a leaf pays for so many bytes of saved times. Fewer leave more to read after a crash. */
+/**
+ * Each change of a leaf allows this many bytes of the index to be saved. A lower number leaves more
+ * to read after a crash.
+ */
 const SAVED_BYTES_PER_CHANGE = 128;
-/** Any saved row costs a page. */
+/** Saving a row costs a whole page besides its bytes. */
 const PAGE_BYTES = knob('due.savedPageBytes', 4096, [128]);
 
 export class DueIndex {
   readonly #dependencies: DueIndexDependencies;
   readonly #times = new Map<PartitionId, Times>();
-  /** By what the reader looks for. */
+  /** One leaf at a time can be read for each kind of due time. */
   readonly #readings: Record<Due, Reading | undefined> = { expiry: undefined, excess: undefined };
-  /** Partitions that have changed since they were saved, oldest first. */
+  /** These partitions have changed since they were saved, oldest first. */
   readonly #unsaved = new Set<PartitionId>();
   #creditBytes = -PAGE_BYTES.value;
 
@@ -54,7 +61,7 @@ export class DueIndex {
     for (const partition of dependencies.forest.partitions()) this.#load(partition);
   }
 
-  /** Whether the next commit would save some times. */
+  /** Returns whether the next commit would save some times. */
   get hasToSave(): boolean {
     return this.#creditBytes >= 0 && this.#unsaved.size > 0;
   }
@@ -77,7 +84,7 @@ export class DueIndex {
     }
   }
 
-  /** The first leaf from `from` on in which one of `dues` has come. */
+  /** Returns the first leaf from `from` on that is due at `passedMs` for one of `dues`. */
   nextDue(
     dues: readonly Due[],
     partition: PartitionId,
@@ -93,12 +100,12 @@ export class DueIndex {
     return undefined;
   }
 
-  /** The reader then has to `add` the excess of every row, and its expiry if it looks for those. */
+  /** Begins a leaf's scan. The caller must `add` each row's times of `excess` and of `due`. */
   beginReading(due: Due, { partition, leaf }: LeafId): void {
     this.#readings[due] = { partition, leaf, expiry: NEVER, excess: NEVER };
   }
 
-  /** Puts the times of the leaf off to those that were added since the reading began. */
+  /** Replaces the leaf's due times with the earliest ones that were added since `beginReading`. */
   endReading(due: Due): void {
     const reading = this.#readings[due]!;
     this.#readings[due] = undefined;
@@ -115,7 +122,7 @@ export class DueIndex {
     this.#creditBytes = Infinity;
   }
 
-  /** They belong in a commit that has all changes of records so far. */
+  /** Returns the writes that save the index. Their commit must have all record changes so far. */
   takeOps(): readonly StorageOp[] {
     const ops: StorageOp[] = [];
     for (const partition of this.#unsaved) {
@@ -170,7 +177,7 @@ export class DueIndex {
     }
   }
 
-  /** Undefined if there is no such row, or it is damaged, or was made with another setting. */
+  /** Returns the saved row, unless it is missing, damaged or made with another `pruneAtLeast`. */
   #saved(partition: PartitionId): DataView | undefined {
     const { storage, digest, pruneAtLeast } = this.#dependencies;
     const row = storage.get('meta', rowName(partition));

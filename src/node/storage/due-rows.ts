@@ -1,4 +1,4 @@
-/** Reads the leaves of some partitions that the index names as due, and corrects their times (RULES A21). */
+/** Reads the leaves that the index names as due, and corrects their due times (RULES A21). */
 import type { Key, PartitionId } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
 import { excessFromIn } from '../../core/record/record-bytes.ts';
@@ -15,17 +15,17 @@ export type DueRowsDependencies = RowParts & {
 };
 
 export type DueStep = {
-  /** A time that has passed for certain. */
+  /** This time has certainly passed. */
   readonly passedMs: number;
-  /** Called before each page, and says whether the partition is still to be read. */
+  /** Returns whether the partition is still to be read. It is called before each page. */
   readonly wants: (partition: PartitionId) => boolean;
-  /** Called for each sound record of a leaf that is due, whether it is due itself or not. */
+  /** Visits each undamaged record of a due leaf, even if the record itself is not due. */
   readonly visit: (key: Key, place: Place, record: RecordOfKey) => void;
 };
 
 /** A step reads small leaves together, until it has the weight of this many rows. */
 const STEP_ROWS = knob('due.stepRows', 256, [1, 4]);
-/** Beginning a page weighs as much as this many rows, and so many bytes as much as one. */
+/** A page weighs `PAGE_WEIGHT` more than its rows, plus one for each `BYTES_PER_WEIGHT` bytes. */
 const PAGE_WEIGHT = 2;
 const BYTES_PER_WEIGHT = 8192;
 
@@ -33,12 +33,15 @@ export class DueRows {
   readonly #dependencies: DueRowsDependencies;
   readonly #dues: readonly Due[];
   readonly #partitions: PartitionId[];
-  /** In the first of them: the leaf that is being read, or else the one to look on from. */
+  /** This leaf of the first partition is being read, or the search for a due one resumes at it. */
   #leaf = 0;
-  /** The name of the last row that was read, if that leaf has more. */
+  /** If the leaf has more rows, its next page begins after this row name. */
   #after: Uint8Array | undefined;
 
-  /** Only one at a time may have the same first of `dues`. If that is `expiry`, `visit` adds those. */
+  /**
+   * Concurrent instances must differ in `dues[0]`. If that is `expiry`, `visit` must add the
+   * records' expiry times to the index.
+   */
   constructor(
     dependencies: DueRowsDependencies,
     dues: readonly Due[],

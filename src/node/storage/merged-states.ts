@@ -1,4 +1,4 @@
-/** Keeps the merges of concurrent states of large collections, which are long to compute (RULES L2). */
+/** Caches the merges of concurrent states of large collections, which are costly (RULES L2). */
 import type { Key } from '../../core/base/ids.ts';
 import { stateOf } from '../../core/datatypes/record-state.ts';
 import type { SegmentSource } from '../../core/datatypes/segments/segment.ts';
@@ -11,7 +11,7 @@ type Kept = { readonly basis: string; readonly state: State; readonly bytes: num
 
 export class MergedStates {
   readonly #bytesMax: number;
-  /** The least recently used first. */
+  /** The least recently used merge comes first. */
   readonly #kept = new Map<Key, Kept>();
   #bytes = 0;
 
@@ -46,7 +46,10 @@ export class MergedStates {
   }
 }
 
-/** All that the merge depends on. The time counts only while it is before those of a sibling (T5). */
+/**
+ * Returns a text of all inputs of the merge. `nowMs` matters only if a sibling has expired, or is
+ * dated after it (T5).
+ */
 const basisOf = ({ siblings }: RecordOfKey, nowMs: number): string =>
   siblings
     .map((sibling) => {

@@ -23,26 +23,29 @@ type Dependencies = Pick<NodeBasics, 'state' | 'trace'> & {
 };
 
 export type Held = {
-  /** The size of what it carries. */
+  /** The request or message has a payload of this size. */
   readonly bytes: number;
-  /** The segments that it will read. Asked once the record is in memory. */
+  /** Returns the segments that the work will read. It is called once the record is in memory. */
   readonly segments?: (() => readonly SegmentId[]) | undefined;
   readonly run: () => void;
 };
 
-/** `isReleased`: it waits for the disk no more. */
+/** A queue that `isReleased` runs without waiting for prefetches. */
 type Queue = { readonly held: Held[]; isReleased: boolean; isRunning: boolean };
 
-/** Beyond this the oldest key goes on at once. Its read then holds the thread, and so all senders. */
+/**
+ * When more than this is held, the work of the oldest key runs without waiting for its prefetch.
+ * Its read then blocks the event loop, which slows all senders down.
+ */
 const HELD_BYTES_MAX = knob('prefetch.heldBytes', 16 * 1024 * 1024, [1, 10_000]);
-/** What each request counts for besides. */
+/** Each held request counts for this much besides its payload. */
 const ENTRY_BYTES = 4096;
 
 export class PrefetchGate {
-  /** Keys whose rows were prefetched. */
+  /** This counts the keys whose rows were prefetched. */
   prefetches = 0;
   readonly #dependencies: Dependencies;
-  /** The oldest first. */
+  /** The oldest queue comes first. */
   readonly #queues = new Map<Key, Queue>();
   #bytes = 0;
 
@@ -54,7 +57,7 @@ export class PrefetchGate {
     return this.#queues.size;
   }
 
-  /** Whether work on `key` has to be given to `hold`. */
+  /** Returns whether work on `key` has to be given to `hold`. */
   holds(key: Key, readsSegments = false): boolean {
     const { ring, state, storage, store, strongKeys } = this.#dependencies;
     if (this.#queues.size > 0 && this.#queues.has(key)) return true;
@@ -77,7 +80,7 @@ export class PrefetchGate {
     this.#releaseAbove(HELD_BYTES_MAX.value);
   }
 
-  /** Runs all that waits, whether or not its rows have come. */
+  /** Runs all held work, whether or not its rows are in memory. */
   releaseAll(): void {
     this.#releaseAbove(0);
   }
@@ -102,7 +105,7 @@ export class PrefetchGate {
     });
   }
 
-  /** Work that arrives while an earlier one runs is added to the queue, and runs after it. */
+  /** Runs the key's queue in order, including work that is added meanwhile. */
   #advance(key: Key, queue: Queue): void {
     if (this.#queues.get(key) !== queue || queue.isRunning) return;
     queue.isRunning = true;
@@ -113,7 +116,7 @@ export class PrefetchGate {
     if (queue.held.length === 0) this.#queues.delete(key);
   }
 
-  /** False if it has to wait for segments. */
+  /** Runs the first work in the queue, or returns false if that has to wait for segments. */
   #runFirst(key: Key, queue: Queue): boolean {
     const { store, trace } = this.#dependencies;
     const { bytes, segments, run } = queue.held[0]!;

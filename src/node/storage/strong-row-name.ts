@@ -1,4 +1,4 @@
-/** Where an acceptor's row of a key lies in the table `strong` (strong-store.ts). */
+/** Names an acceptor's row of a key in the table `strong` (strong-store.ts). */
 import { ByteWriter } from '../../core/base/byte-writer.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { ShardId } from '../../core/strong/epochs.ts';

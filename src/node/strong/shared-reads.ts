@@ -23,7 +23,7 @@ export type SharedReadsDependencies = Pick<NodeBasics, 'clock'> & {
 /** `hear` passes on only the first reply. */
 type Waiting = Omit<StateRead, 'hear'> & { readonly deadline: Deadline; readonly hear: Hear };
 
-/** The requests for one key that are under way, and the reads that wait for one of them to end. */
+/** A key has `underWay` requests in flight, and further reads wait for one of them to end. */
 type Reads = { underWay: number; readonly waiting: Waiting[] };
 
 const UNDER_WAY_MAX = knob('strong.readsUnderWay', 2, [1]);
@@ -77,7 +77,7 @@ export class SharedReads {
     this.#ask(target, reads, { type: 'get' }, latestOf(waiting), (reply) => {
       if (reply.type === 'failed') return waiting.forEach(({ hear }) => hear(reply));
       const { state } = reply.outcome as Extract<Outcome, { readonly type: 'state' }>;
-      // Only a round lets a value expire.
+      // Only a consensus round may expire a value, so these reads are dated before its expiry.
       const nowMs = Math.min(clocks.nowMs(), (state.value?.expiresAt ?? Infinity) - 1);
       const readOf = ({ hear, ...read }: Waiting): StateRead => ({
         ...read,

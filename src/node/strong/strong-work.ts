@@ -22,7 +22,7 @@ export type WorkDependencies = Pick<NodeBasics, 'config' | 'random' | 'trace' | 
 export type StateRead = {
   readonly command: StrongCommand;
   readonly isAwaited: () => boolean;
-  /** Gets undefined after a crash. */
+  /** The outcome is undefined if the computation has thrown. */
   readonly hear: (outcome: Outcome | undefined) => void;
 };
 
@@ -57,7 +57,7 @@ export class StrongWork {
     });
   }
 
-  /** Those of a read. */
+  /** Returns the terms under which a read of `key` runs. */
   termsOf(key: Key, nowMs: number): Terms {
     const { config, features, random, scripts } = this.#dependencies;
     return {

@@ -1,9 +1,9 @@
 /**
- * When the rows of each shard next need the sweep (RULES A21). A shard without a time needs it now,
- * and a change of one of its rows removes the time in the same commit.
+ * Tracks when each shard next needs the sweep (RULES A21). A shard without a time needs it now, and
+ * a change of one of its rows removes the time in the same commit.
  *
- * The saved times name the incarnation that has kept them. An older build raises that without
- * saving any, so they are void after it.
+ * The times are saved with the node's incarnation. An older build raises the incarnation without
+ * saving times, which invalidates them.
  */
 import { uint32At } from '../../core/base/bytes.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
@@ -33,7 +33,7 @@ const saved = object<Saved>({
 export class SweepTimes {
   readonly #dependencies: SweepTimesDependencies;
   readonly #times = new Map<ShardId, number>();
-  /** Of shards that are being read and have not changed since: the earliest time found so far. */
+  /** This has the earliest time found in each shard that is being read, until the shard changes. */
   readonly #readings = new Map<ShardId, number>();
   #hasToSave: boolean;
 
@@ -54,12 +54,12 @@ export class SweepTimes {
     if (this.#times.delete(shard)) this.#save();
   }
 
-  /** `latestMs`: when it is to be read again even if no row asks for that. */
+  /** Begins a shard's scan. The next scan is due at `latestMs`, unless a row needs it sooner. */
   beginReading(shard: ShardId, latestMs: number): void {
     this.#readings.set(shard, latestMs);
   }
 
-  /** A row of a shard that is being read needs the sweep from `atMs` on. */
+  /** Records that a row of a shard that is being read needs the sweep from `atMs` on. */
   found(shard: ShardId, atMs: number): void {
     const earliestMs = this.#readings.get(shard);
     if (earliestMs !== undefined) this.#readings.set(shard, Math.min(earliestMs, atMs));

@@ -1,4 +1,7 @@
-/** Does pieces of work one after another, which share one place in the rotation of turns (RULES A19). */
+/**
+ * Does pieces of work one after another, which share one place in the rotation of turns
+ * (RULES A19).
+ */
 import type { Slices } from '../../core/base/slices.ts';
 import type { Turns } from './turns.ts';
 
@@ -8,14 +11,14 @@ type Piece = () => Slices<void> | void;
 export class TurnQueue {
   readonly #turns: Turns;
   readonly #pieces: { readonly begin: Piece; readonly failed: (error: unknown) => void }[] = [];
-  /** Of the first piece, once it has begun. */
+  /** These are the remaining slices of the first piece, once it has begun. */
   #slices: Slices<void> | void = undefined;
 
   constructor(turns: Turns) {
     this.#turns = turns;
   }
 
-  /** Pieces that are not done yet. */
+  /** Returns how many pieces are not done yet. */
   get size(): number {
     return this.#pieces.length;
   }

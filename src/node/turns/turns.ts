@@ -1,6 +1,7 @@
 /**
- * The budget of one turn of the event loop (RULES A19). All work whose size a client chooses counts
- * against it, and what does not fit goes on in later turns. Small requests and pings pass in between.
+ * Keeps the budget of one turn of the event loop (RULES A19). All work whose size a client chooses
+ * counts against it, and what does not fit goes on in later turns. Small requests and pings pass in
+ * between.
  */
 import { AWAIT_BUDGET } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
@@ -9,22 +10,22 @@ import type { Config } from '../config/config.ts';
 
 /** A task that has waited gets at least this share of a turn, however many others wait. */
 const SHARE_MIN = 1 / 16;
-/** Anybody may do this share of a turn's work even when it is spent, so small requests never wait. */
+/** Each meter may use this share of a turn even when it is spent, so small requests never wait. */
 const FREE_SHARE = 1 / 64;
-/** Work beyond so many turns may hold much memory, so only one such goes on at a time. */
+/** A task that needs more turns than this may hold much memory, so only one runs at a time. */
 export const LONG_TURNS = 4;
 
 export class Turns {
-  /** All steps so far, the turns that had any, and how often work has had to wait. */
+  /** This counts all steps so far, the turns that had any, and how often work has had to wait. */
   readonly counts = { steps: 0, turns: 0, waits: 0 };
   readonly #clock: Pick<Clock, 'endOfTurn'>;
   readonly #config: Pick<Config, 'turnStepsMax'>;
-  /** In the order in which they go on. */
+  /** The waiting tasks resume in this order. */
   readonly #waiting = new Set<() => void>();
-  /** How each long work goes on. The first one is under way. */
+  /** These functions resume the long tasks, of which only the first is under way. */
   readonly #long: (() => void)[] = [];
   #spent = 0;
-  /** While a task runs that has waited: where its share of the turn ends. */
+  /** A resumed task has used up its share of the turn when `#spent` reaches this. */
   #shareEndsAt = Infinity;
   #isEndDue = false;
   #isResting = false;
@@ -35,7 +36,7 @@ export class Turns {
     this.#config = config;
   }
 
-  /** Whether work that can wait has to. */
+  /** Returns whether the budget is used up, so that deferrable work must wait for a later turn. */
   get isSpent(): boolean {
     return this.#spent >= Math.min(this.#config.turnStepsMax, this.#shareEndsAt);
   }
@@ -50,7 +51,10 @@ export class Turns {
     this.#awaitEnd();
   }
 
-  /** For one connection or computation: a function that spends steps, and says whether it may go on. */
+  /**
+   * Returns a meter for one connection or computation. The meter spends steps, and returns whether
+   * its caller may continue in this turn.
+   */
   meter(): (steps: number) => boolean {
     let turn = -1;
     let own = 0;
@@ -64,7 +68,7 @@ export class Turns {
     };
   }
 
-  /** Calls `task` once, in a later turn that is not spent, after those that wait. It must not throw. */
+  /** Queues `task` to run once in a later turn with budget left. `task` must not throw. */
   later(task: () => void): void {
     this.counts.waits += 1;
     this.#waiting.add(task);
@@ -72,8 +76,8 @@ export class Turns {
   }
 
   /**
-   * Runs `slices`, at once as far as the budget allows. `ended` also follows `failed`, without a
-   * result. Neither may throw.
+   * Runs `slices`, at once as far as the budget allows. After an error, `failed` is called and then
+   * `ended` without a result. Neither callback may throw.
    */
   run<T>(slices: Slices<T>, failed: (error: unknown) => void, ended?: (result?: T) => void): void {
     let steps = 0;
@@ -102,12 +106,12 @@ export class Turns {
     advance();
   }
 
-  /** Like `run`, for a caller that needs the result. */
+  /** Runs `slices` as `run` does, and resolves to their result. */
   promised<T>(slices: Slices<T>): Promise<T> {
     return new Promise((resolve, reject) => this.run(slices, reject, (result) => resolve(result!)));
   }
 
-  /** What waits is never run. */
+  /** Stops scheduling, so that the waiting tasks never run. */
   stop(): void {
     this.#isStopped = true;
   }

@@ -9,24 +9,24 @@ import type { RedisServer } from './plan.ts';
 
 export type MessageStream = Pick<ByteStream, 'writeShared' | 'bufferedBytes'>;
 
-/** What the names of commands and pushes begin with, as in `psubscribe` and `pmessage`. */
+/** The names of commands and pushes begin with these letters, as in `psubscribe` and `pmessage`. */
 export const LETTERS: Readonly<Record<TopicKind, string>> = {
   channel: '',
   pattern: 'p',
   shard: 's',
 };
 
-/** The most in one write. TLS keeps a copy of that much for each connection. */
+/** One write has at most this size, since TLS keeps a copy of it for each connection. */
 const WRITE_BYTES = 128 * 1024;
-/** What a write costs besides its bytes, and each of its parts. */
+/** A write, and each of its parts, costs this many steps besides its bytes. */
 const [WRITE_STEPS, PART_STEPS] = [1000, 10];
 
 export class MessageWriter {
   readonly #server: RedisServer;
   readonly #stream: MessageStream;
-  /** What is left of the messages that it has begun, last part first. */
+  /** These parts of the current messages are still unwritten. They are in reverse order. */
   #parts: Uint8Array[] = [];
-  /** The mailbox that still counts the messages being written, and the size of the last write. */
+  /** This mailbox still counts the memory of the messages that are being written. */
   #lender: Mailbox | undefined;
   #writtenBytes = 0;
 
@@ -35,12 +35,12 @@ export class MessageWriter {
     this.#stream = stream;
   }
 
-  /** Whether nothing else may be written. */
+  /** Returns whether a message is partly written, so that nothing else may be written. */
   get isWithinMessage(): boolean {
     return this.#parts.length > 0;
   }
 
-  /** Goes on with the messages that it has begun. Returns whether they are written. */
+  /** Continues the partly written messages, and returns whether they are complete. */
   finish(mailbox: Mailbox): boolean {
     while (this.isWithinMessage && this.#mayWrite(mailbox)) this.#writeParts();
     return !this.isWithinMessage;
@@ -53,13 +53,15 @@ export class MessageWriter {
     }
   }
 
-  /** Does not wait, since the connection is about to end. */
+  /** Writes all messages without backpressure, since the connection is about to end. */
   writeAll(mailbox: Mailbox, protocol: Protocol): void {
     this.#parts = [...partsOf(mailbox.take(Infinity), protocol).toReversed(), ...this.#parts];
     while (this.isWithinMessage) this.#writeParts();
   }
 
-  /** Releases messages that have been sent. Returns the stream's bytes that a mailbox still counts. */
+  /**
+   * Releases messages that have been sent. Returns the stream's bytes that a mailbox still counts.
+   */
   settle(): number {
     if (this.#lender === undefined) return 0;
     const bytes = Math.min(this.#writtenBytes, this.#stream.bufferedBytes());

@@ -19,7 +19,7 @@ import type { Command } from '../../core/datatypes/operation.ts';
 import type { OperationReply } from '../../wire/operation-messages.ts';
 import { extraBytesOf, isWrite, stepsBoundOf, sumOf } from './command-costs.ts';
 
-/** This says with which others a member may share an operation. */
+/** This says with which other members a member of a batch may share an operation. */
 export type Sharing = 'any' | 'reads' | 'none';
 
 /** A member of a batch is one command, or all that a transaction does to the key. */
@@ -40,7 +40,10 @@ export type BatchTerms = {
 const COMMANDS_MAX = knob('batch.commands', OPERATION_COMMANDS_MAX, [4, 100]);
 /** This bounds the work of one operation, and how much is sent again if its reply is full. */
 const LARGE_REPLIES_MAX = knob('batch.largeReplies', 8, [1, 2]);
-/** The other steps of an operation are kept for removing what the key held, up to 375,000 entries. */
+/**
+ * A batch with a transaction may use this share of an operation's steps. The rest is kept for
+ * removing what the key held, up to 375,000 entries.
+ */
 const BOUNDED_STEPS_SHARE = 0.25;
 /** These refusals may be due to some commands only: a full disk still takes a DEL. */
 const OF_SOME_COMMANDS: ReadonlySet<ErrorCode> = new Set([
@@ -88,8 +91,8 @@ export const batchLengthOf = (waiting: readonly Member[], terms: BatchTerms): nu
 };
 
 /**
- * Returns for each member of a batch of several how it is sent again, or undefined if `reply` answers
- * it. Only a member that has certainly changed nothing is sent again.
+ * Returns for each member of a batch of several how it is sent again, or undefined if `reply`
+ * answers it. Only a member that has certainly changed nothing is sent again.
  */
 export const resendsOf = (
   batch: readonly Member[],

@@ -1,4 +1,4 @@
-/** What a sender can tell of the size and the work of a command, without the state of its key. */
+/** Estimates the size and the work of a command without the state of its key. */
 import { ENTRY_STEPS } from '../../core/base/slices.ts';
 import { DECIMAL_BYTES_MAX, DECIMAL_COMMANDS } from '../../core/datatypes/commands/decimals.ts';
 import { COMMANDS } from '../../core/datatypes/commands/table.ts';
@@ -51,16 +51,16 @@ const bytesOfCommand = ({ args }: Command): number => sumOf(args, bytesOfArgumen
 
 const bytesOfArgument = ({ length }: Uint8Array): number => ARGUMENT_BYTES + length;
 
-/** A reply that is not large takes at most twice the sum of this and the bytes of the arguments. */
+/** Returns an allowance such that a small reply takes at most 2 × (allowance + argument bytes). */
 export const extraBytesOf = ({ name, args }: Command): number => {
   if (name in DECIMAL_COMMANDS) return DECIMAL_BYTES_MAX;
   return COMMAND_BYTES + (name === 'zmscore' ? SCORE_BYTES * args.length : 0);
 };
 
 /**
- * Returns the most steps that a command is charged, or Infinity if its key decides on them or on the
- * size of its reply. It includes removing later what the command adds. It leaves out removing what
- * the key held before the operation, since that can happen only once.
+ * Returns the most steps that a command is charged, or Infinity if its key decides on them or on
+ * the size of its reply. It includes removing later what the command adds. It leaves out removing
+ * what the key held before the operation, since that can happen only once.
  */
 export const stepsBoundOf = (command: Command): number => {
   const { name, args } = command;

@@ -19,13 +19,13 @@ const ID = '0'.repeat(16);
 const WRITE = { nowMs: 0, id: ID, writer: ID, mark: ID, limits: NO_LIMITS };
 const ENVIRONMENT = { key: keyOfText('model'), random: { integer: (): number => 0 } };
 
-/** What these do depends on the clock, on chance or on the form in which the key is stored. */
+/** These commands depend on the clock, on chance or on the form in which the key is stored. */
 const UNJUDGED: ReadonlySet<string> = new Set([
   ...Object.keys({ ...EXPIRY_COMMANDS, ...RANDOM_COMMANDS }),
   'memory',
 ]);
 
-/** The commands that list entries in any order, and how many items make one entry. */
+/** These commands list entries in any order. The number says how many items make one entry. */
 const UNORDERED: Readonly<Record<string, number>> = {
   smembers: 1,
   sscan: 1,

@@ -15,9 +15,9 @@ const pairOf = (a: Host, b: Host): string =>
 
 export class KeptLinks {
   readonly #world: World;
-  /** The pairs of lives that the network has failed. */
+  /** The network has failed between these pairs of processes. */
   readonly #failed = new Set<string>();
-  /** The pair of lives that ran when a node last linked to a peer, by their ids. */
+  /** This maps the ids of a node and a peer to the pair of processes that last linked them. */
   readonly #linked = new Map<string, string>();
 
   constructor(world: World) {

@@ -1,4 +1,4 @@
-/** Judges the reads of operations by the owners that were in reach all the while (RULES T1). */
+/** Checks that the read of an operation hears the owners that stayed reachable (RULES T1). */
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { demand } from '../runtime/invariants.ts';
 import { keyOfLabel } from '../world/key-labels.ts';
@@ -24,7 +24,7 @@ export const degradedCheckOf = (world: World, name: string, defaultR: number): D
   };
 };
 
-/** The result gives the complete owners that a node has had in reach ever since this call. */
+/** Returns a function that lists the complete owners that a node could reach since this call. */
 export const watchOwnersInReach = (
   world: World,
   name: string,
@@ -45,7 +45,7 @@ export const watchOwnersInReach = (
 const downLine = (node: NodeId, peer: NodeId): string =>
   ` ${node} warn peer.down ${JSON.stringify({ peer })}`;
 
-/** The complete owners that `host` has in reach, each with a text that a restart or a move changes. */
+/** Maps the complete owners that a host can reach to a text that a restart or a move changes. */
 const readableBy = (world: World, { node, lives }: Host, key: Key): Map<NodeId, string> => {
   const readable = new Map<NodeId, string>();
   if (node?.state !== 'serving') return readable;

@@ -7,7 +7,7 @@ import type { NodeId } from '../../core/base/ids.ts';
 import type { SimEvent } from '../world/events.ts';
 import type { Host, World } from '../world/world.ts';
 
-/** What one life of a node has logged about a peer. `life` is the peer's when it was last linked. */
+/** A view is what a process has logged about a peer. `life` is the peer's life at the last link. */
 type View = { isLinked: boolean; isDown: boolean; life?: number };
 
 /** After trouble, nodes need this long to repeat their announcements. */
@@ -21,10 +21,10 @@ const pairOf = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${
 
 export class SoundLinks {
   readonly #world: World;
-  /** By the id of the node, and then of the peer. */
+  /** The views are keyed by the id of the node, and then by that of the peer. */
   readonly #views = new Map<string, Map<string, View>>();
   readonly #servingSinceMs = new Map<string, number>();
-  /** By the pair of the hosts' names. */
+  /** The times are keyed by the pair of the hosts' names. */
   readonly #troubledAtMs = new Map<string, number>();
 
   constructor(world: World) {
@@ -33,7 +33,7 @@ export class SoundLinks {
     world.network.troubled = (from, to) => this.#trouble(from, to);
   }
 
-  /** Whether the link between two nodes has been sound from `sinceMs` until now. */
+  /** Returns whether the link between two nodes has been sound from `sinceMs` until now. */
   isSound(a: Host, b: Host, sinceMs: number): boolean {
     const troubledAtMs = this.#troubledAtMs.get(pairOf(a.name, b.name)) ?? -Infinity;
     const views = [this.#viewOf(a.id, b.id), this.#viewOf(b.id, a.id)];
@@ -63,7 +63,7 @@ export class SoundLinks {
     if (isTrouble) this.#trouble(host.name, peer.name);
   }
 
-  /** The trouble of a node's former life does not count. */
+  /** Forgets the link failures from before the node's restart. */
   #started({ id, name }: Host): void {
     this.#views.delete(id);
     this.#servingSinceMs.delete(id);

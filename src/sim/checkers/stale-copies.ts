@@ -1,4 +1,6 @@
-/** Judges a change at an owner whose copy has expired because it missed a renewal (RULES T1, T2). */
+/**
+ * Judges a change at an owner whose copy has expired because it missed a renewal (RULES T1, T2).
+ */
 import { showKey } from '../../core/base/ids.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { demand } from '../runtime/invariants.ts';
@@ -7,10 +9,10 @@ import type { World } from '../world/world.ts';
 import { watchOwnersInReach } from './round-reads.ts';
 import type { Change, TypedKey } from './typed-keys.ts';
 
-/** A key that has had only these changes, one after the other. */
+/** A renewed key has had only these three changes, one after the other. */
 export type RenewedKey = TypedKey & Readonly<Record<'add' | 'expiry' | 'renewal', Change>>;
 
-/** The nodes whose copy expires when `setBy` said. */
+/** Returns the nodes whose copy has the expiry that the change `setBy` set. */
 export const copiesOf = (
   world: World,
   key: RenewedKey,
@@ -23,11 +25,14 @@ export const copiesOf = (
     return isSet ? [id] : [];
   });
 
-/** Whether a line of the transcript says that a sweep has deleted `key`. */
+/** Returns whether a line of the transcript says that a sweep has deleted `key`. */
 export const isSweepOf = ({ name }: TypedKey, line: string): boolean =>
   line.includes(' delete.expired ') && line.includes(JSON.stringify(showKey(keyOfLabel(name))));
 
-/** Call when the next change is sent, and the result when it has ended. That throws InvariantBroken. */
+/**
+ * Call this when the next change is sent, and call the returned check when that change has ended.
+ * The check throws InvariantBroken.
+ */
 export const staleCopyCheckOf = (world: World, key: RenewedKey): ((change: Change) => void) => {
   const { name, add } = key;
   const [stale, renewed] = [copiesOf(world, key, 'expiry'), copiesOf(world, key, 'renewal')];

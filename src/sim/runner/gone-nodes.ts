@@ -1,4 +1,4 @@
-/** `coterie node remove --gone` in calm, and the return of the nodes that were given up (RULES C8). */
+/** Runs `coterie node remove --gone` after the faults, and restarts the gone nodes (RULES C8). */
 import type { Removal } from '../../core/ring/members.ts';
 import { servingHosts } from '../checkers/checks.ts';
 import type { Paths } from '../checkers/paths.ts';
@@ -6,7 +6,7 @@ import { bringBack, declareGone } from '../world/moves.ts';
 import type { Host, World } from '../world/world.ts';
 import type { Stepper } from './stepper.ts';
 
-/** In most seeds, declares the removed nodes gone. The others keep the cluster waiting for them. */
+/** Declares the removed nodes gone in most seeds. In the rest, the cluster waits for them. */
 export const giveUpRemoved = (stepper: Stepper): void => {
   const { world } = stepper;
   if (world.random('gives up in calm').fraction() < 0.25) return;
@@ -17,7 +17,7 @@ export const giveUpRemoved = (stepper: Stepper): void => {
   for (const interrupt of interrupts) interrupt();
 };
 
-/** Each must stop by itself. The checks that follow show that nothing on its disk came back. */
+/** Restarts each gone node, which must stop itself. Later checks show that no data came back. */
 export const bringBackGone = (stepper: Stepper, paths: Paths): void => {
   const { world } = stepper;
   for (const host of removedIn(world, 'gone')) {

@@ -1,7 +1,8 @@
 /**
- * A page with a signed token, on the library's own transport and token handling (RULES A23). Its user
- * gains and loses keys and logs out, its token function is slow or fails, and its network changes.
- * A run has no promises, so the loop that resumes a watch is restated here, around the library's rule.
+ * Simulates a page with a signed token, on the library's own transport and token handling
+ * (RULES A23). Its user gains and loses keys and logs out, its token function is slow or fails, and
+ * its network changes. A run has no promises, so the loop that resumes a watch is restated here,
+ * around the library's rule.
  */
 import { mayResume } from '../../client/api/watch-loop.ts';
 import { SocketTransport } from '../../client/transport/socket-transport.ts';
@@ -32,7 +33,7 @@ type Dependencies = {
   readonly paths: Paths;
 };
 
-/** What one call of the token function gives. After a logout it has no prefixes. */
+/** One call of the token function grants this. After a logout there are no prefixes. */
 type Issued = { readonly prefixes: readonly string[]; readonly expiresAtMs: number };
 /** `heardAtMs` is Infinity while the watch is being opened. */
 type Watch = { readonly key: string; readonly check: WatcherCheck; heardAtMs: number };
@@ -61,10 +62,10 @@ export class Page {
   readonly #transport: SocketTransport;
   readonly #keys: readonly string[];
   readonly #watches = new Map<string, Watch>();
-  /** What the user may read now. */
+  /** The user may now read these prefixes. */
   #prefixes: readonly string[];
   readonly #issued: Issued[] = [];
-  /** A node may go by any of those from this index on: the last renewal has ended the others. */
+  /** A node may apply any token of `#issued` from this index on. A renewal has ended the rest. */
   #inForceFrom = 0;
   #stopRenewal: (() => void) | undefined;
   #isCalm = false;

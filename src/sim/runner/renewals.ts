@@ -1,6 +1,7 @@
 /**
- * A simulated client that renews short-lived keys, and comes back to those of which a node has missed
- * the renewal (RULES T1, T2). It looks into the nodes, since repairs end that state too soon for chance.
+ * Simulates a client that renews short-lived keys, and changes them again where a node has missed
+ * the renewal (RULES T1, T2). It inspects the nodes, since repair is too quick for random requests
+ * to find such a copy.
  */
 import type { Random } from '../../ports/random.ts';
 import { copiesOf, staleCopyCheckOf } from '../checkers/stale-copies.ts';
@@ -14,7 +15,7 @@ import { DIALECTS } from './typed-commands.ts';
 import type { Dialect } from './typed-commands.ts';
 import type { KeyWithDialect } from './typed-requests.ts';
 
-/** A change that is yet to be sent. An expiry without `ttlMs` lies beyond the run. */
+/** A planned change is yet to be sent. Without `ttlMs`, an expiry lies beyond the run. */
 export type PlannedChange = {
   readonly kind: Change['kind'];
   readonly isPlain?: boolean;
@@ -22,7 +23,7 @@ export type PlannedChange = {
   readonly redisHost?: Host | undefined;
 };
 
-/** The workload that sends this client's changes, and judges its keys in the end. */
+/** This workload sends the client's changes, and checks its keys in the end. */
 export type TypedKeys = {
   isEnding(): boolean;
   newKey(dialect: Dialect): KeyWithDialect;

@@ -8,8 +8,9 @@ import { someOf } from '../world/swarm.ts';
 import type { Dialect } from './typed-commands.ts';
 
 /**
- * The arguments of every command, by the type that it is for. NAME is one of a few members or
- * fields, INT a small integer, and MS or SECONDS a time of the wall clock that is about to come.
+ * This table has the arguments of every command, by the type that it is for. NAME is one of a few
+ * members or fields, INT a small integer, and MS or SECONDS a time of the wall clock that is about
+ * to come.
  */
 const ARGUMENTS: Readonly<Record<ValueType | 'any', Readonly<Record<string, string>>>> = {
   any: {
@@ -121,7 +122,7 @@ const ARGUMENTS: Readonly<Record<ValueType | 'any', Readonly<Record<string, stri
   },
 };
 
-/** The command that fills a key of each type, and the read of its whole value. */
+/** Each type has a command that fills a key, and one that reads its whole value. */
 const TYPES: Readonly<Record<ValueType, { readonly fill: string; readonly read: string }>> = {
   string: { fill: 'incrby', read: 'get' },
   map: { fill: 'hset', read: 'hgetall' },
@@ -130,17 +131,17 @@ const TYPES: Readonly<Record<ValueType, { readonly fill: string; readonly read: 
   list: { fill: 'rpush', read: 'lrange 0 -1' },
 };
 
-/** The share of commands that fill the key, whatever else is drawn. */
+/** This share of the commands fills the key, whatever else is drawn. */
 const FILL_SHARE = 0.4;
 
-/** Throws InvariantBroken for a command that nobody has given arguments. */
+/** Throws InvariantBroken for a command that `ARGUMENTS` lacks. */
 const typeOfCommand = (name: string): ValueType | 'any' => {
   const [type] = Object.entries(ARGUMENTS).find(([, names]) => name in names) ?? [];
   demand(type !== undefined, 'no crash', '', () => `table-commands.ts lacks the command ${name}`);
   return type as ValueType | 'any';
 };
 
-/** The command `name` without its key. */
+/** Returns the command `name` with random arguments, and without its key. */
 export const lineOf = (name: string, random: Random, expiresAt: number): string => {
   const form = ARGUMENTS[typeOfCommand(name)][name]!;
   const args = form
@@ -151,7 +152,7 @@ export const lineOf = (name: string, random: Random, expiresAt: number): string 
   return `${name} ${args}`.trim();
 };
 
-/** The dialect of one key, with about half of the commands that its type has. */
+/** Returns the dialect of one key, with about half of the commands that its type has. */
 export const tableDialect = (random: Random): Dialect => {
   const type = pick(random, Object.keys(TYPES) as ValueType[]);
   const namesOf = (wanted: ValueType | 'any'): readonly string[] =>

@@ -1,7 +1,7 @@
 /**
- * A simulated Redis client that pipelines transactions on one list, ordinary or strong. Each pushes
- * its own element, does costly work, and pushes the element again. So a list that holds an element
- * only once shows a part of a transaction (RULES T10).
+ * Simulates a simulated Redis client that pipelines transactions on one list, ordinary or strong.
+ * Each pushes its own element, does costly work, and pushes the element again. So a list that holds
+ * an element only once shows a part of a transaction (RULES T10).
  */
 import { byteString } from '../../core/base/ids.ts';
 import { OPERATION_STEPS_MAX, isAborted } from '../../core/datatypes/operation.ts';
@@ -28,7 +28,7 @@ const [PIPELINED, TRANSACTIONS_PER_LIST] = [6, 12];
 const ELEMENT_BYTES = 100;
 /** So many searches of a full list stay below the lowest limit of any seed. */
 const SHORT_MAX = 15;
-/** So many searches or reads of a full list pass every limit that a seed has lowered. */
+/** This many searches or reads of a full list exceed every limit that a seed has lowered. */
 const LONG = 80;
 const SEARCH = `lrem 0 ${'-'.repeat(ELEMENT_BYTES)}`;
 const READ = 'lrange 0 -1';

@@ -31,7 +31,7 @@ export type KeyWithDialect = TypedKey & { readonly dialect: Dialect };
 
 type Request<Type> = Extract<HandledRequest, { readonly type: Type }>;
 
-/** A change on its way. `lines` are its commands. */
+/** This is a change in flight, and `lines` are its commands. */
 type Sending = {
   readonly key: KeyWithDialect;
   readonly change: Change;
@@ -76,7 +76,7 @@ export class TypedRequests {
     return pick(this.#random, knows ? serving : hosts);
   }
 
-  /** Through the Redis port of `redisHost`, if that is given and can carry the change. */
+  /** Sends `change`, through the Redis port of `redisHost` if that is given and can carry it. */
   send(key: KeyWithDialect, change: Change, redisHost: Host | undefined, ended: () => void): void {
     const { world, scenario } = this.#dependencies;
     const random = this.#random;
@@ -130,7 +130,7 @@ export class TypedRequests {
     world.ask(host, { ...request, ...terms }, hear);
   }
 
-  /** As the client's `set` does: under one stamp at any node, and without it if that is overtaken. */
+  /** Sends a SET as the client does: under one stamp, and unstamped if the stamp is overtaken. */
   #sendStamped(sending: Sending): void {
     const { key, change, lines, terms } = sending;
     const random = this.#random;
@@ -211,7 +211,7 @@ export class TypedRequests {
     };
   }
 
-  /** Of a request that is sent now. */
+  /** Returns the latest time at which a request that is sent now may begin. */
   #beginByMs(): number {
     const { world, scenario } = this.#dependencies;
     return world.clock.nowMs + (UNNOTICED_STALL_MS + scenario.timeoutMs) / slowestRateOf(scenario);
@@ -241,7 +241,7 @@ export const commandIn = (line: string): Command => {
   return { name: name!, args: args.map((arg) => bytesOfString(arg)) };
 };
 
-/** By the first of `results`, which is that of the read. Throws InvariantBroken. */
+/** Returns the view that the read gave, whose result comes first. Throws InvariantBroken. */
 export const viewOf = (key: KeyWithDialect, ...results: readonly Result[]): View | undefined => {
   if (key.dialect.viewOf === undefined) return undefined;
   demand(!results.some(isError), 'one type everywhere', key.name, () => shown(results));

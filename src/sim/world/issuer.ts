@@ -1,9 +1,9 @@
-/** The issuer of the simulated pages' tokens. They have claims, but no signature to compute. */
+/** Issues the tokens of simulated pages, which have claims but no real signature. */
 import { claimsOf } from '../../core/access/claims.ts';
 import { DEFAULT_AUDIENCE, parseIssuers } from '../../core/access/issuers.ts';
 import type { WorldOptions } from './world.ts';
 
-/** A page watches so many keys. The limits are so low that one dead connection gets in its way. */
+/** A page watches this many keys, so one dead connection can use up its limit of watches. */
 export const PAGE_KEYS = 3;
 
 const ISSUERS = parseIssuers({

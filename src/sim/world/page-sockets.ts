@@ -1,6 +1,6 @@
 /**
- * The connections of one page to the nodes' client ports. Unlike the links between nodes, they keep
- * their frames in order, and lose none until they die.
+ * Simulates the connections of one page to the nodes' client ports. Unlike the links between nodes,
+ * they keep their frames in order, and lose none until they die.
  */
 import type { Connection, ConnectionEvents } from '../../ports/links.ts';
 import type { Host, World } from './world.ts';
@@ -11,10 +11,10 @@ const BROKEN = 1006;
 type Open = { readonly host: Host; isAlive(): boolean; dieSilently(noticedMs: number): void };
 
 export class PageSockets {
-  /** One for each host. They stay the same when a node moves. */
+  /** Each host has one address, which stays the same when its node moves. */
   readonly addresses: readonly string[];
   readonly #world: World;
-  /** The connections that the page takes for open. */
+  /** The page believes that these connections are open. */
   readonly #open = new Set<Open>();
   #onlyHost: Host | undefined;
 
@@ -27,7 +27,10 @@ export class PageSockets {
     return [...this.#open].every((each) => each.isAlive());
   }
 
-  /** The nodes notice after `noticedMs`. Until then, the page can only return to the same node. */
+  /**
+   * Breaks all connections silently. The nodes notice after `noticedMs`, and until then the page
+   * can reconnect only to the same node.
+   */
   changeNetwork(noticedMs: number): void {
     for (const each of this.#open) {
       this.#onlyHost = each.host;

@@ -11,7 +11,7 @@ import { FAULTS } from './faults.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
 
-/** One strike of a fault. Places and sizes are fractions, so that they fit any number of nodes. */
+/** A strike is one occurrence of a fault. Places and sizes are fractions, to fit any cluster. */
 export type Strike = {
   readonly index: number;
   readonly kind: FaultName;
@@ -22,18 +22,18 @@ export type Strike = {
   readonly chance: number;
 };
 
-/** How long faults strike at most, ms; they end early when the clients are done. */
+/** Faults strike for at most this long. They end early when the clients are done. */
 export const FAULTS_MS = 20_000;
 /** A kind that is on strikes for the first time within this time, however rare it is. */
 const FIRST_STRIKE_MS_MAX = 8000;
 /** About so many kinds of fault are on in a seed. */
 const KINDS_ON = [2, 3, 4, 4, 5, 6, 8, 12];
 
-/** The chance of something that is off in half of the seeds, and else fully on. */
+/** Returns the probability `full` in half of the seeds, and 0 in the others. */
 export const fullOrNone = (random: Random, full: number): number =>
   random.fraction() < 0.5 ? full : 0;
 
-/** About half of `kinds`, and at least one. */
+/** Returns about half of `kinds`, and at least one. */
 export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly Kind[] => {
   const on = new Set([...new Set(kinds)].filter(() => random.fraction() < 0.5));
   on.add(pick(random, kinds));
@@ -43,7 +43,7 @@ export const someOf = <Kind>(random: Random, kinds: readonly Kind[]): readonly K
 /** A seed lowers none of the limits that split or batch work, or this share of them. */
 const LOWERED_SHARES = [0, 0.25, 0.5, 0.5, 0.9];
 
-/** The value to which a seed lowers a limit, if it does. A new limit moves no other. */
+/** Returns the value to which a seed lowers a limit, if any. Limits draw from separate streams. */
 export const loweredOf = (
   seed: number,
   name: string,
@@ -72,7 +72,7 @@ export const strikesOf = (
   return possible
     .flatMap((kind) => {
       const random = randomStream(seed, `fault ${kind}`);
-      // Faults that only few seeds can have, or that only let others land, are on more often.
+      // Faults that few seeds can have, or that only help other faults to hit, are on more often.
       const isAimed = kind in SITE_FAULTS || kind in STRONG_FAULTS || kind === 'slow-turns';
       const isOn = random.fraction() < Math.max(share, isAimed ? 0.5 : 0);
       return isOn || always.includes(kind) ? atFullRate(kind, random) : [];

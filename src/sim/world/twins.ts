@@ -1,4 +1,4 @@
-/** The fault in which a node's snapshot is started beside its original (RULES D4). */
+/** This fault starts a node's snapshot beside its original (RULES D4). */
 import type { Connection, Links } from '../../ports/links.ts';
 import { decodePeerFrame, encodePeerFrame } from '../../wire/peer-codec.ts';
 import type { PeerMessage } from '../../wire/peer-messages.ts';

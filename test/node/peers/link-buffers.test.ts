@@ -5,7 +5,7 @@ import { suite } from '../../suite.ts';
 
 const buffers = suite('the buffers of all links');
 
-/** Whether each link still takes messages, given what each has queued. */
+/** Returns whether each link still takes messages, given what each has queued. */
 const takers = (allPeersBytesMax, queued) => {
   const all = queued.map((bytes) => ({ connection: { bufferedBytes: () => bytes } }));
   const config = { peerBufferBytesMax: 32, allPeersBytesMax };

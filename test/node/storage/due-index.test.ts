@@ -15,7 +15,7 @@ const changed = (change, record = recordOf(1)) => ({
   siblings: record.siblings.map((each) => ({ ...each, ...change })),
 });
 
-/** 2,000 keys, of which ten expire at 10 s, ten at 100 s, and ten are deleted. */
+/** Stores 2,000 keys, of which ten expire at 10 s, ten at 100 s, and ten are deleted. */
 const filled = () => {
   const bench = new StoreBench();
   const changes = [{ expiresAt: 10_000 }, { expiresAt: 100_000 }, { value: 'tombstone' }];
@@ -30,7 +30,7 @@ const restart = (bench, how) => {
   bench.restart();
 };
 
-/** The rows that a sweep reads from the disk, and the records that lose their bytes. */
+/** Counts the rows that a sweep reads from the disk, and the records that lose their bytes. */
 const sweep = (bench, passedMs) => {
   const { storage, store } = bench;
   const [{ range }, { dropped }] = [storage, store.sweep];

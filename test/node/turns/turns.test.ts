@@ -15,7 +15,7 @@ const setUp = () => {
       yield 25;
     }
   }
-  /** What the turn did. */
+  /** Runs the next turn, and returns its log. */
   const nextTurn = () => {
     log.length = 0;
     for (const task of due.splice(0)) task();

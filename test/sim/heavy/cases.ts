@@ -1,7 +1,8 @@
 /**
- * The largest use of each command and request. `send(at, count)` gives the commands or requests for
- * one of `count` places in a pipeline. A case may also have `before`, whose commands are not measured,
- * an `audience` with the commands of other connections, and the `error` that it expects.
+ * Defines the largest use of each command and request. `send(at, count)` gives the commands or
+ * requests for one of `count` places in a pipeline. A case may also have `before`, whose commands
+ * are not measured, an `audience` with the commands of other connections, and the `error` that it
+ * expects.
  */
 import { hash } from 'node:crypto';
 import { putId } from '../../../src/core/base/ids.ts';
@@ -18,7 +19,7 @@ import {
 import { CONFIG, scaled } from './sizes.ts';
 
 const MEMBERS = CONFIG.collections.membersMax;
-/** The arguments of a command, after its name, its key and an option. */
+/** A command may have this many arguments after its name, its key and an option. */
 const WORDS = scaled(100_000) - 3;
 const PAIRS = Math.floor(WORDS / 2);
 const VALUE = 'v'.repeat(CONFIG.valueBytesMax);
@@ -30,7 +31,7 @@ const times = (length, each) => Array.from({ length }, (_, at) => each(at));
 const nameOf = (at, bytes = 12) => String(at).padStart(bytes, '0');
 const bytesOf = (text) => Buffer.from(String(text), 'latin1');
 
-/** The command that adds to each type, and the words of an entry whose name has so many bytes. */
+/** Each type has a command that adds to it, and a function that gives one entry's arguments. */
 const TYPES = {
   hash: ['HSET', (at, bytes) => [nameOf(at), 'v'.repeat(bytes - 12)]],
   set: ['SADD', (at, bytes) => [nameOf(at, bytes)]],
@@ -49,7 +50,7 @@ const filling = (type, key, bytes, count = MEMBERS) => {
 };
 
 const names = (count = WORDS) => times(count, (at) => nameOf(at));
-/** Each key costs a whole request, so the commands of a pipeline share the largest number. */
+/** Each key costs a whole request, so a pipeline divides the most keys among its commands. */
 const keys = (at, count) => times(Math.floor(PAIRS / count), (each) => `key:${each * count + at}`);
 const setKeys = (at, count) => [['MSET', ...keys(at, count).flatMap((key) => [key, 'v'])]];
 const SETS = ['set', 'set:2', 'set:3'];
@@ -67,8 +68,8 @@ const one = (line, rest = []) => ({ send: () => [wordsOf(line, rest)] });
 const onOwnKey = (line, rest) => (at) => [wordsOf(line.replace('KEY', `own:${at}`), rest)];
 
 /**
- * A command that changes a key of its own, KEY, which holds `count` entries before. To fill keys costs
- * as much as to empty them, so in a pipeline every second command finds only one entry.
+ * Returns a case that changes a key of its own, KEY, which holds `count` entries before. Filling
+ * keys costs as much as emptying them, so in a pipeline every second key has only one entry.
  */
 const changing = (type, line, rest = [], count = MEMBERS) => ({
   before: (at) => filling(type, `own:${at}`, 12, at % 2 === 0 ? count : 1),
@@ -80,7 +81,7 @@ const adding = (type, line) => {
   );
   return changing(type, line, entries.flat(), 1);
 };
-/** The largest page has 10,000 entries. That is no setting, so the key has only a page. */
+/** The largest page of 10,000 entries cannot be scaled, so the key holds only one scaled page. */
 const scanning = (type, command) => ({
   before: (at) => filling(type, `own:${at}`, NAME_BYTES, scaled(10_000)),
   send: onOwnKey(`${command} KEY 0 MATCH ${PATTERN}`, []),
@@ -274,7 +275,7 @@ const operate = (key, [name, ...args]) => [
 const ROWS = scaled(RANGE_LIMIT_MAX);
 const GROUP = { group: 'group', range: { from: '', reverse: false } };
 
-/** A watch takes whole pages, whose size is no setting, so the group has only one. */
+/** A watch reads whole pages, whose size cannot be scaled, so the group has only one page. */
 export const LARGE_GROUP = times(ROWS, (at) => put(rowKey('group', nameOf(at)), nameOf(at, 1024)));
 
 const REQUEST_CASES = [

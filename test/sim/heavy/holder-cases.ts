@@ -9,7 +9,7 @@ const timeoutMs = 30_000;
 /** A command of the Redis port becomes an operation. */
 const requestOf = (sent) => {
   if (sent.requests) return { ...sent, timeoutMs, requests: sent.requests.map(requestOf) };
-  // Its subscribers pay for the bytes of a message.
+  // The payload is small, since subscribers pay for the bytes of a message.
   if (sent.payload) return { ...sent, timeoutMs, payload: Buffer.from('m') };
   if (sent.type) return { ...sent, timeoutMs };
   const [name, key, ...words] = Array.isArray(sent) ? sent : sent.split(' ');
@@ -18,7 +18,7 @@ const requestOf = (sent) => {
   return { type: 'operate', key, commands: [{ name: name.toLowerCase(), args }], timeoutMs };
 };
 
-/** The type of a request, or the command of an operation. */
+/** Returns the type of a request, or the command of an operation. */
 export const kindOf = ({ type, commands }) => (commands ? `operate ${commands[0].name}` : type);
 export const HOLDER_KINDS = [
   ...Object.keys(SIGNED_FIELDS),
@@ -49,7 +49,10 @@ const HIDDEN_WORK = [
   ]),
 ].map(([name, sent, before]) => ({ name, before, send: () => [sent] }));
 
-/** The first names many keys, which an operation cannot. The second is paid for by who fills the key. */
+/**
+ * The case DEL names many keys, which an operation cannot. The DEL of a strong key is paid for by
+ * the client that filled the key.
+ */
 const LEFT_OUT = new Set(['DEL', 'DEL of a strong key']);
 
 export const HOLDER_CASES = [...CASES, ...HIDDEN_WORK]

@@ -17,7 +17,7 @@ import { work } from './work.ts';
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc');
 
-/** The second collection waits until the buffers of the first are freed. */
+/** Returns the memory in use. A second garbage collection waits for the first to free buffers. */
 export const liveBytes = () => {
   collect();
   collect({ type: 'minor' });
@@ -33,7 +33,7 @@ const [READS_PER_TURN, READ_BYTES] = [32, scaled(65_536)];
 const LAST_REPLY = '$4\r\nlast\r\n';
 const HELLO = { type: 'hello', versionMin: 1, versionMax: 1, client: 'test' };
 
-/** What the two kinds of client share. Unless it is prompt, the system takes no output until it reads. */
+/** Both kinds of client use this socket. Unless it is prompt, output waits until it reads. */
 class Socket {
   input = [];
   output = [];
@@ -97,7 +97,7 @@ class RedisClient extends Socket {
   }
 }
 
-/** Like coterie's client, it asks again when a node tells it to, and follows a watch to its end. */
+/** Like coterie's client, this one retries when told to, and follows a watch to its end. */
 class NativeClient extends Socket {
   #unanswered = new Map();
   #lastId = 0;
@@ -164,7 +164,7 @@ export class MeteredCluster {
     node.extend({ on: { housekeeping: () => this.#port.review() } });
   }
 
-  /** The sum of a metric of the client port. */
+  /** Returns the sum of a metric of the client port. */
   metric(wanted) {
     const { values } = this.#node.clientPort.metrics().find(({ name }) => name === wanted);
     return values.reduce((sum, { value }) => sum + value, 0);
@@ -200,10 +200,11 @@ export class MeteredCluster {
   }
 
   /**
-   * Runs until all clients have their answers. They read only when the nodes have nothing else to do,
-   * unless they are prompt. Returns the most steps and scripts of one turn, the most that one client
-   * had to read, and the most memory beyond `bytesBefore` and what stays. Weighing that is slow, so it is done only
-   * after `weighAfter` steps, and when the clients first have much to read.
+   * Runs until all clients have their answers. They read only when the nodes have nothing else to
+   * do, unless they are prompt. Returns the most steps and scripts of one turn, the most that one
+   * client had to read, and the most memory beyond `bytesBefore` and what stays. Weighing that is
+   * slow, so it is done only after `weighAfter` steps, and when the clients first have much to
+   * read.
    */
   async run(weighAfter = Infinity, bytesBefore = 0) {
     const seen = { turnSteps: 0, turnScripts: 0, steps: 0, unreadBytes: 0, heldBytes: 0 };
@@ -248,7 +249,8 @@ export class MeteredCluster {
 
   /**
    * A turn is the input that has come, and then all tasks that are due. The tasks that those leave
-   * belong to the next. Frames take random times, so the nodes seldom have a turn at the same moment.
+   * belong to the next. Frames take random times, so the nodes seldom have a turn at the same
+   * moment.
    */
   async #turn(clients) {
     [work.steps, this.#scripts] = [0, 0];

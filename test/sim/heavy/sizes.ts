@@ -1,7 +1,7 @@
 /**
- * The stated limits, and the budget of a turn, all divided by one number. At their real sizes the
- * cases take most of an hour: `HEAVY_SCALE=1` runs them so. A limit that is no setting is kept by the
- * cases themselves.
+ * Divides the stated limits and the budget of a turn by one number. `HEAVY_SCALE=1` runs the cases
+ * at their real sizes, which takes most of an hour. The cases themselves keep to the limits that
+ * are not settings.
  */
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 
@@ -22,7 +22,7 @@ export const CONFIG = {
   links: withScaled(links, 'clientFrameBytesMax'),
   replica: withScaled(replica, 'recordBytesMax'),
   watches: withScaled(watches, 'perConnectionMax perNodeMax'),
-  // As with `--memory 512MiB`.
+  // This is the limit that `--memory 512MiB` gives.
   allClientsBytesMax: scaled(128 * 2 ** 20),
   // A pipeline of 16 has to fit.
   inFlightMax: 16,

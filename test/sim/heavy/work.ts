@@ -1,6 +1,6 @@
 /**
- * Counts work without asking the code that does it. It wraps the primitives that a loop over entries,
- * words or bytes can hardly avoid, and counts in the steps of `core/base/slices.ts`.
+ * Counts work without asking the code that does it. It wraps the primitives that a loop over
+ * entries, words or bytes can hardly avoid, and counts in the steps of `core/base/slices.ts`.
  */
 import { ByteReader } from '../../../src/core/base/byte-reader.ts';
 import { ByteWriter } from '../../../src/core/base/byte-writer.ts';
@@ -12,7 +12,7 @@ export const work = { steps: 0 };
 
 const TypedArray = Object.getPrototypeOf(Uint8Array);
 
-/** Each is an object, some of its methods, and the cost of a call from its target and arguments. */
+/** Each entry has an object, some of its methods, and a function for the cost of a call. */
 const PRIMITIVES = [
   [ByteReader.prototype, 'varint', () => 2],
   [ByteReader.prototype, 'byteString copy raw hex text', () => 20],

@@ -1,4 +1,4 @@
-/** The replies that list a collection, or a part of it (RULES L6). */
+/** Builds the replies that list a collection, or a part of it (RULES L6). */
 import { ByteReader } from '../../base/byte-reader.ts';
 import { ByteWriter } from '../../base/byte-writer.ts';
 import { bytesOfString } from '../../base/ids.ts';
@@ -14,7 +14,7 @@ import type { SegmentedMap } from '../segments/segmented-map.ts';
 
 type Shape = Pick<Listing, 'type' | 'count' | 'bytes'>;
 
-/** What a segment's index takes for each entry, once it has been read. */
+/** The index of a segment that has been read takes this much memory for each entry. */
 const INDEX_BYTES = 24;
 
 /** `each` gives the items of `entries`, which no later command may change. */
@@ -30,7 +30,7 @@ export function* listed<T>(
   return new Listing({ ...shape, heldBytes, each });
 }
 
-/** Call before `count` items of together `bytes` are listed. */
+/** Charges for listing `count` items, and checks that their total of `bytes` fits into a reply. */
 export const chargeListing = (
   draft: Draft,
   type: CollectionType,
@@ -41,7 +41,7 @@ export const chargeListing = (
   checkReply(draft.limits, type, bytes);
 };
 
-/** The reply of items that are at hand. Many share one buffer, which takes a fraction of the memory. */
+/** Returns a reply of decoded items. A long one is packed into one buffer to save memory. */
 export function* listing(
   draft: Draft,
   type: CollectionType,
@@ -65,7 +65,7 @@ function* itemsIn(all: Uint8Array): Iterable<Result> {
   for (const reader = new ByteReader(all); !reader.atEnd;) yield reader.raw(reader.varint());
 }
 
-/** All members of a set, or all fields of a map: their names, their values, or both in turn. */
+/** Lists all members of a set, or the names, the values or both of all fields of a map. */
 export function* allOf<T>(
   draft: Draft,
   type: 'set' | 'map',
