@@ -131,7 +131,7 @@ spec:
             timeoutSeconds: 5
           resources:
             # The node sizes its caches and buffers by the limit, and may use all of it.
-            requests: { cpu: 500m, memory: 1Gi }
+            requests: { cpu: 1, memory: 1Gi }
             limits: { memory: 1Gi }
           securityContext:
             allowPrivilegeEscalation: false
