@@ -2,7 +2,6 @@
 import { Deadline } from '../core/base/deadline.ts';
 import { KEY_BYTES_MAX } from '../core/base/ids.ts';
 import type { Key } from '../core/base/ids.ts';
-import { isReadOnly } from '../core/datatypes/operation.ts';
 import { CONTEXT_BYTES_MAX } from '../core/record/context.ts';
 import { causeOf } from '../ports/watch.ts';
 import { MANY_MAX } from '../wire/client-messages.ts';
@@ -41,11 +40,7 @@ export const composeClients = (
     new Deadline(stalls, timeoutMsOf(request, config.requestTimeoutMs));
   const inner: ClientHandler = {
     welcome: () => welcomeOf(parts, components),
-    handle: (request, reply, deadline = deadlineOf(request)) => {
-      // Operations that write keep their order among themselves, in the queue of their key.
-      if (request.type !== 'operate' || isReadOnly(request)) components.stages.flushOperations();
-      handle(request, reply, deadline);
-    },
+    handle: (request, reply, deadline = deadlineOf(request)) => handle(request, reply, deadline),
   };
   const handler: ClientHandler = {
     ...metered(inner, {

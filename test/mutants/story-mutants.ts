@@ -359,7 +359,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // Seeds promise no order among requests that are under way together.
   {
     name: 'a get that overtakes an operation in its stages (A24)',
-    changes: [['src/node/compose-clients', 'components.stages.flushOperations();', ';']],
+    changes: [['src/node/client-api/client-handler', 'stages.flushOperations();', ';']],
     story: ['test/sim/stage-stories', 'in the order in which they came'],
   },
   // A command that is dropped with its connection has an unknown outcome.

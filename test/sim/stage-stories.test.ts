@@ -25,12 +25,15 @@ const together = (world, requests, beforeStages = () => {}) => {
   return replies;
 };
 
-stories('at a lone node, requests of all kinds begin in the order in which they came', () => {
-  const { world } = cluster(1);
-  const [incr, get] = [requestOf('incr'), requestOf('get')];
-  const replies = together(world, [incr, incr, get, incr, GET, incr]);
-  assert.equal(Buffer.from(replies.splice(4, 1)[0].values[0]).toString(), '3');
-  assert.deepEqual(replies.map(lastOf), [1, 2, '2', 3, 4]);
+stories('a lone node begins requests in the order in which they came, also on a cold file', () => {
+  for (const readMs of [undefined, [1, 2]]) {
+    const { world } = cluster(1);
+    world.hosts[0].disk.faults.readMs = readMs;
+    const [incr, get] = [requestOf('incr'), requestOf('get')];
+    const replies = together(world, [incr, incr, get, incr, GET, incr]);
+    assert.equal(Buffer.from(replies.splice(4, 1)[0].values[0]).toString(), '3');
+    assert.deepEqual(replies.map(lastOf), [1, 2, '2', 3, 4]);
+  }
 });
 
 stories('a lone node refuses none of many reads at once', () => {

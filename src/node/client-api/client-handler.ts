@@ -1,4 +1,5 @@
 /** Takes the requests of clients, over a socket or in this process, to the capabilities that serve them. */
+import { isReadOnly } from '../../core/datatypes/operation.ts';
 import type { HandledRequest } from '../../wire/client-messages.ts';
 import { payloadBytesOf } from '../../wire/message-records.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
@@ -18,7 +19,7 @@ import { featureAwaitedByKeys } from '../membership/message-features.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { PrefetchGate } from '../storage/prefetch-gate.ts';
 
-type Dependencies = Pick<NodeBasics, 'state'> & {
+type Dependencies = Pick<NodeBasics, 'state' | 'stages'> & {
   readonly gate: Pick<PrefetchGate, 'holds' | 'hold'>;
   readonly ring: RingView;
   readonly features: Pick<ClusterFeatures, 'enabled' | 'areAllEnabled' | 'whenEnabled'>;
@@ -35,7 +36,7 @@ export const timeoutMsOf = (request: HandledRequest, otherwiseMs: number): numbe
 
 /** The needs and the handler of any request. */
 export const anyRequest = (
-  { state, gate, ring, features, watch }: Dependencies,
+  { state, stages, gate, ring, features, watch }: Dependencies,
   capabilities: Pick<CapabilitySet, 'served' | 'intercept'>,
 ): ServedRequest => {
   /** A request that has waited starts over, unless it is too late for that (RULES A17). */
@@ -59,6 +60,8 @@ export const anyRequest = (
       served.handle(request, answer, deadline);
   };
   const handle: Handle = (request, answer, deadline) => {
+    // Operations that write keep their order among themselves, in the queue of their key (A24).
+    if (request.type !== 'operate' || isReadOnly(request)) stages.flushOperations();
     // Not by a stopped node: a program that follows its status would never end.
     const isAlways = state() !== 'stopped' && ALWAYS_ANSWERED.has(request.type);
     const refusal = isAlways ? undefined : (stateRefusal(state()) ?? siteRefusal(ring));

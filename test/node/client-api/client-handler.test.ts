@@ -15,6 +15,7 @@ import { suite } from '../../suite.ts';
 
 const handlers = suite('what clients are told');
 
+const stages = { flushOperations: () => undefined };
 const DEADLINE = new Deadline({ nowMs: () => 0, stalls: () => 0 }, 1000);
 
 const GET = { type: 'get', key: keyOfText('k'), strict: false, timeoutMs: 1000 } as const;
@@ -33,7 +34,7 @@ const mortal: RecordOfKey = {
 const clientHandler = (parts) => {
   const capabilities = new CapabilitySet();
   const requestPart = anyRequest(
-    { ...parts, gate: { holds: () => false }, ring: {}, features: { enabled: [] } },
+    { ...parts, gate: { holds: () => false }, stages, ring: {}, features: { enabled: [] } },
     capabilities,
   );
   const status = { handle: (_, answer) => answer({ type: 'status-is' }) };
@@ -137,7 +138,7 @@ handlers('the wait for a cluster feature counts towards the timeout of a write',
   };
   const clock = { nowMs: () => nowMs, stalls: () => 0 };
   const { handle } = anyRequest(
-    { state: () => 'serving', ring: {}, features: { enabled, whenEnabled } },
+    { state: () => 'serving', stages, ring: {}, features: { enabled, whenEnabled } },
     { intercept: () => false, served: () => served },
   );
   for (const timeoutMs of [3000, 2100, 1000]) {
