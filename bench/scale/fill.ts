@@ -24,8 +24,6 @@ import { keyOf } from '../cluster/jobs.ts';
 
 /** The life that wrote all keys, according to the records. */
 const LIFE = startId('5ca1e5ca1e5ca1e5');
-/** Long, since one commit writes a whole partition. */
-const COMMIT_DEADLINE_MS = 600_000;
 
 type Open = { readonly storage: Storage; readonly forest: Forest; readonly unlock: () => void };
 
@@ -76,7 +74,7 @@ export const fill = async (
 
 const open = (dir: string): Open => {
   const unlock = lockDataDirectory(dir);
-  const storage = openLmdbStorage(dir, { commitDeadlineMs: COMMIT_DEADLINE_MS });
+  const storage = openLmdbStorage(dir);
   return { storage, forest: new Forest(storage), unlock };
 };
 
