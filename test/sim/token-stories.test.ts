@@ -156,6 +156,38 @@ stories('a late token does not undo a logout', () =>
   }),
 );
 
+stories('a logout ends the watches although their last node is gone', () =>
+  signedCluster(async ({ world, page, tokenOf, after }) => {
+    const answers = [tokenOf('42')];
+    const db = page(() => answers.shift());
+    const watched = followed(db.watch('user:42:a'), textOf);
+    const { node } = await db.get('user:42:a');
+    await after(100);
+    world.killForGood(world.hostOf(node));
+    await db.renewToken();
+    await after(10_000);
+    assert.equal(watched.error?.code, 'FORBIDDEN');
+  }),
+);
+
+stories('a resumed watch waits for a wiped node to learn the features of its cluster', () =>
+  signedCluster(async ({ world, page, tokenOf, server, after }) => {
+    const [host] = world.hosts;
+    const db = page(tokenOf('42'), { hosts: [host] });
+    const watched = followed(db.watch('user:42:a'), (item) => item.text());
+    await after(100);
+    const heal = world.cutOff([host]);
+    world.crash(host);
+    world.wipe(host);
+    world.start(host);
+    await after(20_000);
+    heal();
+    await server.set('user:42:a', 'later');
+    await after(20_000);
+    assert.deepEqual([watched.error, watched.items.at(-1)], [undefined, 'later']);
+  }),
+);
+
 stories('a logout also ends a connection that awaits its WELCOME', () =>
   signedCluster(async ({ world, page, tokenOf, after }) => {
     const answers = [tokenOf('42')];

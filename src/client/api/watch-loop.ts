@@ -22,9 +22,12 @@ const LIMIT_PAUSE_FACTOR = 5;
 export const mayPass = ({ details, retryable }: CoterieError): boolean =>
   (details['retryable'] ?? retryable) === true;
 
-/** The watches of a dead connection count towards the limits until its node has noticed. */
+/**
+ * The watches of a dead connection count towards the limits until its node has noticed. A feature
+ * that has served the watch is enabled, even if a node with a new disk has not heard of it yet.
+ */
 export const mayResume = (error: CoterieError): boolean =>
-  error.code === 'TOO_MANY_WATCHES' || mayPass(error);
+  error.code === 'TOO_MANY_WATCHES' || 'feature' in error.details || mayPass(error);
 
 /**
  * Yields what `itemsOf` makes of each batch, until `signal` aborts or the client is closed. It throws

@@ -353,6 +353,9 @@ export class SocketTransport implements Transport {
         if (isNew) this.#breakers.failed(address, address);
         this.#current = undefined;
         this.#problem = `${address}: ${reason}`;
+        // After a logout, the last node would refuse too, so its return is not awaited.
+        const isLoggedOut = typeof this.#options.token === 'object' && !connection.hasToken;
+        if (isRefused && isLoggedOut) this.#home = undefined;
         if (isRefused && this.#tried.add(address).size >= this.#addresses.length) {
           // Nodes reload their tokens one by one, so a refusal is final only if no other is left.
           const unknown = typeof this.#options.token === 'string' ? WRONG_TOKEN : NOT_SIGNED;
