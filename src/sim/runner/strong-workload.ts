@@ -187,9 +187,11 @@ export class StrongWorkload implements SideWorkload {
       plan,
       from: 0,
       build: requestOf,
-      done: (last, _, mayBeWritten) => {
+      done: (last, _, wasUnknown) => {
         this.#open -= 1;
         const reply = last && this.#lostDeclarations.covers(last) ? undefined : last;
+        // An operation waits for its feature, so a wiped node may have learnt the prefix meanwhile.
+        const mayBeWritten = wasUnknown || last?.type === 'operated';
         if (reply?.type === 'value') {
           key.lastRead = { value: valueIn(reply.values), context: reply.context };
         }
