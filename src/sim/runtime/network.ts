@@ -273,13 +273,18 @@ export class SimNetwork {
 
   /** Runs `arrive` at `due`, or once the way is no longer clogged and the receiver not paused. */
   #arrive(end: End, peer: End, due: number, arrive: () => void): void {
+    // The sender may have restarted by then, so the delay is reported again.
+    const arriveLate = (): void => {
+      this.failed(end.host, peer.host);
+      arrive();
+    };
     this.#clock.schedule(() => {
       const held = this.#clogs.get(`${end.host} ${peer.host}`);
       const pausedMs = this.pausedForMs(peer.host);
       if (held !== undefined || pausedMs > 0) this.#fail(end.host, peer.host);
-      if (held !== undefined) held.push(arrive);
+      if (held !== undefined) held.push(arriveLate);
       // A process that wakes up runs the timers that are due before it reads a socket.
-      else if (pausedMs > 0) this.#clock.schedule(arrive, pausedMs + 0.001);
+      else if (pausedMs > 0) this.#clock.schedule(arriveLate, pausedMs + 0.001);
       else arrive();
     }, due - this.#clock.nowMs);
   }
