@@ -72,6 +72,15 @@ stories('one member moves one segment, to each replica and to a reader that is n
   assert.deepEqual(storedAt(stranger), []);
 });
 
+stories('a reader fetches again what left its cache while it waited for a slow owner', () => {
+  const { world, run, first, owners, stranger } = setUp({ cacheBytes: 0 });
+  run(first, FILL);
+  for (const slow of owners) {
+    world.network.fartherMs = (from) => (from === world.hosts[slow].name ? 20 : 0);
+    assert.equal(run(stranger, 'smembers', { r: 3 }, 2000).length, MEMBERS);
+  }
+});
+
 stories('an owner that was away gets them in pieces, even without room in the caches', () => {
   const { world, run, first, owners, stranger, sent, storedAt } = setUp({ cacheBytes: 0 });
   const away = world.hosts[owners[2]];

@@ -5,6 +5,7 @@ import { charged } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { applying } from '../../core/datatypes/operation.ts';
 import { MissingSegment } from '../../core/datatypes/segments/segment.ts';
+import { segmentIdsIn } from '../../core/record/segment-list.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
@@ -34,8 +35,7 @@ export const readOnly = (
     deadline.charge?.(stepsOfRecord(found.record));
     compute(dependencies, operation, found, deadline, (reply) => {
       if (!(reply instanceof MissingSegment)) hear(reply);
-      else if (!isPartial) hear(failedReply(reply));
-      else fetchTouched(dependencies, { operation, found, deadline, hear }, reply.id);
+      else fetchTouched(dependencies, { operation, found, deadline, hear, isPartial }, reply);
     });
   });
 };
@@ -89,13 +89,17 @@ type Reading = {
   readonly found: Found;
   readonly deadline: Deadline;
   readonly hear: Hear;
+  readonly isPartial: boolean;
 };
 
-/** Fetches each segment that the operation stops at. Half of the time is kept for the second get. */
+/**
+ * Fetches each segment that the operation stops at. Half of the time is kept for the second get.
+ * That get's segments may leave the cache before its last answer comes, and are then fetched again.
+ */
 const fetchTouched = (
   dependencies: Dependencies,
-  { operation, found, deadline, hear }: Reading,
-  first: SegmentId,
+  { operation, found, deadline, hear, isPartial }: Reading,
+  missing: MissingSegment,
 ): void => {
   const { clock, segmentFetches } = dependencies;
   const timer = clock.setTimeout(() => end(undefined), deadline.leftMs / 2);
@@ -104,6 +108,7 @@ const fetchTouched = (
     isOver = true;
     clock.clearTimeout(timer);
     if (reply !== undefined) hear(reply);
+    else if (!isPartial) hear(failedReply(missing));
     else if (dependencies.state() === 'stopped') hear(stateRefusal('stopped')!);
     else if (deadline.hasPassed) hear(TOO_LATE);
     else readOnly(dependencies, operation, deadline, hear, false);
@@ -124,5 +129,5 @@ const fetchTouched = (
         });
       },
     });
-  fetch([first]);
+  fetch(isPartial ? [missing.id] : [...segmentIdsIn(found.record)]);
 };
