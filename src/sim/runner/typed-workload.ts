@@ -25,7 +25,7 @@ import type { PlannedChange } from './renewals.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
-import { tableDialect } from './table-commands.ts';
+import { INT_MAX, tableDialect } from './table-commands.ts';
 import { CHANGES_MAX, DIALECTS } from './typed-commands.ts';
 import type { Dialect } from './typed-commands.ts';
 import { TypedRequests, operationOf, shown, viewOf } from './typed-requests.ts';
@@ -112,13 +112,14 @@ export class TypedWorkload implements SideWorkload {
 
   settle(stepper: Stepper): void {
     const { world, scenario } = this.#dependencies;
-    const lastExpiryMs = this.#wallMs + scenario.ttlMsMax;
+    const ttlMsMax = Math.max(scenario.ttlMsMax, INT_MAX * 1000);
+    const lastExpiryMs = this.#wallMs + ttlMsMax;
     const isEqual = (): boolean => scenario.hintsOnly || rootsAreEqual(world);
     const isDone = (): boolean =>
       isEqual() && this.#keys.every((key) => isSwept(world, key, lastExpiryMs));
     stepper.advanceUntil('owners become equal', isEqual);
     const mayWait = !hasTrueClocks(scenario) || world.hosts.some(({ node }) => node === undefined);
-    if (mayWait) stepper.advanceWhile(scenario.ttlMsMax + SWEEP_MS_MAX, () => !isDone());
+    if (mayWait) stepper.advanceWhile(ttlMsMax + SWEEP_MS_MAX, () => !isDone());
     else stepper.advanceUntil('expired typed keys are removed', isDone);
   }
 
