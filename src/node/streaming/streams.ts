@@ -228,8 +228,12 @@ export class Streams implements StreamsPorts {
     if (!rebuild.usesStreams || !takesPart()) return;
     const isOpen = (partition: PartitionId): boolean => this.#open.has(partition);
     const isAvoided = (source: NodeId): boolean => this.#linkTo(source).isAvoided(nowMs);
+    // A source that is no owner any more may delete its rows during the stream (C6).
     const isFutile = ({ partition, source }: Pull): boolean =>
-      !ring.isOwner(partition) || ring.healthOf(source) === 'down' || isAvoided(source);
+      !ring.isOwner(partition) ||
+      !ring.ownersInAllSites(partition).includes(source) ||
+      ring.healthOf(source) === 'down' ||
+      isAvoided(source);
     while (this.#open.size < STREAMS_PER_CREDIT * config.streams.windowPages) {
       const filling = this.#queue.next(isOpen, isAvoided);
       const pull = filling === undefined ? pulls.next(isOpen, isFutile) : undefined;
