@@ -15,7 +15,7 @@ import { siteLayoutOf } from './site-layout.ts';
 import type { SiteLayout } from './site-layout.ts';
 import { SITE_FAULTS } from './sites.ts';
 import { STRONG_FAULTS } from './strong-faults.ts';
-import { fullOrNone, loweredOf, networkOf, someOf, strikesOf } from './swarm.ts';
+import { fullOrNone, knobsOf, loweredOf, networkOf, someOf, strikesOf } from './swarm.ts';
 import type { Strike } from './swarm.ts';
 
 /** One operation of a client. */
@@ -225,7 +225,10 @@ export const scenarioOf = (seed: number, options: ScenarioOptions = {}): Scenari
     n,
     keys: [...keys, ...freshKeys],
     freshKeys,
-    config: hintsOnly ? withHintsOnly(config) : config,
+    config: {
+      ...(hintsOnly ? withHintsOnly(config) : config),
+      collections: collectionsOf(seed, hasSites),
+    },
     strong,
     side,
     transactions: side === 'typed' || side === 'strong' ? transactionsOf(seed) : undefined,
@@ -360,7 +363,6 @@ const configOf = (
     ...linksOf(seed, calm),
     // Values are short, and a lost batch is awaited the longer, the larger it may be.
     hintBatchBytesMax: 64 * 1024,
-    collections: collectionsOf(seed),
     turnStepsMax: pick(random, [DEFAULT_CONFIG.turnStepsMax, 20_000, 1000, 100]),
   };
 };
@@ -395,13 +397,15 @@ const streamsOf = (seed: number, paddingBytes: number): Config['streams'] => {
 };
 
 /** Mostly a segment holds one entry or a few. A small cache soon forgets those that were replaced. */
-const collectionsOf = (seed: number): Config['collections'] => {
+const collectionsOf = (seed: number, hasSites: boolean): Config['collections'] => {
   const random = randomStream(seed, 'collections');
   const { collections } = DEFAULT_CONFIG;
+  // Tiny pieces from afar come too late, so the next try must find them in the cache (RULES L4).
+  const needsCache = hasSites && 'segments.pieceBytes' in knobsOf(seed);
   return {
     ...collections,
     inlineBytesMax: pick(random, [1, 1, 40, 70, 120, collections.inlineBytesMax]),
-    cacheBytes: pick(random, [3000, collections.cacheBytes]),
+    cacheBytes: needsCache ? collections.cacheBytes : pick(random, [3000, collections.cacheBytes]),
   };
 };
 
