@@ -680,7 +680,13 @@ const TYPED_KEYS: readonly SeedMutant[] = [
   },
   {
     name: 'a failed operation repeated at the next owner (T1)',
-    changes: [['actors/operation', '!isRefused || !PASSED_OVER.has(reply.code)', 'false']],
+    changes: [
+      [
+        'actors/operation',
+        '!isRefused || !PASSED_OVER.has(reply.code)',
+        'attempts.passedOver.includes(node)',
+      ],
+    ],
     invariant: 'no change counts twice',
     options: SPLITS,
     needs: withTypedKeys,
