@@ -57,7 +57,8 @@ export class CommitQueue<Changes> {
 
   async #writeAll(): Promise<void> {
     this.#isBusy = true;
-    await undefined;
+    // A commit begins at once, since a microtask would wait for all socket writes of the turn.
+    if (this.#waiting.answers.length === 0) await undefined;
     while (this.#waiting.answers.length > 0) {
       const batch = this.#waiting;
       this.#waiting = new Batch();

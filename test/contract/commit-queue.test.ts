@@ -33,17 +33,18 @@ const slowDisk = (deadlineMs = 10_000) => {
 queues('a commit begins once the one before is durable, with all that came meanwhile', async () => {
   const { begun, said, add } = slowDisk();
   ['a', 'b'].forEach((change) => add(change));
+  assert.equal(begun.length, 1, 'the first waits for nothing');
   await turn();
   ['c', 'd'].forEach((change) => add(change));
   await turn();
   assert.deepEqual(
     begun.map(({ changes }) => changes),
-    [['a', 'b']],
+    [['a']],
   );
   begun[0]!.succeed();
   await turn();
-  assert.deepEqual(said, ['a durable', 'b durable']);
-  assert.deepEqual(begun[1]!.changes, ['c', 'd']);
+  assert.deepEqual(said, ['a durable']);
+  assert.deepEqual(begun[1]!.changes, ['b', 'c', 'd']);
 });
 
 queues('after a failure nothing more is begun, and all fail', async () => {
@@ -105,6 +106,7 @@ queues('an answer that throws does not keep the others from theirs', async () =>
   const listeners = process.listeners('uncaughtException');
   process.removeAllListeners('uncaughtException');
   process.once('uncaughtException', (error) => thrown.push(error.message));
+  add('first');
   queue.add('a', 0, () => {
     throw new Error('of its caller');
   });
@@ -112,13 +114,14 @@ queues('an answer that throws does not keep the others from theirs', async () =>
   await turn();
   begun[0]!.succeed();
   await turn();
-  add('c');
-  await turn();
   begun[1]!.succeed();
+  await turn();
+  add('c');
+  begun[2]!.succeed();
   await turn();
   listeners.forEach((listener) => process.on('uncaughtException', listener));
   assert.deepEqual(thrown, ['of its caller']);
-  assert.deepEqual(said, ['b durable', 'c durable']);
+  assert.deepEqual(said, ['first durable', 'b durable', 'c durable']);
 });
 
 queues('it is idle when all that came before has been answered', async () => {
