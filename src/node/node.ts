@@ -146,10 +146,10 @@ export class Node {
   /** Persists who this node is, then listens, greets its peers and serves as soon as it may. */
   start(): void {
     const { storage, links, seeds, advertise, trace } = this.#parts;
-    this.#mark('running');
     // If this commit fails, so does the next.
     if (this.#parts.isRestored === true && this.#earlier !== undefined)
       markAsCopy(storage, () => undefined);
+    this.#mark('running');
     const { incarnation } = this.#identity;
     trace.log('info', 'node.started', {
       ...{ address: advertise, incarnation, after: lastEnd(this.#earlier) },
