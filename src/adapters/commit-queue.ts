@@ -58,6 +58,7 @@ export class CommitQueue<Changes> {
   async #writeAll(): Promise<void> {
     this.#isBusy = true;
     // A commit begins at once, since a microtask would wait for all socket writes of the turn.
+    // Only the task of `whenIdle` is deferred.
     if (this.#waiting.answers.length === 0) await undefined;
     while (this.#waiting.answers.length > 0) {
       const batch = this.#waiting;

@@ -141,15 +141,15 @@ const typeOfCommand = (name: string): ValueType | 'any' => {
   return type as ValueType | 'any';
 };
 
-/** An `INT` may also be the lifetime of a SETEX, in seconds. */
-export const INT_MAX = 9;
+/** Random integer arguments go up to this, so a SETEX lasts at most this many seconds. */
+export const ARGUMENT_MAX = 9;
 
 /** Returns the command `name` with random arguments, and without its key. */
 export const lineOf = (name: string, random: Random, expiresAt: number): string => {
   const form = ARGUMENTS[typeOfCommand(name)][name]!;
   const args = form
     .replaceAll('NAME', () => `${random.integer(20)}~`)
-    .replaceAll('INT', () => `${1 + random.integer(INT_MAX)}`)
+    .replaceAll('INT', () => `${1 + random.integer(ARGUMENT_MAX)}`)
     .replaceAll('MS', `${expiresAt}`)
     .replaceAll('SECONDS', `${Math.ceil(expiresAt / 1000)}`);
   return `${name} ${args}`.trim();

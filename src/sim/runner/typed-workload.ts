@@ -25,7 +25,7 @@ import type { PlannedChange } from './renewals.ts';
 import { SIDE_PREFIX } from './side-workload.ts';
 import type { SideDependencies, SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
-import { INT_MAX, tableDialect } from './table-commands.ts';
+import { ARGUMENT_MAX, tableDialect } from './table-commands.ts';
 import { CHANGES_MAX, DIALECTS } from './typed-commands.ts';
 import type { Dialect } from './typed-commands.ts';
 import { TypedRequests, operationOf, shown, viewOf } from './typed-requests.ts';
@@ -112,7 +112,7 @@ export class TypedWorkload implements SideWorkload {
 
   settle(stepper: Stepper): void {
     const { world, scenario } = this.#dependencies;
-    const ttlMsMax = Math.max(scenario.ttlMsMax, INT_MAX * 1000);
+    const ttlMsMax = Math.max(scenario.ttlMsMax, ARGUMENT_MAX * 1000);
     const lastExpiryMs = this.#wallMs + ttlMsMax;
     const isEqual = (): boolean => scenario.hintsOnly || rootsAreEqual(world);
     const isDone = (): boolean =>

@@ -400,7 +400,7 @@ const streamsOf = (seed: number, paddingBytes: number): Config['streams'] => {
 const collectionsOf = (seed: number, hasSites: boolean): Config['collections'] => {
   const random = randomStream(seed, 'collections');
   const { collections } = DEFAULT_CONFIG;
-  // Tiny pieces from afar come too late, so the next try must find them in the cache (RULES L4).
+  // Between sites, a fetch in tiny pieces times out, so its retry needs the cache (RULES L4).
   const needsCache = hasSites && 'segments.pieceBytes' in knobsOf(seed);
   return {
     ...collections,
