@@ -85,10 +85,11 @@ export class StreamChecks {
     const { digest, world } = this.#parts;
     const op = ops.find(({ table, key }) => table === 'meta' && sameBytes(key, META.cursors));
     if (op?.type !== 'put' || host.node === undefined) return;
-    for (const { source, sourceGeneration, partition, view, after } of decodeCursors(
-      digest,
-      op.value,
-    )) {
+    const generation = new TextDecoder().decode(host.disk.platter.get('meta', META.generation));
+    for (const cursor of decodeCursors(digest, op.value)) {
+      // A cursor from before a loss stays in the row, but no stream resumes at it.
+      if (cursor.ownGeneration !== generation) continue;
+      const { source, sourceGeneration, partition, view, after } = cursor;
       const stream = nameOf(host.id, source, partition);
       const position = `${view} ${sourceGeneration} ${after.join()}`;
       if (this.#positions.get(stream) === position) continue;
