@@ -78,7 +78,7 @@ export const read: Form<Message<'read'>> = {
     key.write(writer, message.key);
     want.write(writer, message.want);
     maybe(writer, text, message.cause);
-    if (message.evenIfIncomplete !== undefined) maybe(writer, flag, message.evenIfIncomplete);
+    maybe(writer, flag, message.evenIfIncomplete);
   },
   read: (reader) => {
     const message: Draft<'read'> = {

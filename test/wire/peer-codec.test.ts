@@ -236,10 +236,12 @@ frames('what a get and a put say keeps its bytes: nodes of another minor version
   assert.deepEqual(decodePeerFrame(bytesOfHex(`0000002e${untilHash}`)), [
     { ...write, ...optional },
   ]);
+  const read = { type: 'read', request, key, want: 'header', cause } as const;
+  assert.deepEqual(decodePeerFrame(bytesOfHex('0000000c05ac02016b0101046e322e37')), [read]);
   const known: Readonly<Record<string, PeerMessage>> = {
     [`00000037${untilHash}010000000000000103`]: { ...write, ...optional, hash: 259n },
     '0000000406ac0201': { type: 'written', request, durable: true },
-    '0000000c05ac02016b0101046e322e37': { type: 'read', request, key, want: 'header', cause },
+    '0000000d05ac02016b0101046e322e3700': read,
     '0000000b07ac0201030104000102ff': {
       type: 'answer',
       request,
@@ -280,10 +282,11 @@ frames('a message, and a field at an end, of a newer node is passed over', () =>
   const [pong] = encodePeerFrame([{ type: 'pong' }]);
   const newerMessage = new Uint8Array([0, 0, 0, 3, 200, 1, 2]);
   assert.deepEqual(decodePeerFrame(Buffer.concat([newerMessage, pong!])), [{ type: 'pong' }]);
-  const told = { type: 'pong', sentAtMs: 1.5, wallMs: 2.5 } as const;
-  const newerField = Buffer.concat([encodePeerFrame([told])[0]!, new Uint8Array([1, 2])]);
-  newerField.writeUInt32BE(newerField.length - 4);
-  assert.deepEqual(decodePeerFrame(Buffer.concat([newerField, pong!])), [told, { type: 'pong' }]);
+  for (const told of ONE_OF_EACH) {
+    const newerField = Buffer.concat([encodePeerFrame([told])[0]!, new Uint8Array([1, 2])]);
+    newerField.writeUInt32BE(newerField.length - 4);
+    assert.deepEqual(decodePeerFrame(Buffer.concat([newerField, pong!])), [told, { type: 'pong' }]);
+  }
 });
 
 frames('a field at an end that an older node does not know is absent', () => {
