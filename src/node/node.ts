@@ -149,7 +149,6 @@ export class Node {
     // If this commit fails, so does the next.
     if (this.#parts.isRestored === true && this.#earlier !== undefined)
       markAsCopy(storage, () => undefined);
-    this.#mark('running');
     const { incarnation } = this.#identity;
     trace.log('info', 'node.started', {
       ...{ address: advertise, incarnation, after: lastEnd(this.#earlier) },

@@ -351,4 +351,16 @@ backups('progress ends when writes end: an idle cluster commits nothing', () => 
   assert.equal(c.world.commits, commits);
 });
 
+backups('a start marks a restored file first, then stores its book and identity together', () => {
+  const { world } = cluster(1);
+  const [host] = world.hosts;
+  const rowsOf = (ops) => ops.map(({ key }) => Buffer.from(key).toString());
+  const commits = [];
+  world.crash(host);
+  host.isRestored = true;
+  world.observe((event) => event.type === 'committing' && commits.push(rowsOf(event.ops)));
+  world.start(host);
+  assert.deepEqual(commits, [['birthmark'], ['book', 'self']]);
+});
+
 backups.run();

@@ -166,6 +166,7 @@ stories('the next owner takes over, and a counter grows by a writer for each sta
 
 stories('an operation whose owner dies is unknown, and is not repeated', () => {
   const { world, run, first, second } = typed();
+  for (const { disk } of world.hosts) disk.faults.commitMs = [20, 20];
   let reply;
   world.ask(world.hosts[second], requestOf('incr'), (answer) => (reply = answer));
   until(world, 'the write', () => world.hosts[second].node.recordOf(KEY) !== undefined, 1000, 0.05);

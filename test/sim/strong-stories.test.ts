@@ -308,7 +308,10 @@ stories('an acceptor keeps its promise through a power loss', () => {
       endedMs: Infinity,
     };
     history.push(timed);
-    world.ask(host, { ...INCR, timeoutMs: 20_000 }, ({ results }) => {
+    world.ask(host, { ...INCR, timeoutMs: 20_000 }, ({ results, details }) => {
+      timed.isAnswered = true;
+      // The rival may give up while the shared acceptor restarts, and its increment may count later.
+      if (host === rival && details?.outcome === 'unknown') return;
       timed.operation.result = Number(results[0]);
       timed.endedMs = world.clock.nowMs;
     });
@@ -331,7 +334,7 @@ stories('an acceptor keeps its promise through a power loss', () => {
   world.start(shared);
   world.clock.advance(1000);
   increment(first);
-  until(world, 'the increments', () => history.every(({ endedMs }) => endedMs < Infinity));
+  until(world, 'the increments', () => history.every(({ isAnswered }) => isAnswered));
   assert.equal(whyNotLinearizable(history), undefined);
 });
 
