@@ -2,6 +2,7 @@
  * Brings rows of LMDB into the page cache on libuv's threads, and tells by the major faults of the
  * process whether that is needed. All stores of a process share the threads, and so one prefetcher.
  */
+import { performance } from 'node:perf_hooks';
 import { clearInterval, setImmediate, setInterval } from 'node:timers';
 import { once } from './once.ts';
 
@@ -23,8 +24,8 @@ const WAITING_MAX = 8192;
 const SILENCE_MS = 50;
 /** Each major fault allows `perFault` more prefetches, so they stop once few need the disk. */
 const PREFETCHES = { perFault: 100, savedMax: 10_000 } as const;
-/** While the file seems to be cached, `isCold` counts faults only once in this many calls. */
-const QUESTIONS_PER_COUNT = 16;
+/** While the file seems to be cached, `isCold` counts faults at most this often. */
+const COUNT_EVERY_MS = 10;
 
 /** Windows counts faults that need no disk as major ones. */
 const majorFaults = (): number =>
@@ -40,7 +41,7 @@ export class Prefetcher {
   #isStuck = false;
   #faults: number;
   #prefetchesLeft = 0;
-  #questions = 0;
+  #countedAtMs = -Infinity;
 
   constructor(countFaults: () => number = majorFaults) {
     this.#countFaults = countFaults;
@@ -48,7 +49,8 @@ export class Prefetcher {
   }
 
   isCold(): boolean {
-    if (this.#prefetchesLeft <= 0 && this.#questions++ % QUESTIONS_PER_COUNT === 0) this.#count();
+    if (this.#prefetchesLeft <= 0 && performance.now() - this.#countedAtMs >= COUNT_EVERY_MS)
+      this.#count();
     return this.#prefetchesLeft > 0 && !this.#isStuck;
   }
 
@@ -101,5 +103,6 @@ export class Prefetcher {
     this.#prefetchesLeft = Math.min(this.#prefetchesLeft + earned, PREFETCHES.savedMax);
     this.#hasAdvanced ||= earned > 0 && !this.#isStuck;
     this.#faults = faults;
+    this.#countedAtMs = performance.now();
   }
 }

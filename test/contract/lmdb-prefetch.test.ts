@@ -6,14 +6,13 @@ import { suite } from '../suite.ts';
 const prefetching = suite('prefetches of LMDB');
 const KEYS = [Uint8Array.of(1)];
 
-prefetching('they begin with a major fault, and end when faults do', () => {
+prefetching('they begin with a major fault, and end when faults do', async () => {
   let faults = 0;
   const prefetcher = new Prefetcher(() => faults);
   const table = { prefetch: (_, done) => done() };
-  const asked = () => Array.from({ length: 16 }, () => prefetcher.isCold()).at(-1);
-  assert.equal(asked(), false);
+  assert.equal(prefetcher.isCold(), false);
   faults += 2;
-  assert.equal(asked(), true);
+  await eventually('the faults are counted', () => prefetcher.isCold());
   let prefetches = 0;
   while (prefetcher.isCold()) prefetcher.prefetch(table, KEYS, () => prefetches++);
   assert.equal(prefetches, 200);
