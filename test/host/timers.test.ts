@@ -69,6 +69,20 @@ timers('keep the same times as a clock of their own each would', () => {
   );
 });
 
+timers('beside an endless wait, waits that follow each other share one timer of the clock', () => {
+  const world = new WorldClock();
+  const life = new LifeClock(world);
+  const clock = new Timers(life);
+  const endless = clock.setTimeout(assert.fail, Infinity);
+  for (let i = 0; i < 10; i++) clock.clearTimeout(clock.setTimeout(assert.fail, 100));
+  assert.deepEqual([world.pending, life.pending], [1, 1]);
+  world.advance(100);
+  assert.equal(life.pending, 0);
+  clock.clearTimeout(clock.setTimeout(assert.fail, 100));
+  clock.clearTimeout(endless);
+  assert.equal(life.pending, 0);
+});
+
 timers('what was called off is let go of, also behind one that waits long', async () => {
   const clock = new Timers(new LifeClock(new WorldClock()));
   clock.setTimeout(() => undefined, 10);

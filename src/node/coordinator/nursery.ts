@@ -6,7 +6,7 @@
  */
 import { createActor } from 'xstate';
 import type { AnyActorLogic, AnyActorRef } from 'xstate';
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { AllSitesEvent } from '../../../actors/all-sites.ts';
 import type { BatchedEvent } from '../../../actors/batched.ts';
@@ -85,6 +85,8 @@ export class Nursery {
   readonly #watch: Watch | undefined;
   readonly #host: ActorHost;
   readonly #timers: Timers;
+  /** This wait keeps the clock's timer from being cleared and set again between two requests. */
+  readonly #endlessWait: Timer;
   readonly #stages: Stages;
   readonly #trace: Trace;
   readonly #aliveMax: number;
@@ -100,6 +102,7 @@ export class Nursery {
     this.#watch = watch;
     this.#host = host;
     this.#timers = new Timers(clock);
+    this.#endlessWait = this.#timers.setTimeout(() => undefined, Infinity);
     this.#lastRequest = firstRequest;
     this.#trace = trace;
     this.#aliveMax = aliveMax;
@@ -245,6 +248,7 @@ export class Nursery {
     this.#onEmpty = [];
     for (const { life } of this.#alive.values()) life.stop();
     this.#alive.clear();
+    this.#timers.clearTimeout(this.#endlessWait);
   }
 
   #bury(request: RequestId, how: 'done' | 'crashed'): void {
