@@ -51,7 +51,9 @@ export const readCbor = (
   copy: CopyOf = kept,
   text: TextIn = textIn,
 ): GateResult => {
-  const walk = new Walk(plainView(bytes), limits, copy, text);
+  // A view of a small plain array would make V8 allocate a buffer for it.
+  const plain = bytes.constructor === Uint8Array ? bytes : plainView(bytes);
+  const walk = new Walk(plain, limits, copy, text);
   const reason = walk.item(1) ?? walk.end();
   if (reason !== undefined) return { type: 'malformed', offset: walk.at, reason };
   return { type: 'ok', item: walk.read };

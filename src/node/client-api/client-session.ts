@@ -8,6 +8,7 @@
  * A refused request never ends a greeted connection; a frame of the protocol between nodes, a token
  * that is no longer valid, or a client that does not read its answers does.
  */
+import { kept } from '../../core/base/bytes.ts';
 import { Arrival } from '../../core/base/deadline.ts';
 import type { Deadline } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
@@ -156,8 +157,7 @@ export class ClientSession implements ConnectionEvents {
     const isLarge = frame.length >= SMALL_FRAME_BYTES;
     const savesCopy = isLarge && flow.nextInput === undefined && this.#mayDecode(frame);
     // HELLO is never queued, since a client may send only a few bytes before it is accepted.
-    if (this.#state === 'serving' && !savesCopy)
-      return flow.guard(() => flow.queue(new Uint8Array(frame)));
+    if (this.#state === 'serving' && !savesCopy) return flow.guard(() => flow.queue(kept(frame)));
     flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
     this.#regulate();
   }
