@@ -5,6 +5,7 @@ import { tokenHash } from '../../node/client-api/client-access.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { signToken } from '../../client/sign-token.ts';
+import { CoterieError } from '../../core/base/errors.ts';
 import { print } from '../data/data.ts';
 import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { durationIn } from '../shared/flag-values.ts';
@@ -128,12 +129,12 @@ const remove = (which: string, { file, json }: Flags): void => {
 
 const sign = ({ privateKey, role, lifetime, json, ...claims }: SignFlags): void => {
   const pem = flagValue('--private-key', () => textOfFile(privateKey));
-  const token = signToken({
-    ...claims,
-    privateKey: pem,
-    roles: role,
-    ttlMs: lifetime && lifetime * 1000,
-  });
-  if (json === true) print({ token });
-  else process.stdout.write(`${token}\n`);
+  const ttlMs = lifetime && lifetime * 1000;
+  try {
+    const token = signToken({ ...claims, privateKey: pem, roles: role, ttlMs });
+    if (json === true) print({ token });
+    else process.stdout.write(`${token}\n`);
+  } catch (error) {
+    throw error instanceof CoterieError ? usage(error.message) : error;
+  }
 };
