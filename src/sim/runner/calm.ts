@@ -29,7 +29,6 @@ import type { Paths } from '../checkers/paths.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { hostsOf } from '../world/sites.ts';
 import { bringBackGone, giveUpRemoved } from './gone-nodes.ts';
-import type { SideWorkload } from './side-workload.ts';
 import type { Stepper } from './stepper.ts';
 import type { Watchers } from './watchers.ts';
 import type { Workload } from './workload.ts';
@@ -66,7 +65,7 @@ export const settle = (
   scenario: Scenario,
   paths: Paths,
   digest: Digest,
-  side: SideWorkload | undefined,
+  settleSide: () => void,
 ): void => {
   const { world } = stepper;
   const { history } = workload;
@@ -74,20 +73,22 @@ export const settle = (
   workload.wrapUp();
   stepper.advanceUntil('the workload ends', () => workload.isDone);
   const removed = new Set(scenario.removesDead ? removeDead(world, paths) : []);
-  stepper.advanceWhile(OPERATOR_COMES_MS, () => unrestOf(world, removed) !== '');
-  if (unrestOf(world, removed) !== '') {
-    for (const id of removeDead(world, paths)) removed.add(id);
-  }
-  const settles = (): void =>
+  const settles = (): void => {
+    stepper.advanceWhile(OPERATOR_COMES_MS, () => unrestOf(world, removed) !== '');
+    if (unrestOf(world, removed) !== '') {
+      for (const id of removeDead(world, paths)) removed.add(id);
+    }
     stepper.advanceUntil(
       'hints drain, partitions are complete and where they belong',
       () => unrestOf(world, removed) === '',
       () => unrestOf(world, removed),
     );
+  };
   settles();
-  side?.settle?.(stepper);
+  settleSide();
   stepper.advance(LINGER_MS);
-  // A membership change made in the last moment of the faults may have spread only now.
+  // A membership change made in the last moment of the faults may have spread only now, and the
+  // sweep of expired keys may have left a hint for a dead node.
   settles();
   checkHints(world);
   checkOwnership(world);

@@ -141,7 +141,8 @@ const run = (options: RunOptions): RunResult => {
     endFaults(world);
     killForGood(world, scenario);
     enter('calm');
-    settle(stepper, workload, watchers, scenario, paths, digest, side);
+    const settleSide = (): void => side?.settle?.(stepper, transactions.strongKeys);
+    settle(stepper, workload, watchers, scenario, paths, digest, settleSide);
     side?.checkFinal(stepper);
     pubsub.checkFinal(stepper);
     enter('end');

@@ -21,7 +21,7 @@ export type SideWorkload = {
   /** Lets the requests under way end, and begins no others. Throws InvariantBroken. */
   end(stepper: Stepper): void;
   /** The partitions are where they belong, and may still change. Throws InvariantBroken. */
-  settle?(stepper: Stepper): void;
+  settle?(stepper: Stepper, otherStrongKeys: readonly string[]): void;
   /** The cluster has converged. Throws InvariantBroken. */
   checkFinal(stepper: Stepper): void;
 };

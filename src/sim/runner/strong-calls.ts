@@ -22,8 +22,9 @@ export type Condition = { readonly value: string | undefined; readonly context?:
 export const valueIn = (values: readonly Uint8Array[]): string | undefined =>
   values.length === 0 ? undefined : values.map((each) => byteString(each)).join(' beside ');
 
-export const getCall = (key: Key): StrongCall => ({
-  requestOf: () => ({ type: 'get', key, strict: false, timeoutMs: TRY_TIMEOUT_MS }),
+/** Only a `typed` get can read a collection. */
+export const getCall = (key: Key, typed = false): StrongCall => ({
+  requestOf: () => ({ type: 'get', key, typed, strict: false, timeoutMs: TRY_TIMEOUT_MS }),
   operationIn: (reply) =>
     reply.type === 'value'
       ? { type: 'read', value: valueIn(reply.values), version: reply.version }

@@ -87,8 +87,10 @@ export class StrongWorkload implements SideWorkload {
     this.#votes.keepReading();
   }
 
-  settle(stepper: Stepper): void {
+  settle(stepper: Stepper, otherStrongKeys: readonly string[]): void {
     for (const key of this.#keys) this.#askInCalm(stepper, key, getCall(keyOfLabel(key.name)));
+    for (const name of otherStrongKeys)
+      this.#askUntilServed(stepper, name, getCall(keyOfLabel(name), true));
     this.#votes.check(stepper);
     this.#operator.finish(stepper);
   }
@@ -122,18 +124,23 @@ export class StrongWorkload implements SideWorkload {
   #askInCalm(stepper: Stepper, key: StrongKey, call: StrongCall): HandledReply {
     const { world } = this.#dependencies;
     const startedMs = world.clock.nowMs;
+    const reply = this.#askUntilServed(stepper, key.name, call);
+    this.#record(key, call.operationIn(reply)!, startedMs, world.clock.nowMs);
+    return reply;
+  }
+
+  /** The operator recovers the key if too many of its rows are damaged. */
+  #askUntilServed(stepper: Stepper, name: string, call: StrongCall): HandledReply {
+    const { world } = this.#dependencies;
     for (let attempt = 1; ; attempt++) {
       const replies: HandledReply[] = [];
       world.ask(this.#pick(servingHosts(world)), call.requestOf(attempt), (it) => replies.push(it));
-      stepper.advanceUntil(`${key.name} is answered`, () => replies.length > 0);
+      stepper.advanceUntil(`${name} is answered`, () => replies.length > 0);
       const reply = replies[0]!;
-      if (reply.type !== 'failed') {
-        this.#record(key, call.operationIn(reply)!, startedMs, world.clock.nowMs);
-        return reply;
-      }
-      demand(attempt < FINAL_TRIES, 'strong keys return', key.name, () => reply.message);
+      if (reply.type !== 'failed') return reply;
+      demand(attempt < FINAL_TRIES, 'strong keys return', name, () => reply.message);
       const isDamaged = reply.message.includes('has a damaged row');
-      if (isDamaged && attempt === FINAL_TRIES / 2) this.#operator.recover(key.name);
+      if (isDamaged && attempt === FINAL_TRIES / 2) this.#operator.recover(name);
       stepper.advance(1000);
     }
   }

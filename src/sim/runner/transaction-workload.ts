@@ -1,5 +1,5 @@
 /**
- * Simulates a simulated Redis client that pipelines transactions on one list, ordinary or strong.
+ * Simulates a Redis client that pipelines transactions on one list, ordinary or strong.
  * Each pushes its own element, does costly work, and pushes the element again. So a list that holds
  * an element only once shows a part of a transaction (RULES T10).
  */
@@ -54,6 +54,10 @@ export class TransactionWorkload {
     this.#redis = new RedisClients({ ...dependencies, scenario: { ...scenario, config } });
     if (OPERATION_STEPS_MAX.value < OPERATION_STEPS_MAX.usual) this.#costly.push(SEARCH);
     if (resultBytesMaxOf(replica) < replica.recordBytesMax) this.#costly.push(READ);
+  }
+
+  get strongKeys(): readonly string[] {
+    return this.#lists.map(({ name }) => name).filter((name) => name.startsWith(STRONG_PREFIX));
   }
 
   start(): void {
