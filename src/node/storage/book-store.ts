@@ -46,7 +46,7 @@ export const formatFault = (
 export const lastEnd = (earlier: Identity | undefined): string =>
   earlier === undefined ? 'nothing' : earlier.life === 'stopped' ? 'a clean stop' : 'a crash';
 
-export const loadBook = (storage: Storage): Book => {
+export const loadBook = (storage: Pick<Storage, 'get'>): Book => {
   const bytes = storage.get('members', BOOK);
   if (bytes === undefined) return { history: [], announcements: [] };
   const book = decodeCbor(bytes) as { history: History; announcements: Announcement[] };

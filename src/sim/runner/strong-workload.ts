@@ -114,7 +114,8 @@ export class StrongWorkload implements SideWorkload {
 
   #judge({ name, history }: StrongKey): void {
     const { world } = this.#dependencies;
-    const untilMs = this.#operator.recoveredMs.get(world.partitionOf(name)) ?? Infinity;
+    const recoveredMs = this.#operator.recoveredMs.get(world.partitionOf(name)) ?? Infinity;
+    const untilMs = Math.min(recoveredMs, this.#lostDeclarations.allLostMs);
     const why = whyNotLinearizable(
       history.filter(({ endedMs }) => endedMs < untilMs || endedMs === Infinity),
     );
