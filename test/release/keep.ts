@@ -16,10 +16,12 @@ import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { newIssuer } from '../issuer.ts';
+import { respClient } from '../redis/resp-client.ts';
 import { buildAt, isSettled, keptOf } from './build.ts';
 import { STRONG, writeCollections } from './sample-collections.ts';
 import { textsIn, writeRows } from './sample-rows.ts';
 import { PREFIXES, nextToken, writeKeys } from './sample-strong.ts';
+import { COMMANDS, pushInOneTransaction } from './sample-transactions.ts';
 import { writeSample } from './sample.ts';
 import { surfaceOf } from './surface.ts';
 
@@ -44,6 +46,13 @@ const keepDirectory = async (dir, name) => {
     await run('verify', dir, '--json'),
   );
   return { format, found: { records, siblings, tombstones, hints, end } };
+};
+
+const birthmarkOf = async (dir) => {
+  const storage = openStorage(dir);
+  const birthmark = storage.birthmark();
+  await new Promise((resolve) => storage.close(resolve));
+  return birthmark;
 };
 
 const featuresAreEnabled = (db) =>
@@ -185,9 +194,7 @@ const keepSites = async () => {
   const nodes = {};
   for (const id of ['eu1', 'us1']) {
     const directory = await keepDirectory(join(scratch, id), id);
-    const storage = openStorage(join(scratch, id));
-    nodes[id] = { ...directory, birthmark: storage.birthmark() };
-    await new Promise((resolve) => storage.close(resolve));
+    nodes[id] = { ...directory, birthmark: await birthmarkOf(join(scratch, id)) };
   }
   return { nodes, token, context, cursor: firstRows.cursor };
 };
@@ -254,6 +261,22 @@ const keepDue = async () => {
   return { ...(await keepDirectory(dir, 'due')), expired };
 };
 
+/** A node that is killed after a long transaction on an ordinary key, and one on a strong key. */
+const keepTransactions = async () => {
+  const [dir, keys] = [join(scratch, 'transactions'), ['list', `${STRONG}list`]];
+  const flags = ['--redis=127.0.0.1:0', `--strong=${STRONG}`, '--data', dir];
+  const node = await build.start([...ALONE, ...flags]);
+  await using db = library.connect(node.url);
+  await featuresAreEnabled(db);
+  using redis = respClient(node.redis);
+  for (const key of keys) {
+    assert.equal((await pushInOneTransaction(redis, key, 0)).at(-1), `:${COMMANDS}`);
+  }
+  await node.end('SIGKILL');
+  const directory = await keepDirectory(dir, 'transactions');
+  return { ...directory, keys, birthmark: await birthmarkOf(dir) };
+};
+
 rmSync(kept, { recursive: true, force: true });
 mkdirSync(kept);
 const facts = { stopped: await keepStopped() };
@@ -266,6 +289,7 @@ if (!isDataOnly) {
   facts.tokens = await keepTokens();
   facts.signed = await keepSigned();
   facts.due = await keepDue();
+  facts.transactions = await keepTransactions();
   // This comes last: it loads the release's lmdb, which breaks ours if both share one native addon.
   writeFileSync(join(kept, 'surface.txt'), `${(await surfaceOf(build)).join('\n')}\n`);
 }

@@ -16,6 +16,7 @@ import { META } from '../../src/node/storage/meta-rows.ts';
 import { decodeCursors } from '../../src/node/streaming/cursors.ts';
 import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
+import { respClient } from '../redis/resp-client.ts';
 import { suite } from '../suite.ts';
 import {
   FORMAT_COMMITS,
@@ -29,6 +30,7 @@ import {
 import { checkCollections } from './sample-collections.ts';
 import { checkRows, textsIn } from './sample-rows.ts';
 import { PREFIXES, checkKeys, nextToken } from './sample-strong.ts';
+import { COMMANDS, checkTransactions, pushInOneTransaction } from './sample-transactions.ts';
 import { checkSample } from './sample.ts';
 import { markAsOriginal, run } from './scratch.ts';
 import { surfaceOf } from './surface.ts';
@@ -282,6 +284,26 @@ for (const release of releasesFrom('055cc55b')) {
       const node = await start('n1', { config: { reap: { intervalMs: 1000 } } });
       await eventually('they are swept', () => node.status().reaping.expired === expired);
       assert.equal((await node.client().get('lasting:0')).text(), 'v');
+    }),
+  );
+}
+
+for (const release of releasesFrom('d244c345')) {
+  const { facts, unpack } = keptBy(release);
+
+  promises(`${release}: long transactions open whole, and their feature stays enabled`, () =>
+    inScratch(async (dir, start) => {
+      const { found, keys, birthmark } = facts.transactions;
+      assert.deepEqual(await countsIn(unpack('transactions', join(dir, 'v'))), found);
+      await markAsOriginal(unpack('transactions', join(dir, 'n1')), birthmark);
+      const node = await start('n1', { redis: '127.0.0.1:0', holdFeatures: true });
+      assert.ok(node.status().features.enabled.includes('transactions'));
+      using redis = respClient(node.redisUrl);
+      for (const key of keys) {
+        await checkTransactions(node.client(), key, 1);
+        const replies = await pushInOneTransaction(redis, key, COMMANDS);
+        assert.equal(replies.at(-1), `:${2 * COMMANDS}`);
+      }
     }),
   );
 }

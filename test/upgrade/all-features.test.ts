@@ -8,7 +8,12 @@ import { PREFIXES, checkKeys, writeKeys } from '../release/sample-strong.ts';
 import { checkSample, writeSample } from '../release/sample.ts';
 import { suite } from '../suite.ts';
 import { buildRelease, today, withCluster } from './clusters.ts';
-import { clientMessages, keyWorkloads, redisMessages } from './later-workloads.ts';
+import {
+  clientMessages,
+  keyWorkloads,
+  redisMessages,
+  redisTransactions,
+} from './later-workloads.ts';
 import { STRONG, clientWorkloads, redisWorkloads, startLoad } from './workloads.ts';
 
 const upgrade = suite('an upgrade with every feature in use');
@@ -44,7 +49,8 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
     ...clients.flatMap(([name, db]) => clientWorkloads(db, name)),
     ...redisWorkloads(redisUrlOf),
   ];
-  const hasCollections = (await oldClient.status()).features.enabled.includes('collections');
+  const { enabled } = (await oldClient.status()).features;
+  const hasCollections = enabled.includes('collections');
   if (hasCollections) {
     await writeCollections(oldClient);
     workloads.push(
@@ -54,6 +60,9 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
       await clientMessages(newClient, farClient, 'to-far'),
       redisMessages(redisUrlOf, 'to-redis'),
     );
+  }
+  if (enabled.includes('transactions')) {
+    workloads.push(...['multi:', `${STRONG}multi:`].map((it) => redisTransactions(redisUrlOf, it)));
   }
   const load = startLoad(workloads);
   const restart = async (at, build) => {

@@ -1,7 +1,15 @@
-/** Load on what came with 4064d1e8: `set`, sorted sets, lists, segments, databases and pub/sub. */
+/**
+ * Load on what came with 4064d1e8 (`set`, sorted sets, lists, segments, databases and pub/sub), and
+ * with d244c345 (long transactions).
+ */
 import * as assert from 'node:assert/strict';
 import { eventually } from '../eventually.ts';
 import { CLOSED, respClient } from '../redis/resp-client.ts';
+import {
+  COMMANDS,
+  checkTransactions,
+  pushInOneTransaction,
+} from '../release/sample-transactions.ts';
 
 const upTo = (steps) => Array.from({ length: steps }, (_, at) => at + 1);
 
@@ -105,3 +113,17 @@ export const redisMessages = (urlOf, channel) => {
   };
   return messages(channel, publish, heard);
 };
+
+/** Each step writes one of two lists anew, so that they stay short however long the load runs. */
+export const redisTransactions = (urlOf, prefix) => ({
+  step: async (count) => {
+    using redis = respClient(urlOf(count));
+    const key = `${prefix}${count % 2}`;
+    assert.match(await redis.call(['DEL', key]), /^:/);
+    const last = (await pushInOneTransaction(redis, key, 0)).at(-1);
+    // A strong key keeps no long result for the repeat at another proposer (RULES S4).
+    if (!last.includes('RETRY_TOO_OLD')) assert.equal(last, `:${COMMANDS}`);
+    assert.equal(await redis.call(['LLEN', key]), `:${COMMANDS}`);
+  },
+  check: (reader) => Promise.all([0, 1].map((at) => checkTransactions(reader, prefix + at, 1))),
+});
