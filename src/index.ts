@@ -146,6 +146,8 @@ export const startNode = async (
       crowded: (how) => incidents.add(how),
       refusedOrigin: (origin) => incidents.refusedOrigin(origin),
       refusedHost,
+      failed: (path, error) =>
+        trace.log('error', 'node.http-failed', { path, error: String(error) }),
       dialCrashed: (remote, error) =>
         trace.log('error', 'peer.dial-crashed', { remote, error: String(error) }),
       ...hostsOf(host, options),

@@ -20,10 +20,11 @@ import type {
   PageReply,
   PageRequest,
 } from '../ports/admin.ts';
+import { asksForWebSocket, handleHttp } from './http-handlers.ts';
 import { HEADER_BYTES_MAX, listening, refuseUpgrade, strangeName } from './strangers.ts';
 
 export type AdminListenerOptions = {
-  /** Called when a page fails; the client is told only that it did. */
+  /** Called when a request or an upgrade fails; the client is told at most that it did. */
   readonly failed?: (path: string, error: unknown) => void;
   readonly host: string;
   /** 0 picks a free port. */
@@ -73,15 +74,12 @@ const SAFE_HEADERS = {
 /** Rejects with the system's error if it cannot listen there. */
 export const openAdminListener = async (options: AdminListenerOptions): Promise<AdminListener> => {
   const { routes, heartbeatMs = HEARTBEAT_MS } = options;
-  const http = createServer(
-    {
-      maxHeaderSize: HEADER_BYTES_MAX,
-      headersTimeout: REQUEST_TIMEOUT_MS,
-      requestTimeout: REQUEST_TIMEOUT_MS,
-      connectionsCheckingInterval: 500,
-    },
-    (request, response) => void answer(request, response, options),
-  );
+  const http = createServer({
+    maxHeaderSize: HEADER_BYTES_MAX,
+    headersTimeout: REQUEST_TIMEOUT_MS,
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    connectionsCheckingInterval: 500,
+  });
   http.maxConnections = CONNECTIONS_MAX;
   const upgrader = new WebSocketServer({
     noServer: true,
@@ -89,11 +87,7 @@ export const openAdminListener = async (options: AdminListenerOptions): Promise<
     maxPayload: FRAME_BYTES_MAX,
   });
   const open = new Set<ViewerSocket>();
-  http.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
-    socket.on('error', () => socket.destroy());
-    if (request.headers.upgrade?.toLowerCase() !== 'websocket') {
-      return void answer(request, plainResponse(request, socket), options);
-    }
+  const openViewer = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     const { path, query } = asked(request);
     const accept = routes.sockets.get(path);
     const intruder = (): Refusal | undefined => intrusion(request, query, options);
@@ -106,9 +100,17 @@ export const openAdminListener = async (options: AdminListenerOptions): Promise<
       const role = roleOf(request, options);
       const mayStay = (): boolean => intruder() === undefined && roleOf(request, options) === role;
       const viewer = new ViewerSocket(ws, role, mayStay);
-      open.add(viewer);
       viewer.deliverTo(accept!(viewer), () => open.delete(viewer));
+      open.add(viewer);
     });
+  };
+  handleHttp(http, {
+    request: (request, response) => answer(request, response, options),
+    upgrade: (request, socket, head) =>
+      asksForWebSocket(request)
+        ? openViewer(request, socket, head)
+        : answer(request, plainResponse(request, socket), options),
+    failed: options.failed,
   });
   const { port, place } = await listening(http, options);
   const heartbeat = setInterval(() => open.forEach((each) => each.beat()), heartbeatMs).unref();
@@ -128,12 +130,11 @@ export const openAdminListener = async (options: AdminListenerOptions): Promise<
  * For a request that also offers another protocol, as some HTTP clients always offer HTTP/2: a server
  * may pass over the offer (RFC 9110, 7.8), but Node hands it on like a WebSocket.
  */
-const plainResponse = (request: IncomingMessage, upgraded: Duplex): ServerResponse => {
-  const socket = upgraded as Socket;
+const plainResponse = (request: IncomingMessage, socket: Duplex): ServerResponse => {
   const response = new ServerResponse(request);
   response.shouldKeepAlive = false;
-  response.assignSocket(socket);
-  return response.on('finish', () => socket.destroySoon());
+  response.assignSocket(socket as Socket);
+  return response.on('finish', () => socket.end(() => socket.destroy()));
 };
 
 class ViewerSocket implements AdminSocket {

@@ -5,7 +5,7 @@
  */
 import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { createServer } from 'node:http';
-import type { IncomingMessage, RequestListener, Server, ServerOptions } from 'node:http';
+import type { IncomingMessage, Server, ServerOptions } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Server as TlsServer } from 'node:https';
 import type { Server as TcpServer, Socket } from 'node:net';
@@ -80,20 +80,16 @@ export const openServer = (
   tls: TlsMaterial | undefined,
   options: ServerOptions,
   handshakeTimeoutMs: number,
-  answer: RequestListener,
 ): Server | TlsServer => {
-  if (tls === undefined) return createServer(options, answer);
-  const server = createTlsServer(
-    {
-      ...options,
-      ...contextOf(tls),
-      handshakeTimeout: handshakeTimeoutMs,
-      // Clients have none, and a node's is checked once the node has said who it is.
-      requestCert: tls.ca !== undefined,
-      rejectUnauthorized: false,
-    },
-    answer,
-  );
+  if (tls === undefined) return createServer(options);
+  const server = createTlsServer({
+    ...options,
+    ...contextOf(tls),
+    handshakeTimeout: handshakeTimeoutMs,
+    // Clients have none, and a node's is checked once the node has said who it is.
+    requestCert: tls.ca !== undefined,
+    rejectUnauthorized: false,
+  });
   // A client that does not speak TLS loses its socket; nothing else happens.
   server.on('tlsClientError', (_error, socket) => socket.destroy());
   return server;

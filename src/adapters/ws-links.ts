@@ -3,13 +3,15 @@
  * nodes. Refusals say what was expected (protocol.md). A stranger costs bounded time and memory,
  * and no input of his ends the process.
  */
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from 'node:timers';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { Connection, LinkPurpose, Links } from '../ports/links.ts';
 import { SUBPROTOCOL } from '../wire/client-messages.ts';
 import { areDescriptorsLow } from './descriptors.ts';
+import { asksForWebSocket, handleHttp } from './http-handlers.ts';
 import { HEADER_BYTES_MAX, listening, refuseUpgrade, strangeName } from './strangers.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import { certificateOf, dialOptionsOf, openServer, renewServer } from './tls.ts';
@@ -58,6 +60,8 @@ export type WsLinksOptions = {
   readonly crowded?: (how: 'descriptorsLow' | 'refusedForDescriptors' | 'refusedAtLimit') => void;
   /** Called with the Origin header of each web page that is refused for it. */
   readonly refusedOrigin?: (origin: string) => void;
+  /** Called with an unexpected error of a request or an upgrade, which loses its connection. */
+  readonly failed?: (path: string, error: unknown) => void;
   /** Called with an unexpected error of a dial, which then ends as a failed one. */
   readonly dialCrashed?: (address: string, error: unknown) => void;
 };
@@ -110,8 +114,7 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
     socket.once('close', () => sockets.delete(socket));
   });
   http.on('drop', () => crowded?.('refusedAtLimit'));
-  http.on('upgrade', (request, socket, head) => {
-    socket.on('error', () => socket.destroy());
+  const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     const verdict = judge(request, options);
     if (typeof verdict !== 'string') return refuseUpgrade(socket, ...verdict);
     if (accept === undefined) return refuseUpgrade(socket, 503, 'not listening yet');
@@ -134,7 +137,8 @@ export const openWsLinks = async (options: WsLinksOptions): Promise<WsLinks> => 
       Object.assign(connection, certificateOf(request.socket));
       connection.deliverTo(accept!(connection, verdict));
     });
-  });
+  };
+  handleHttp(http, { request: refusePlain, upgrade, failed: options.failed });
   const { port, place } = await listening(http, options);
   const heartbeat = setInterval(() => {
     for (const connection of open) connection.beat();
@@ -264,7 +268,6 @@ const dialled = (
   }
 };
 
-/** Answers all requests that are not WebSocket handshakes. */
 const plainServer = (limits: WsLimits, tls: TlsMaterial | undefined): Server => {
   const http = openServer(
     tls,
@@ -275,15 +278,17 @@ const plainServer = (limits: WsLimits, tls: TlsMaterial | undefined): Server => 
       connectionsCheckingInterval: Math.min(500, limits.handshakeTimeoutMs),
     },
     limits.handshakeTimeoutMs,
-    (request, response) => {
-      const known = purposeOf(request) !== undefined;
-      const headers = { connection: 'close', 'content-type': 'text/plain' };
-      response.writeHead(known ? 426 : 404, known ? { ...headers, upgrade: 'websocket' } : headers);
-      response.end(known ? 'expected a WebSocket\n' : 'not found\n');
-    },
   );
   http.maxConnections = limits.connectionsMax;
   return http;
+};
+
+/** Answers a request that is no upgrade. */
+const refusePlain = (request: IncomingMessage, response: ServerResponse): void => {
+  const known = purposeOf(request) !== undefined;
+  const headers = { connection: 'close', 'content-type': 'text/plain' };
+  response.writeHead(known ? 426 : 404, known ? { ...headers, upgrade: 'websocket' } : headers);
+  response.end(known ? 'expected a WebSocket\n' : 'not found\n');
 };
 
 /** The purpose of a handshake, or the status and reason of its refusal. */
@@ -294,9 +299,7 @@ const judge = (
   const { refusedOrigin } = options;
   const purpose = purposeOf(request);
   if (purpose === undefined) return [404, 'not found'];
-  if (request.headers.upgrade?.toLowerCase() !== 'websocket') {
-    return [426, 'expected a WebSocket'];
-  }
+  if (!asksForWebSocket(request)) return [426, 'expected a WebSocket'];
   const parameters = new URLSearchParams((request.url ?? '').split('?')[1]);
   if (SECRET_PARAMETERS.some((name) => parameters.has(name))) {
     return [400, 'a token belongs in HELLO, not in the URL'];

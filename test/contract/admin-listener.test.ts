@@ -10,6 +10,7 @@ import { openAdminListener } from '../../src/adapters/admin-listener.ts';
 import type { AdminListener } from '../../src/adapters/admin-listener.ts';
 import type { AdminRoutes } from '../../src/ports/admin.ts';
 import { suite } from '../suite.ts';
+import { PENDING_BODIES, answerTo, handshakeAt } from './raw-http.ts';
 
 const admin = suite('the admin listener');
 
@@ -140,6 +141,47 @@ admin('answers whoever also offers HTTP/2 in the clear as it answers all others'
     );
   }),
 );
+
+const H2C = 'GET /livez HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: h2c\r\n';
+
+admin('answers an offer of HTTP/2 whose body is still to come', () =>
+  withListener('secret', async (port) => {
+    for (const body of PENDING_BODIES) {
+      assert.match(await answerTo(port, H2C + body), /^HTTP\/1.1 200 .*ok$/s);
+    }
+  }),
+);
+
+admin('outlives an offer of HTTP/2 behind a request that it has not answered yet', () =>
+  withListener('secret', async (port) => {
+    await answerTo(port, `GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n${H2C}\r\n`);
+    assert.equal((await ask(port, '/livez')).status, 200);
+  }),
+);
+
+admin('an error in a request or an upgrade is reported, and ends only its connection', async () => {
+  const failures = [];
+  const listener = await openAdminListener({
+    host: '127.0.0.1',
+    port: 0,
+    routes: { ...ROUTES, sockets: new Map([['/feed', () => assert.fail('no feed')]]) },
+    refusedHost: () => assert.fail('no log'),
+    failed: (path, error) => failures.push(`${path}: ${error.message}`),
+  });
+  try {
+    for (const request of [
+      'GET /page?token=secret HTTP/1.1\r\nhost: strange\r\n',
+      H2C.replace('localhost', 'strange'),
+      handshakeAt('/feed'),
+    ]) {
+      await answerTo(listener.port, `${request}\r\n`);
+    }
+    assert.deepEqual(failures, ['/page: no log', '/livez: no log', '/feed: no feed']);
+    assert.equal((await ask(listener.port, '/livez')).status, 200);
+  } finally {
+    await new Promise((resolve) => listener.close(resolve));
+  }
+});
 
 admin('sends the compressed form to whoever takes it, the plain one to all others', () =>
   withListener(undefined, async (port) => {

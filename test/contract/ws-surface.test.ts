@@ -9,6 +9,7 @@ import { turnsUntil } from '../eventually.ts';
 import { N1_CERT, N1_KEY } from '../live/certificates.ts';
 import { suite } from '../suite.ts';
 import { Witness } from './links.ts';
+import { PENDING_BODIES } from './raw-http.ts';
 import { onLoopback } from './ws-loopback.ts';
 
 const surface = suite('ws surface');
@@ -181,6 +182,31 @@ it(
     }
   },
   { hosts: ['Node1.internal'] },
+);
+
+it('a handshake with an unfinished body never gives a link without its counts', async (place) => {
+  for (const body of PENDING_BODIES) {
+    const { socket, heard } = raw(place.links);
+    socket.write(handshake().slice(0, -2) + body);
+    await turnsUntil(() => heard() !== '');
+    // Before Node.js 26, the body counts as the first frames.
+    assert.match(heard(), /^HTTP\/1.1 (101|400.*a handshake has no body)/s);
+    for (const { connection } of place.accepted) assert.ok(connection.sentBytes() > 0);
+    socket.destroy();
+  }
+});
+
+const failures = [];
+it(
+  'an error in an upgrade is reported, and ends only its connection',
+  async ({ links }) => {
+    assert.equal(await answerTo(links, handshake({ Origin: 'https://strange.example' })), '');
+    assert.deepEqual(failures, ['/v1: no log']);
+  },
+  {
+    refusedOrigin: () => assert.fail('no log'),
+    failed: (path, error) => failures.push(`${path}: ${error.message}`),
+  },
 );
 
 it('a token in the URL gets 400 [bad input 3b]', async ({ links, accepted }) => {
