@@ -45,6 +45,8 @@ const seenByOne = async (client: Client): Promise<Status> => {
   return hasSites(status) ? gatherSites(client, status) : status;
 };
 
+const NOT_ASKED = ' could not be asked: ';
+
 /** Only a node itself knows that it is being refilled, for example, or that its disk is full. */
 const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status> => {
   const status = await statusOf(client);
@@ -53,7 +55,7 @@ const notedByAll = async (client: Client, flags: OperatorFlags): Promise<Status>
   const noted = new Set([status, ...ours].flatMap(({ notes }) => notes));
   // A node may be healthy for the others and out of reach from here, while it is being refilled.
   const silent = all.flatMap((each) =>
-    'unreachable' in each ? [`${each.node} could not be asked: ${each.unreachable}`] : [],
+    'unreachable' in each ? [each.node + NOT_ASKED + each.unreachable] : [],
   );
   const notes = [...cutLinkNotes(ours), ...noted, ...silent, ...versionNotes(ours)];
   const combined = { ...status, nodes: seenByAll(status, ours), notes };
@@ -121,7 +123,10 @@ export const tableOf = (status: Status | StatusOfSites): string => {
 const verdictOf = (status: Status): string => {
   const { node, nodes, notes } = status;
   const wereAllAsked = nodes.every((each) => each.id === node || 'notHealthyFor' in each);
-  return headlineOf(status, notes.length) + (wereAllAsked ? '' : `, as far as ${node} knows`);
+  // The headline already counts the nodes that are not healthy.
+  const lost = nodes.filter(({ health }) => health !== 'healthy');
+  const others = notes.filter((note) => !lost.some(({ id }) => note.startsWith(id + NOT_ASKED)));
+  return headlineOf(status, others.length) + (wereAllAsked ? '' : `, as far as ${node} knows`);
 };
 
 const summaryOf = ({ nodes }: Status): string => {

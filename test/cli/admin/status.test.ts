@@ -42,6 +42,13 @@ statuses('begins with a verdict, which says if only one node was asked', () => {
   assert.equal(firstLineOf(ofAll), '298 of 299 up, 2 things to look at');
 });
 
+statuses('counts a node once, though it is down and could not be asked', () => {
+  const view = viewOf('n1', (id) => id === 'n7');
+  const notes = ['n7', 'n70'].map((id) => `${id} could not be asked: UNREACHABLE`);
+  const ofAll = { ...view, nodes: seenByAll(view, [view]), notes };
+  assert.equal(firstLineOf(ofAll), '299 of 300 up, 2 things to look at');
+});
+
 statuses('does not call requests fast below the figures of a slow minute', () => {
   const admission = { tasks: [], pressure: 'easy', slices: 9, writeP99Ms: 272, thresholdMs: 50 };
   const text = tableOf({ ...viewOf('n1', () => false), admission });
