@@ -56,6 +56,20 @@ signed.after(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
+signed('the command names its own flags in its errors', () => {
+  const sign = 'token sign --private-key old.key --issuer shop --subject 4 --role write:user:4:';
+  for (const wrong of [
+    '--lifetime 90d',
+    '--lifetime 0',
+    '--private-key tokens.json',
+    '--subject=',
+  ]) {
+    const { status, stderr } = run(`${sign} ${wrong}`);
+    assert.equal(status, 2);
+    assert.ok(stderr.startsWith(`coterie: ${wrong.split(/[ =]/)[0]}`), stderr);
+  }
+});
+
 signed('the command signs a token that works at the client port, and nowhere else', async () => {
   const sign = 'token sign --private-key old.key --issuer shop --subject 4 --role write:user:4';
   assert.match(run(sign).stderr, /^coterie: .*user:4 would cover user:42.*\n$/);

@@ -127,6 +127,16 @@ const remove = (which: string, { file, json }: Flags): void => {
   else process.stdout.write(`${gone.length} removed; nodes reload the file on SIGHUP\n`);
 };
 
+/** The errors of `signToken` begin with its own names for what these flags give. */
+const SIGN_FLAGS: readonly (readonly [RegExp, string])[] = [
+  [/^ttlMs: .*/, '--lifetime: expected a duration from 1s to 24d'],
+  [/^privateKey/, '--private-key: the file'],
+  [/^the token's sub/, '--subject'],
+];
+
+const inFlags = (message: string): string =>
+  SIGN_FLAGS.reduce((text, [name, flag]) => text.replace(name, flag), message);
+
 const sign = ({ privateKey, role, lifetime, json, ...claims }: SignFlags): void => {
   const pem = flagValue('--private-key', () => textOfFile(privateKey));
   const ttlMs = lifetime && lifetime * 1000;
@@ -135,6 +145,6 @@ const sign = ({ privateKey, role, lifetime, json, ...claims }: SignFlags): void 
     if (json === true) print({ token });
     else process.stdout.write(`${token}\n`);
   } catch (error) {
-    throw error instanceof CoterieError ? usage(error.message) : error;
+    throw error instanceof CoterieError ? usage(inFlags(error.message)) : error;
   }
 };
