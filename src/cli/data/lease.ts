@@ -81,8 +81,9 @@ const runUnder = async (
     await group.end(graceMs);
     return ending;
   }
-  // If the key was deleted or overwritten, the next holder may be running already.
-  await group.end(ending.code === 'TIMEOUT' ? graceMs : 0);
+  // After a sleep, or if the key was deleted or overwritten, the next holder may be running already.
+  const lateMs = ending.code === 'TIMEOUT' ? Number(ending.details['lateMs']) : Infinity;
+  await group.end(Math.max(0, graceMs - lateMs));
   await group.exited;
   throw new CommandFailure(`${ending.message}, so ${words[0]} was ended`, EXIT.unknown);
 };

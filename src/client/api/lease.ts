@@ -5,14 +5,14 @@
  *   waiting ──the key is absent, and our write wins──▶ held ──release()──▶ released
  *                                            renewing ◀─┘ └─ another value, or no renewal in time ─▶ lost
  *
- * The holder trusts a write for three quarters of `ttlMs` from before it was sent, on its monotonic
- * clock. The last quarter is the margin for the error of the nodes' clocks.
+ * The holder trusts a write for three quarters of `ttlMs` from before it was sent. The last
+ * quarter is the margin for the error of the nodes' clocks.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { CoterieError } from '../../core/base/errors.ts';
 import { byteString, bytesOfString, hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
-import type { Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { SIGNED_TIMEOUT_MS_MAX } from '../../wire/client-messages.ts';
 import { checkLeaseOptions } from '../calls/option-checks.ts';
 import type { LeaseOptions, OperationOptions } from '../calls/options.ts';
@@ -43,9 +43,20 @@ const WAIT_BACKOFF = 3;
 const SLOW_POLL_MS = 10_000;
 /** A waiter whose grants always come too late must give up, or it would keep all others out. */
 const LATE_GRANTS_MAX = 3;
+/** Timers stop while a machine sleeps, so a holder looks at its clocks this often. */
+const CHECK_EVERY_MS = 250;
 
-/** An applied write of the holder, and until when it is trusted, on the monotonic clock. */
-type Written = { readonly version: number; readonly untilMs: number };
+/** An applied write of the holder, and how long ago it was sent. */
+type Written = { readonly version: number; ageMs(): number };
+
+/**
+ * Measures the time from now on, by the clock that has run further: the monotonic one stops while a
+ * machine sleeps, and the wall clock may be set back.
+ */
+const startStopwatch = (clock: Clock): (() => number) => {
+  const [monotonicMs, wallMs] = [clock.monotonicMs(), clock.wallMs()];
+  return () => Math.max(clock.monotonicMs() - monotonicMs, clock.wallMs() - wallMs);
+};
 
 /** Resolves to undefined, and writes nothing, if the key is not this holder's to write. */
 type Write = (
@@ -74,7 +85,7 @@ export const acquireLease = async (
         const written = await write('acquire', { signal });
         const nowMs = clock.monotonicMs();
         if (written !== undefined) {
-          if (nowMs < written.untilMs) return hold(internals, write, written, ttlMs);
+          if (written.ageMs() < ttlMs * TRUSTED_FOR) return hold(internals, write, written, ttlMs);
           lateGrants += 1;
           throw new CoterieError('TIMEOUT', 'taking the lease used up its ttlMs');
         }
@@ -164,7 +175,7 @@ const writeOfNewHolder = (
         }
         if (values[0] ? !byteString(values[0]).startsWith(name) : step !== 'acquire')
           return undefined;
-        const untilMs = executor.clock.monotonicMs() + ttlMs * TRUSTED_FOR;
+        const ageMs = startStopwatch(executor.clock);
         const value =
           step === 'release' ? 'tombstone' : bytesOfString(step === 'renew' ? renewal : name);
         try {
@@ -176,7 +187,7 @@ const writeOfNewHolder = (
             ttlMs,
           });
           if (step === 'acquire') renewal = `${name} ${applied.version}`;
-          return { version: applied.version!, untilMs };
+          return { version: applied.version!, ageMs };
         } catch (error) {
           if (!isConflict(error)) throw error;
         }
@@ -189,30 +200,40 @@ const hold = ({ executor }: Internals, write: Write, first: Written, ttlMs: numb
   const { clock, random } = executor;
   const controller = new AbortController();
   const { signal } = controller;
-  let expiry: Timer | undefined;
+  let last = first;
   let released: Promise<boolean> | undefined;
-  const end = (code: CoterieError['code'], message: string): void => {
-    clock.clearTimeout(expiry!);
+  const end = (code: CoterieError['code'], message: string, details = {}): void => {
+    clock.clearTimeout(timer);
     stopListening();
-    controller.abort(new CoterieError(code, message));
+    controller.abort(new CoterieError(code, message, details));
   };
   const closed = (): void => end('CANCELLED', 'the client was closed');
   const stopListening = executor.onClose(closed);
-  const trust = ({ untilMs }: Written): Promise<void> => {
-    const leftMs = untilMs - clock.monotonicMs();
-    if (expiry !== undefined) clock.clearTimeout(expiry);
-    expiry = clock.setTimeout(() => end('TIMEOUT', 'the lease was not renewed in time'), leftMs);
-    return pause(clock, leftMs - ttlMs * (TRUSTED_FOR - RENEWED_AFTER), signal);
+  /** The time until the last write is `share` of `ttlMs` old. */
+  const msUntil = (share: number): number => Math.floor(ttlMs * share - last.ageMs());
+  const endIfLate = (): void => {
+    const lateMs = -msUntil(TRUSTED_FOR);
+    if (lateMs < 0 || signal.aborted) return;
+    end('TIMEOUT', 'the lease was not renewed in time', { lateMs });
+  };
+  const keepChecking = (): void => {
+    endIfLate();
+    if (signal.aborted) return;
+    timer = clock.setTimeout(keepChecking, Math.min(msUntil(TRUSTED_FOR), CHECK_EVERY_MS));
   };
   const renew = async (): Promise<void> => {
     // With this deadline a silent node is passed over while there is still time.
     const timeoutMs = Math.min(Math.ceil(ttlMs / 2), SIGNED_TIMEOUT_MS_MAX);
-    await trust(first);
     while (!signal.aborted) {
+      const dueMs = msUntil(RENEWED_AFTER);
+      if (dueMs > 0) {
+        await pause(clock, Math.min(dueMs, CHECK_EVERY_MS), signal);
+        continue;
+      }
       try {
         const written = await write('renew', { timeoutMs, signal });
         if (written === undefined) end('CONDITION_NOT_MET', 'the lease was lost');
-        else if (!signal.aborted) await trust(written);
+        else last = written;
       } catch {
         await pause(clock, jitteredMs(random, WAIT_BACKOFF), signal);
       }
@@ -222,11 +243,16 @@ const hold = ({ executor }: Internals, write: Write, first: Written, ttlMs: numb
     end('CANCELLED', 'the lease was released');
     return (released ??= write('release', {}).then(Boolean, () => false));
   };
+  let timer = clock.setTimeout(keepChecking, 0);
   void renew();
   if (!executor.isOpen) closed();
   return {
     token: first.version,
-    signal,
+    // After a sleep, the holder's code may run before the next check.
+    get signal() {
+      endIfLate();
+      return signal;
+    },
     release,
     [Symbol.asyncDispose]: async () => void (await release()),
   };

@@ -49,6 +49,53 @@ story(
   },
 );
 
+/** The machine of a client has slept for `ms`: only its wall clock has gone on. */
+const wakeAfter = (clock, ms) => {
+  const wallMs = clock.wallMs.bind(clock);
+  clock.wallMs = () => wallMs() + ms;
+};
+
+story('a holder that has slept too long is told as it wakes', async ({ connect, after }) => {
+  const { client, clock } = connect(0);
+  const asked = await client.lease('s:asked', { ttlMs: 60_000 });
+  const { signal } = await client.lease('s:listening', { ttlMs: 60_000 });
+  wakeAfter(clock, 50_000);
+  assert.equal(asked.signal.aborted, true);
+  await after(250);
+  assert.equal(signal.reason.code, 'TIMEOUT');
+  assert.ok(signal.reason.details.lateMs >= 5000);
+});
+
+story('a holder that has slept briefly renews at once', async ({ connect, after }) => {
+  const { client, clock, puts } = connect(0);
+  const { signal } = await client.lease(KEY, { ttlMs: 60_000 });
+  wakeAfter(clock, 40_000);
+  await after(1000);
+  assert.equal(puts.length, 2);
+  await after(20_000);
+  assert.equal(signal.aborted, false);
+});
+
+story('a grant that arrives after a sleep is not trusted', async ({ connect }) => {
+  const { client, clock, link } = connect(0);
+  const { send } = link;
+  link.send = (request, reply) =>
+    send(request, (answer) => {
+      if (request.type === 'put') wakeAfter(clock, ttlMs);
+      reply(answer);
+    });
+  await assert.rejects(client.lease(KEY, { ttlMs, timeoutMs: 0 }), /used up its ttlMs/);
+});
+
+story('a wall clock that is set back does not prolong a lease', async ({ connect, after }) => {
+  const { client, clock, link } = connect(0);
+  const { signal } = await client.lease(KEY, { ttlMs });
+  link.send = () => undefined;
+  wakeAfter(clock, -60_000);
+  await after(ttlMs * 0.75);
+  assert.equal(signal.aborted, true);
+});
+
 story(
   'a lease outlasts a renewal of unknown outcome, and the loss of its proposer',
   async ({ world, connect, after }) => {
