@@ -188,6 +188,20 @@ stories('a resumed watch waits for a wiped node to learn the features of its clu
   }),
 );
 
+stories('a resumed watch gives up if its node lacks the feature for a minute', () =>
+  signedCluster(async ({ world, page, tokenOf, after }) => {
+    const [host] = world.hosts;
+    const watched = followed(page(tokenOf('42'), { hosts: [host] }).watch('user:42:a'), textOf);
+    await after(100);
+    world.cutOff([host]);
+    world.crash(host);
+    world.wipe(host);
+    world.start(host);
+    await after(80_000);
+    assert.deepEqual([watched.error?.code, watched.error?.details.feature], ['NOT_READY', 'watch']);
+  }),
+);
+
 stories('a logout also ends a connection that awaits its WELCOME', () =>
   signedCluster(async ({ world, page, tokenOf, after }) => {
     const answers = [tokenOf('42')];

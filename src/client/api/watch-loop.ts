@@ -17,6 +17,8 @@ import { expected } from './requests.ts';
 const STABLE_MS = 5000;
 /** At a limit the pauses are so much longer, since each try counts towards the token's rates. */
 const LIMIT_PAUSE_FACTOR = 5;
+/** A node that lacks a feature for this long is cut off with a new disk, or its cluster lacks it. */
+const FEATURE_WAIT_MS = 60_000;
 
 /** Whether a later try may succeed. What the node says of that goes before the code. */
 export const mayPass = ({ details, retryable }: CoterieError): boolean =>
@@ -66,6 +68,8 @@ export const keepWatching = <Item>(
     if (signal?.aborted === true) end();
     try {
       let hasBegun = false;
+      /** Since then, every try has been refused for a missing feature. */
+      let lacksFeatureSinceMs = Infinity;
       for (let failures = 0; !over.signal.aborted;) {
         const triedAtMs = clock.monotonicMs();
         let openedAtMs = Infinity;
@@ -84,6 +88,9 @@ export const keepWatching = <Item>(
           hasBegun ||= openedAtMs < Infinity;
           const lackedToken = tokens && tokens.lackedAtMs > (triedAtMs + clock.monotonicMs()) / 2;
           if (!(hasBegun ? mayResume(error) : lackedToken && mayPass(error))) throw error;
+          const lacksFeature = 'feature' in error.details && openedAtMs === Infinity;
+          lacksFeatureSinceMs = lacksFeature ? Math.min(lacksFeatureSinceMs, triedAtMs) : Infinity;
+          if (clock.monotonicMs() - lacksFeatureSinceMs >= FEATURE_WAIT_MS) throw error;
           failures = clock.monotonicMs() - openedAtMs > STABLE_MS ? 1 : failures + 1;
           events.emit({ type: 'retrying', attempt: failures, code: error.code });
           const factor = error.code === 'TOO_MANY_WATCHES' ? LIMIT_PAUSE_FACTOR : 1;
