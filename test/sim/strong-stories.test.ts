@@ -191,6 +191,21 @@ stories('a request passes over a first acceptor that reaches no majority', () =>
   assert.equal(codeOf(put(at(outsider), 'v')), 'applied');
 });
 
+stories('a long transaction stays with a proposer that needs seconds for it', () => {
+  const { world, owners, at, get } = strong();
+  const commands = Array.from({ length: 10_000 }, () => INCR.commands[0]);
+  const startMs = world.clock.nowMs;
+  let answer;
+  for (const { clock } of owners) clock.workMs = 700;
+  world.ask(owners[1], { ...INCR, commands, timeoutMs: 10_000 }, (reply) => {
+    answer = { results: reply.results?.length ?? reply.code, ms: world.clock.nowMs - startMs };
+  });
+  world.clock.advance(10_000);
+  assert.equal(answer.results, 10_000);
+  assert.ok(answer.ms > 2000 && answer.ms < 4000, `one slow round, not ${answer.ms} ms`);
+  assert.deepEqual(get(at(owners[0])).texts, ['10000']);
+});
+
 stories('removed acceptors whose links are still open hold up no request and no epoch', () => {
   const { world, owners, at, put, admin } = strong({ nodes: 5, n: 5 });
   const asked = at(owners[4]);

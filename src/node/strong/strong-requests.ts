@@ -47,9 +47,15 @@ type Origin = Pick<StrongRequestInput, 'hops' | 'passed' | 'deadline'>;
 const PAUSE_MS = 20;
 /** A proposer that has not answered by then is passed over. Sooner, two would compete under load. */
 const PATIENCE_MS = 1500;
+/** A transaction takes longer, and its results are too large to be kept for a second proposer. */
+const PATIENCE_MS_PER_COMMAND = 0.3;
 /** The share of the node's coordinators that requests may take: their rounds need the rest. */
 const REQUESTS_SHARE = 0.5;
 const NOBODY: readonly NodeId[] = [];
+
+const patienceMsFor = (command: StrongCommand): number =>
+  PATIENCE_MS +
+  (command.type === 'operate' ? Math.floor(command.commands.length * PATIENCE_MS_PER_COMMAND) : 0);
 
 export class StrongRequests {
   readonly proposer: Proposer;
@@ -126,7 +132,7 @@ export class StrongRequests {
       deadline: origin.deadline,
       timeoutMs: origin.deadline.leftMs,
       readTimeoutMs: 2 * config.patienceMs,
-      patienceMs: PATIENCE_MS,
+      patienceMs: patienceMsFor(command),
       pauseMs: PAUSE_MS,
       ports: this.#ports,
     });
