@@ -168,6 +168,7 @@ commands('lease runs one program at a time, with its token, signals and exit cod
   );
   const token = Number(await first.printed());
   await says('lease lock:a --wait 0 -- echo ran', 3, '', /another holder/);
+  await says('lease lock:a --ttl 10ms -- echo ran', 2, '', /: --ttl in ms: expected .* 100 to/);
   const second = leasing('lock:a', 'echo $FENCING_TOKEN; kill $$');
   await eventually('the second waits', () => second.log().includes('waiting for lock:a'));
   const next = second.printed();

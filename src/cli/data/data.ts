@@ -422,8 +422,9 @@ export const failure = (error: CoterieError, flags: ConnectionFlags): CommandFai
     missing.length > 0 && details['strong'] !== true
       ? `missing: ${missing.join(', ')}`
       : adviceOn(error, flags);
+  const text = 'ttl' in flags ? message.replace(/^ttlMs:/, '--ttl in ms:') : message;
   return new CommandFailure(
-    `${code} (${outcome}): ${message}${more === undefined ? '' : `; ${more}`}`,
+    `${code} (${outcome}): ${text}${more === undefined ? '' : `; ${more}`}`,
     outcome === 'unknown' ? EXIT.unknown : refused,
   );
 };
