@@ -7,6 +7,7 @@ import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import type { TlsMaterial } from '../ports/credentials.ts';
 import { areDescriptorsLow } from './descriptors.ts';
 import { sentBytesOf } from './sent-bytes.ts';
+import { SocketWriter } from './socket-writer.ts';
 import { listening } from './strangers.ts';
 import { contextOf, renewServer } from './tls.ts';
 import type { WsLimits } from './ws-links.ts';
@@ -100,19 +101,16 @@ const serve = (
 ): void => {
   const sent = (): void => events.sent();
   const received = (bytes: Buffer): void => events.received(bytes);
+  const writer = new SocketWriter(socket);
   let cut: NodeJS.Timeout | undefined;
   const events = accept({
     remote: `${socket.remoteAddress}:${socket.remotePort}`,
-    write: (bytes) => void socket.write(Buffer.from(bytes), sent),
+    write: (bytes) => writer.write([Buffer.from(bytes)], sent),
     writeShared: (parts) => {
       const bytes = parts.reduce((sum, { length }) => sum + length, 0);
-      if (bytes < parts.length * COPIED_BYTES) return void socket.write(Buffer.concat(parts), sent);
-      socket.cork();
-      for (const part of parts.slice(0, -1)) socket.write(part);
-      socket.write(parts.at(-1)!, sent);
-      socket.uncork();
+      writer.write(bytes < parts.length * COPIED_BYTES ? [Buffer.concat(parts)] : parts, sent);
     },
-    bufferedBytes: () => socket.writableLength,
+    bufferedBytes: () => writer.bufferedBytes,
     sentBytes: () => sentBytesOf(socket),
     setReading: (isReading) => void (isReading ? socket.resume() : socket.pause()),
     end: () => {

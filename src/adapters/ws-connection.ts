@@ -6,8 +6,9 @@ import { WebSocket } from 'ws';
 import { TLS_REFUSED } from '../ports/links.ts';
 import type { Connection, ConnectionEvents } from '../ports/links.ts';
 import { sentBytesOf } from './sent-bytes.ts';
+import { SocketWriter } from './socket-writer.ts';
 import { tlsRefusalOf } from './tls.ts';
-import { framesOf, headOf } from './ws-frames.ts';
+import { framesOf, headOf, pongOf } from './ws-frames.ts';
 
 /** Where frames go. */
 export type Outlet = {
@@ -36,6 +37,7 @@ export class WsConnection implements Connection {
   readonly #ws: WebSocket;
   readonly #pingsPerSecondMax: number;
   #outlet: Outlet | undefined;
+  #writer: SocketWriter | undefined;
   #buffersChanged: (() => void) | undefined;
   /** Written at the end of this turn of the event loop. */
   readonly #gathered: Uint8Array[] = [];
@@ -79,12 +81,18 @@ export class WsConnection implements Connection {
       }
       this.#arrived = Number(String(data)) || 0;
     });
-    ws.on('ping', () => this.#pinged());
+    ws.on('ping', (data) => {
+      // At this end ws sends no pongs, since its own would wait without being counted.
+      if (this.#outlet?.end === 'accepted' && ws.readyState === WebSocket.OPEN)
+        this.#writer?.write([pongOf(data)], this.#buffersChanged);
+      this.#pinged();
+    });
   }
 
   /** Called after the handshake; nothing is sent before. */
   writeTo(outlet: Outlet): void {
     this.#outlet = outlet;
+    this.#writer = new SocketWriter(outlet.socket);
   }
 
   /** Closes an accepted connection if more than `bytesMax` arrive before it is greeted. */
@@ -116,13 +124,9 @@ export class WsConnection implements Connection {
     if (this.#outlet?.end !== 'accepted' || 'encrypted' in this.#outlet.socket) return false;
     if (this.#ws.readyState !== WebSocket.OPEN) return true;
     this.#flush();
-    const { socket } = this.#outlet;
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);
     this.#sent += bytes;
-    socket.cork();
-    for (const part of [headOf(bytes), ...parts.slice(0, -1)]) socket.write(part);
-    socket.write(parts.at(-1), this.#buffersChanged);
-    socket.uncork();
+    this.#writer?.write([headOf(bytes), ...parts], this.#buffersChanged);
     return true;
   }
 
@@ -131,11 +135,11 @@ export class WsConnection implements Connection {
     this.#gatheredBytes = 0;
     if (frames.length === 0 || this.#ws.readyState !== WebSocket.OPEN) return;
     if (this.#outlet?.pace === 'by-turn') for (const { length } of frames) this.#sent += length;
-    this.#outlet?.socket.write(framesOf(frames, this.#outlet.end), this.#buffersChanged);
+    this.#writer?.write([framesOf(frames, this.#outlet!.end)], this.#buffersChanged);
   }
 
   bufferedBytes(): number {
-    return this.#ws.bufferedAmount + this.#gatheredBytes;
+    return (this.#writer?.bufferedBytes ?? 0) + this.#gatheredBytes;
   }
 
   sentBytes(): number {

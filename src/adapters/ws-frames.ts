@@ -4,6 +4,7 @@
  */
 
 const FINAL_BINARY = 0x82;
+const FINAL_PONG = 0x8a;
 const MASKED = 0x80;
 const MASK_BYTES = 4;
 /** The longest length in one byte. TWO_BYTES and EIGHT_BYTES say that the length follows in as many. */
@@ -35,6 +36,13 @@ export const headOf = (length: number): Buffer => {
   const head = Buffer.allocUnsafe(headBytes(length));
   writeHead(head, 0, length, 0);
   return head;
+};
+
+/** The accepting side's answer to a ping that carried `data`. */
+export const pongOf = (data: Uint8Array): Buffer => {
+  const frame = framesOf([data], 'accepted');
+  frame[0] = FINAL_PONG;
+  return frame;
 };
 
 const headBytes = (length: number): number => (length <= SHORT_MAX ? 2 : length <= 0xffff ? 4 : 10);

@@ -241,6 +241,7 @@ const upgrader = (purpose: LinkPurpose, limits: WsLimits): WebSocketServer => {
     ...shared,
     noServer: true,
     clientTracking: false,
+    autoPong: false,
     handleProtocols: () => SUBPROTOCOLS[purpose],
   });
 };

@@ -1,28 +1,28 @@
 /**
  * Runs the plans of one connection, and keeps their replies in the order of the commands. It takes
- * a plan only when it has room, so a client that sends faster is slowed down, and never refused.
+ * a plan only when it has room, so a client that sends faster is slowed down. Only a wait for other
+ * connections can end in a refusal (RULES A20).
  */
-import type { Arrival } from '../core/base/deadline.ts';
 import { knob } from '../core/base/knobs.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, isSliced, settled } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { Line } from '../core/collections/line.ts';
 import { isList } from '../core/datatypes/listing.ts';
-import { CommandError, TOO_LARGE, isError } from '../core/datatypes/results.ts';
+import { CommandError, TOO_LARGE, bytesIn, isError } from '../core/datatypes/results.ts';
 import type { Result } from '../core/datatypes/results.ts';
 import { STALLED } from '../node/coordinator/refusals.ts';
-import { LARGE_REPLY_BYTES } from '../node/memory/flow-control.ts';
-import type { FlowControl } from '../node/memory/flow-control.ts';
-import type { Room } from '../node/memory/room-queue.ts';
+import type { FlowControl, Origin } from '../node/memory/flow-control.ts';
+import { SMALL_REPLY_BYTES } from '../node/memory/memory-budget.ts';
 import type { Clock } from '../ports/clock.ts';
 import { arrayOf } from './commands/plan.ts';
-import type { Plan, RedisServer } from './commands/plan.ts';
+import type { Fold, Plan, RedisServer } from './commands/plan.ts';
 import { changesData } from './commands/table.ts';
-import { NO_ROOM, ReplySizes } from './reply-sizes.ts';
-import { hasLargeReply } from './requests/command-costs.ts';
-import { UNKNOWN, errorOf, failureOf } from './requests/failures.ts';
+import { replyBytesMaxOf } from './reply-bounds.ts';
+import { ReplyRoom } from './reply-room.ts';
+import { hasLargeReply, isWrite, sumOf } from './requests/command-costs.ts';
+import { UNKNOWN, WAITED_TOO_LONG, errorOf, failureOf } from './requests/failures.ts';
 import { COMMANDS_PER_REQUEST, KeyQueues } from './requests/key-queues.ts';
-import { sizeOf } from './resp/reply-writer.ts';
+import { copyOf, sizeOf } from './resp/reply-writer.ts';
 import type { Protocol, ReplyWriter } from './resp/reply-writer.ts';
 
 export type PipelineParts = RedisServer & {
@@ -36,18 +36,21 @@ type KeysPlan = Plan & { readonly type: 'keys' };
 /** The place of one command's reply. */
 type Slot = {
   readonly name: string;
-  readonly arrival: Arrival;
+  readonly origin: Origin;
   readonly beganMs: number;
   readonly isSubscribing: boolean;
-  /** The command's plan, until it begins. */
+  readonly writesKeys: boolean;
+  /** A reply of one value at most has none. */
+  readonly room: ReplyRoom | undefined;
+  /** The command's plan, while it waits to run. */
   plan: Plan | undefined;
-  room: Room | undefined;
-  /** Reads the key again, if the first result was dropped for lack of room. */
-  repeat: (() => void) | undefined;
+  /** The plan's run on keys, until that has ended or its results are dropped. */
+  batch: Batch | undefined;
+  /** How often the command has begun or dropped its results. A step of an earlier run is ignored. */
+  run: number;
   result: Result | undefined;
-  /** The memory of the results that have come so far, and the most that they have taken. */
+  /** The memory of the results that have come so far. */
   bytes: number;
-  peakBytes: number;
   before: Slot | undefined;
   after: Slot | undefined;
 };
@@ -56,9 +59,10 @@ type Slot = {
 type Batch = {
   readonly plan: KeysPlan;
   readonly slot: Slot;
+  readonly fold: Fold | undefined;
   readonly results: (readonly Result[])[];
   begun: number;
-  /** How many parts are answered, or taken by the plan's `fold`, and whether that is taking one. */
+  /** How many parts are answered, or taken by `fold`, and whether that is taking one. */
   done: number;
   isFolding: boolean;
   /** The size of the results so far, as a reply. */
@@ -68,17 +72,19 @@ type Batch = {
 /** So many parts may be under way or wait for `fold`, which bounds the results that are held. */
 const UNFOLDED_MAX = knob('redis.unfoldedMax', 3, [1]);
 
+/** Two plans with more pairs of keys than this are taken to share one. */
+const COMPARED_PAIRS_MAX = knob('redis.comparedPairsMax', 256, [1]);
+
 export class Pipeline {
   readonly #parts: PipelineParts;
   readonly #flow: FlowControl;
   readonly #queues: KeyQueues;
-  readonly #sizes: ReplySizes;
   readonly #slots = new Line<Slot>();
   /** The last slot, while no later command may begin. */
   #blocker: Slot | undefined;
-  /** The last plan, while some of its parts wait for room. */
-  #batch: Batch | undefined;
-  /** How many slots have no result, and how many of them wait to read again. */
+  /** The unanswered reads that may drop their results, with their plans. */
+  readonly #reads = new Map<Slot, Plan>();
+  /** How many slots have no result, and how many of them have had to drop one. */
   #unanswered = 0;
   #repeats = 0;
   /** The size of the last result that could have been large. */
@@ -90,7 +96,6 @@ export class Pipeline {
     this.#parts = parts;
     this.#flow = flow;
     this.#queues = new KeyQueues(parts.requests, parts.config, parts.node, flow);
-    this.#sizes = new ReplySizes(parts.config, flow);
   }
 
   /** Whether the last command has yet to begin all its work, or must end before the next one. */
@@ -113,19 +118,30 @@ export class Pipeline {
     return this.#slots.first?.result !== undefined;
   }
 
+  /** The origin of the command that waits for other connections to leave it room, if one does. */
+  get waiter(): Origin | undefined {
+    const { first } = this.#slots;
+    return first?.room?.isWaiting === true ? first.origin : undefined;
+  }
+
   /** Call it only while the pipeline has room. */
-  add(name: string, plan: Plan, arrival: Arrival): void {
+  add(name: string, plan: Plan, origin: Origin): void {
+    const writesKeys =
+      plan.type === 'keys' && plan.parts.some(({ commands }) => commands.some(isWrite));
+    const isRead = !writesKeys && (plan.type !== 'keys' || plan.finish === undefined);
+    const bytesMax = replyBytesMaxOf(plan, this.#parts.config);
     const slot: Slot = {
       name,
-      arrival,
+      origin,
       beganMs: this.#parts.clock.monotonicMs(),
       isSubscribing: plan.type === 'subscribing',
+      writesKeys,
+      room: bytesMax === undefined ? undefined : new ReplyRoom(this.#flow, bytesMax, isRead),
       plan,
-      room: undefined,
-      repeat: undefined,
+      batch: undefined,
+      run: 0,
       result: undefined,
       bytes: 0,
-      peakBytes: 0,
       before: undefined,
       after: undefined,
     };
@@ -134,11 +150,14 @@ export class Pipeline {
     this.#begin(slot);
   }
 
-  /** Goes on with what no longer has to wait. */
+  /**
+   * Goes on with what no longer has to wait. A read that dropped its results runs again only as the
+   * first slot, or later replies could take the room that it waits for.
+   */
   resume(): void {
-    if (this.#repeats > 0) this.#repeat(this.#slots.first!);
-    if (this.#blocker !== undefined) this.#begin(this.#blocker);
-    this.#queueParts();
+    const { first } = this.#slots;
+    if (first?.room?.hasDropped === true) this.#goOn(first);
+    if (this.#blocker !== undefined && !this.#blocker.room?.hasDropped) this.#goOn(this.#blocker);
   }
 
   /** Sends the operations of the plans that have begun. Until then they can still be joined. */
@@ -153,6 +172,7 @@ export class Pipeline {
         if (writer !== undefined && !this.#write(slot.result, writer, protocol)) break;
         this.#writing = undefined;
         this.#slots.delete(slot);
+        slot.room?.release();
         this.#flow.holdReply(-slot.bytes);
         const steps = ENTRY_STEPS + (isList(slot.result) ? 0 : slot.bytes / BYTES_PER_STEP);
         if (writer !== undefined && !this.#flow.spend(steps)) break;
@@ -170,7 +190,7 @@ export class Pipeline {
       return true;
     }
     const writing = (this.#writing ??= writer.writeList(result, protocol));
-    while (this.#slots.first!.bytes <= LARGE_REPLY_BYTES.value || !this.#flow.isBehind) {
+    while (this.#slots.first!.bytes <= SMALL_REPLY_BYTES.value || !this.#flow.isBehind) {
       const next = writing.next();
       if (next.done === true) return true;
       if (!this.#flow.spend(next.value)) break;
@@ -182,30 +202,73 @@ export class Pipeline {
     return !this.#queues.isFull && this.#flow.mayReserve(this.#lastValueBytes);
   }
 
-  /** Begins the plan of the last slot, once the earlier commands and the memory allow it. */
+  #goOn(slot: Slot): void {
+    if (slot.batch === undefined) this.#begin(slot);
+    else this.#queueParts(slot.batch);
+  }
+
+  /** Begins the plan of a slot, once the earlier commands and the memory allow it. */
   #begin(slot: Slot): void {
-    const { plan, before, arrival } = slot;
+    const { plan, before, room } = slot;
+    const { arrival } = slot.origin;
     if (plan === undefined || (plan.type === 'ordered' && this.#unanswered > 1)) return;
     if (before && (plan.type === 'barrier' || before.isSubscribing !== slot.isSubscribing)) return;
-    slot.room ??= this.#sizes.reserve(slot.name, plan);
-    // A pop that began only after its client had given up would lose its elements.
-    if (slot.room?.isGranted === false)
-      return this.#flow.isClosed ? this.#fill(slot, null) : undefined;
+    const isFirstRun = slot.run === 0;
+    const flow = this.#flow;
+    if (isFirstRun && flow.isTooLate(arrival) && (flow.isLost || changesData(plan)))
+      return this.#fill(slot, WAITED_TOO_LONG);
+    if (slot.writesKeys && isFirstRun && !this.#mayPassReads(plan)) return;
+    if (room?.claim(before === undefined) === false) {
+      // Nobody would get the elements of a pop, or the read that a later DEL relies on.
+      if (room.isWaiting && flow.isLost) flow.waits.expire();
+      if (room.isWaiting && flow.waits.hasExpired) this.#fill(slot, WAITED_TOO_LONG);
+      return;
+    }
     slot.plan = undefined;
+    const run = ++slot.run;
+    flow.owesWrite ||= slot.writesKeys;
+    if (room?.isRead === true) this.#reads.set(slot, plan);
     if (slot.isSubscribing) this.#blocker = undefined;
     if (arrival.hasStalled && changesData(plan)) this.#fill(slot, failureOf(STALLED, 'write'));
     else if (plan.type !== 'keys') {
-      this.#answer(slot, () => plan.run({ arrival, hold: (bytes) => this.#gathered(slot, bytes) }));
-    } else if (plan.begin === undefined) this.#beginBatch(slot, plan);
+      const hold = (heldBytes: number, replyBytes: number): void => {
+        if (slot.run !== run || !this.#mayKeep(slot, replyBytes)) throw new CommandError('dropped');
+        this.#gathered(slot, heldBytes);
+      };
+      this.#answer(slot, () => plan.run({ arrival, hold }));
+    } else if (plan.begin === undefined || !isFirstRun) this.#beginBatch(slot, plan);
     else this.#run(slot, plan.begin, () => this.#beginBatch(slot, plan));
+  }
+
+  /** Returns whether no earlier read of the keys of `write` can still run again, and so see it. */
+  #mayPassReads(write: Plan): boolean {
+    for (const [{ room }, read] of this.#reads)
+      if (mayShareKey(read, write) && !room!.secure()) return false;
+    return true;
+  }
+
+  /** Counts more of a reply. If that finds no room, the read drops all that it holds, and waits. */
+  #mayKeep(slot: Slot, replyBytes: number): boolean {
+    const { room } = slot;
+    const hadDropped = room?.hasDropped;
+    if (room === undefined || room.grow(replyBytes, slot.before === undefined)) return true;
+    if (!hadDropped) this.#repeats += 1;
+    slot.plan = this.#reads.get(slot);
+    slot.batch = undefined;
+    slot.run += 1;
+    this.#hold(slot, -slot.bytes);
+    this.#flow.advanceSoon();
+    return false;
   }
 
   /** Runs a step of a command, and gives `done` its outcome. If it throws, that answers the command. */
   #run<T>(slot: Slot, step: () => T | Slices<T> | Promise<T>, done: (outcome: T) => void): void {
-    const fail = (error: unknown): void =>
-      this.#flow.guard(() => this.#fill(slot, this.#resultOf(error)));
+    const { run } = slot;
+    const fail = (error: unknown): void => {
+      if (slot.run === run) this.#flow.guard(() => this.#fill(slot, this.#resultOf(error)));
+    };
     const end = (outcome?: T): void => {
-      if (slot.result === undefined) this.#flow.guard(() => done(outcome as T));
+      if (slot.result === undefined && slot.run === run) this.#flow.guard(() => done(outcome as T));
       this.#flow.advanceSoon();
     };
     try {
@@ -227,18 +290,25 @@ export class Pipeline {
     const { clock, statistics } = this.#parts;
     statistics.countCall(slot.name, clock.monotonicMs() - slot.beganMs);
     this.#hold(slot, sizeOf(result) - slot.bytes);
-    slot.result = result;
-    if (slot.room !== undefined && slot.room !== NO_ROOM) this.#flow.release(slot.room);
+    // A result is a view of a block that others share, and behind a slow reply it would keep all of that.
+    const waitsLong = slot.before !== undefined && this.#flow.isBehind;
+    slot.result = waitsLong ? copyOf(result) : result;
+    slot.plan = slot.batch = undefined;
+    if (slot.room !== undefined) {
+      // A small reply is written without a pause, and is in memory twice until then.
+      const isWrittenNow = slot.before === undefined && slot.bytes <= SMALL_REPLY_BYTES.value;
+      if (!isWrittenNow || slot.room.isWaiting) slot.room.release();
+      this.#reads.delete(slot);
+      if (slot.room.hasDropped) this.#repeats -= 1;
+    }
     this.#unanswered -= 1;
-    if (this.#blocker === slot) this.#blocker = this.#batch = undefined;
+    if (this.#blocker === slot) this.#blocker = undefined;
     if (isError(result)) this.#parts.failed(result.text);
-    else if (slot.room !== undefined) this.#sizes.learn(slot.name, slot.peakBytes);
     this.#flow.advanceSoon();
   }
 
   #hold(slot: Slot, bytes: number): void {
     slot.bytes += bytes;
-    slot.peakBytes = Math.max(slot.peakBytes, slot.bytes);
     this.#flow.holdReply(bytes);
   }
 
@@ -249,75 +319,59 @@ export class Pipeline {
   }
 
   #beginBatch(slot: Slot, plan: KeysPlan): void {
-    const batch = { plan, slot, results: [], begun: 0, done: 0, isFolding: false, replyBytes: 0 };
+    const fold = plan.fold?.();
+    const batch = {
+      plan,
+      slot,
+      fold,
+      results: [],
+      begun: 0,
+      done: 0,
+      isFolding: false,
+      replyBytes: 0,
+    };
     if (plan.parts.length === 0) return this.#endBatch(batch);
-    this.#batch = batch;
-    this.#queueParts();
+    this.#queueParts((slot.batch = batch));
   }
 
-  #queueParts(): void {
-    const batch = this.#batch;
-    if (batch === undefined) return;
-    const { slot, plan } = batch;
+  #queueParts(batch: Batch): void {
+    const { slot, plan, fold } = batch;
     const { length } = plan.parts;
-    const end =
-      plan.fold === undefined ? length : Math.min(length, batch.done + UNFOLDED_MAX.value);
-    const mayRepeat = length === 1 && slot.room === NO_ROOM;
+    const end = fold === undefined ? length : Math.min(length, batch.done + UNFOLDED_MAX.value);
     while (batch.begun < end && this.#mayQueue) {
       const index = batch.begun++;
-      this.#queues.add(plan.parts[index]!, this.#lastValueBytes, {
-        arrival: slot.arrival,
-        putsOff: mayRepeat ? (results, repeat) => this.#putsOff(slot, results, repeat) : undefined,
+      this.#queues.add(plan.parts[index]!, {
+        arrival: slot.origin.arrival,
+        isWhole: length === 1,
         done: (results) => this.#gather(batch, index, results),
       });
     }
-    if (batch.begun < length) return;
-    this.#batch = undefined;
-    if (plan.finish === undefined) this.#blocker = undefined;
-  }
-
-  /** Returns whether a read is put off, because its results are larger than expected and there is no room. */
-  #putsOff(slot: Slot, results: readonly Result[], repeat: () => void): boolean {
-    const bytes = sizeOf(arrayOf(results));
-    if (slot.room !== NO_ROOM || this.#flow.mayKeep(bytes)) return false;
-    [slot.room, slot.repeat, slot.peakBytes] = [undefined, repeat, bytes];
-    this.#repeats += 1;
-    this.#flow.advanceSoon();
-    return true;
-  }
-
-  /** Only the first slot reads again, or later replies could take the room that it waits for. */
-  #repeat(slot: Slot): void {
-    const { repeat } = slot;
-    if (repeat === undefined) return;
-    slot.room ??= this.#flow.reserve('large reply', slot.peakBytes);
-    // The replies of a closed connection are dropped, so they need no room.
-    if (!slot.room.isGranted && !this.#flow.isClosed) return;
-    slot.repeat = undefined;
-    this.#repeats -= 1;
-    repeat();
+    if (batch.begun === length && plan.finish === undefined && this.#blocker === slot)
+      this.#blocker = undefined;
   }
 
   #gather(batch: Batch, index: number, results: readonly Result[]): void {
-    const { plan, slot } = batch;
+    const { plan, slot, fold } = batch;
+    if (slot.batch !== batch) return this.#flow.advanceSoon();
     try {
       plan.parts[index]!.commands.forEach((command, at) => {
         this.#parts.statistics.countLookup(command.name, results[at]!);
         if (hasLargeReply(command)) this.#lastValueBytes = sizeOf(results[at]!);
       });
-      const isWhole = plan.parts.length === 1 || plan.fold !== undefined;
+      if (slot.room !== undefined && !this.#mayKeep(slot, sumOf(results, bytesIn))) return;
+      const isWhole = plan.parts.length === 1 || fold !== undefined;
       const kept = (batch.results[index] = isWhole ? results : this.#withinLimit(batch, results));
       for (const result of kept) this.#gathered(slot, sizeOf(result));
-      if (plan.fold !== undefined) this.#foldNext(batch, plan.fold);
+      if (fold !== undefined) this.#foldNext(batch, fold);
       else if (++batch.done === plan.parts.length) this.#endBatch(batch);
     } catch (error) {
       this.#fill(slot, this.#resultOf(error));
     }
   }
 
-  #foldNext(batch: Batch, fold: NonNullable<KeysPlan['fold']>): void {
+  #foldNext(batch: Batch, fold: Fold): void {
     const { plan, slot } = batch;
-    if (batch.done === plan.parts.length) return this.#answer(slot, () => plan.reply([]));
+    if (batch.done === plan.parts.length) return this.#answer(slot, fold.reply);
     const results = batch.results[batch.done];
     if (batch.isFolding || results === undefined) return;
     batch.isFolding = true;
@@ -328,7 +382,7 @@ export class Pipeline {
       this.#hold(slot, heldBytes + sizeOf(arrayOf(waiting)) - slot.bytes);
       this.#foldNext(batch, fold);
     };
-    this.#run(slot, () => fold(results), folded);
+    this.#run(slot, () => fold.add(results), folded);
   }
 
   #endBatch({ plan: { finish, reply }, slot, results }: Batch): void {
@@ -336,6 +390,7 @@ export class Pipeline {
     const { turns } = this.#parts.node;
     const run = (): Promise<Result> => finish().then(() => turns.promised(settled(reply(results))));
     slot.plan = { type: 'ordered', run };
+    slot.batch = undefined;
   }
 
   /** A few bytes of MGET or EXEC can ask for any number of large values. */
@@ -357,6 +412,12 @@ export class Pipeline {
     return errorOf(`${UNKNOWN} the command crashed`);
   }
 }
+
+const mayShareKey = (a: Plan, b: Plan): boolean => {
+  if (a.type !== 'keys' || b.type !== 'keys') return true;
+  if (a.parts.length * b.parts.length > COMPARED_PAIRS_MAX.value) return true;
+  return a.parts.some(({ key }) => b.parts.some((part) => part.key === key));
+};
 
 const isValue = (result: Result): boolean =>
   typeof result === 'object' && result !== null && !('text' in result);

@@ -126,13 +126,13 @@ export class RedisPort {
 
   /** Closes connections whose token is no longer valid, and resumes those that waited for memory. */
   review(): void {
-    for (const session of this.#open) session.review();
+    for (const session of this.#unfinished) session.review();
   }
 
   /** Takes no more commands. Each connection is closed once those that it has taken are answered. */
   stop(): void {
     this.#isStopping = true;
-    for (const session of this.#open) session.quit();
+    for (const session of this.#unfinished) session.quit();
   }
 
   /** Calls `done` when all replies are written, after `stop`. */
@@ -161,7 +161,7 @@ export class RedisPort {
       ),
       counter(
         'coterie_redis_connections_closed_total',
-        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, could not be served a subscription, or met an unexpected error.',
+        'Connections that the Redis port closed: they spoke HTTP or broke the protocol, had no valid token, left their replies unread, held most when memory was spent, had waited too long for memory or an overloaded node, could not be served a subscription, or met an unexpected error.',
         [...this.#cuts].map(([reason, value]) => ({ labels: { reason }, value })),
       ),
     ];

@@ -5,15 +5,15 @@
  *   serving ──QUIT, end of input, bad input, drain──▶ finishing ──all answered──▶ ended ──▶ closed
  *      └──────────── HTTP, an invalid token, lack of memory, a failed SUBSCRIBE ───────────────▶┘
  *
- * A command that was taken runs to its end, also if the connection is lost, unless it waits for room.
+ * A connection that is lost goes through the same states without replies, so the commands that were
+ * read still run (RULES A20). One that the node cuts off begins nothing more.
  */
-import { Arrival } from '../core/base/deadline.ts';
 import { ENTRY_STEPS, isSliced } from '../core/base/slices.ts';
 import type { Slices } from '../core/base/slices.ts';
 import { optionOf } from '../core/datatypes/commands/spec.ts';
 import { TOO_LARGE } from '../core/datatypes/results.ts';
 import { FlowControl } from '../node/memory/flow-control.ts';
-import type { Demand, FlowParts } from '../node/memory/flow-control.ts';
+import type { Demand, FlowParts, Origin } from '../node/memory/flow-control.ts';
 import type { ByteStream, ByteStreamEvents } from '../ports/byte-stream.ts';
 import { WORD_BYTES } from '../wire/client-messages.ts';
 import type { Plan, RedisConnection, RedisServer } from './commands/plan.ts';
@@ -24,6 +24,7 @@ import { ConnectionAccess } from './connection-access.ts';
 import type { AccessParts } from './connection-access.ts';
 import { Pipeline } from './pipeline.ts';
 import type { PipelineParts } from './pipeline.ts';
+import { WAITED_TOO_LONG } from './requests/failures.ts';
 import { ReplyWriter } from './resp/reply-writer.ts';
 import type { Protocol } from './resp/reply-writer.ts';
 import { RequestParser } from './resp/request-parser.ts';
@@ -38,6 +39,7 @@ export const CUT_REASONS = [
   'unauthorized',
   'unread',
   'unserved',
+  'waited',
 ] as const;
 export type CutReason = (typeof CUT_REASONS)[number];
 
@@ -76,9 +78,9 @@ export class Session implements ByteStreamEvents, RedisConnection {
   readonly #pipeline: Pipeline;
   /** In the state `last input` the session finishes once its input is used up. */
   #state: 'serving' | 'last input' | 'finishing' | 'ended' | 'closed' = 'serving';
-  /** The command that was parsed last, and the arrival of the input that the parser has. */
+  /** The command that was parsed last, and the origin of the input that the parser has. */
   #command: Command = { name: '', bytes: 0, plan: undefined };
-  #arrival: Arrival;
+  #origin: Origin;
 
   constructor(stream: ByteStream, id: number, server: SessionHost) {
     this.server = server;
@@ -92,7 +94,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       stream.write(bytes);
     });
     this.#pipeline = new Pipeline(server, this.#flow);
-    this.#arrival = new Arrival(server.stalls);
+    this.#origin = { arrival: this.#flow.arrival, mark: 0 };
     this.subscriptions = new Subscriptions(server, stream, this.#flow, this);
     this.reset();
   }
@@ -101,8 +103,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#stream.remote;
   }
 
-  get isClosed(): boolean {
-    return this.#state === 'closed';
+  get isLost(): boolean {
+    return this.#flow.isLost;
+  }
+
+  get isIdle(): boolean {
+    return this.#pipeline.isIdle;
   }
 
   received(bytes: Uint8Array): void {
@@ -121,14 +127,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   closed(): void {
     this.#flow.decodeQueued();
-    if (this.isClosed) return;
-    this.#state = 'closed';
-    this.#command.plan = this.transaction = undefined;
+    if (this.isLost) return;
+    this.#flow.lose();
     this.subscriptions.close();
-    this.access.stopTimers();
-    this.#flow.close();
     this.server.closed(this);
-    this.#flow.advanceSoon();
+    this.quitAfterInput();
   }
 
   reset(): void {
@@ -137,7 +140,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     this.transaction = this.refusedDatabase = undefined;
     this.database = 0;
     this.labels.delete('name');
-    if (!this.isClosed) this.access.reset();
+    if (this.#state !== 'closed') this.access.reset();
   }
 
   quit(): void {
@@ -152,11 +155,11 @@ export class Session implements ByteStreamEvents, RedisConnection {
 
   /** Closes at once, without the replies that are due. */
   cut(reason: CutReason, why?: string): void {
-    if (this.isClosed) return;
+    if (this.#state === 'closed') return;
     this.server.cut(this, reason, why);
     this.#stream.terminate();
-    this.#flow.close();
-    this.closed();
+    this.#close();
+    this.#flow.advanceSoon();
   }
 
   /** Messages may be late, so a publisher keeps its connection until it sends a write. */
@@ -167,20 +170,30 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** Acts on what changes without an event of this connection: its token, its rate and the free memory. */
   review(): void {
     this.access.check(this.subscriptions);
-    if (!this.#isUsedUp || !this.#flow.isReading) this.#flow.advanceSoon();
+    if (!this.#isUsedUp || !this.isIdle || !this.#flow.isReading) this.#flow.advanceSoon();
   }
 
   advance(): void {
     this.#answer();
     this.decode();
     if (this.#takesCommands || !this.#pipeline.isIdle) return;
-    if (this.#state === 'finishing') {
+    if (this.isLost) this.#close();
+    else if (this.#state === 'finishing') {
       this.#state = 'ended';
       this.subscriptions.writeLast(this.protocol);
       this.#stream.end();
       this.#flow.advanceSoon();
     }
     this.server.finished(this);
+  }
+
+  #close(): void {
+    this.#state = 'closed';
+    this.#command.plan = this.transaction = undefined;
+    this.subscriptions.close();
+    this.access.stopTimers();
+    this.#flow.close();
+    this.server.closed(this);
   }
 
   get #takesCommands(): boolean {
@@ -192,27 +205,29 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   get demand(): Demand {
-    const { mayStart } = this.#flow;
-    if (!this.#takesCommands || (mayStart && this.#isUsedUp)) return 'more';
+    const { mayStart, hasLittleInput, isBehind } = this.#flow;
+    if (!this.#takesCommands || (mayStart && hasLittleInput)) return 'more';
     const awaitsReader =
-      (!mayStart || this.#pipeline.isWriting) && this.#stream.bufferedBytes() > 0;
+      (!mayStart || isBehind || this.#pipeline.isWriting) && this.#stream.bufferedBytes() > 0;
     return awaitsReader && this.access.isAuthenticated ? 'ahead' : 'none';
   }
 
   #answer(): void {
     if (this.subscriptions.hasMessages) this.access.check();
     if (!this.subscriptions.finishMessage()) return;
-    this.#pipeline.writeReplies(this.isClosed ? undefined : this.#writer, this.protocol);
+    this.#pipeline.writeReplies(this.isLost ? undefined : this.#writer, this.protocol);
     if (!this.#pipeline.isWriting) this.subscriptions.write(this.protocol);
   }
 
   decode(): void {
     const [flow, pipeline] = [this.#flow, this.#pipeline];
     pipeline.resume();
+    if (flow.awaitsRoom && flow.waits.hasExpired) this.#parser.passOver();
     while (this.#takesCommands && pipeline.hasRoom && flow.mayStart && !flow.awaitsTurn) {
       const command = this.#command;
       const { plan } = command;
-      if (plan === undefined) {
+      if (flow.isLost && flow.waits.hasExpired) this.quit();
+      else if (plan === undefined) {
         if (!this.#parse()) break;
       } else if (isSliced(plan)) {
         const next = plan.next();
@@ -221,15 +236,31 @@ export class Session implements ByteStreamEvents, RedisConnection {
       } else if (this.access.takeRate(plan)) {
         command.plan = undefined;
         if (flow.hasMissedStall && changesData(plan)) this.quitAfterInput();
-        pipeline.add(command.name, plan, this.#arrival);
+        pipeline.add(command.name, plan, this.#origin);
         flow.spend(COMMAND_STEPS + this.#parser.takeSteps());
       } else break;
     }
     pipeline.start();
-    if (this.#state === 'last input' && this.#isUsedUp) this.quit();
     const isWaiting = this.#command.plan !== undefined || pipeline.isBlocked;
     const heldBytes = (isWaiting ? this.#command.bytes : 0) + (this.transaction?.bytes ?? 0);
     flow.regulate(this.#parser.heldBytes, heldBytes - this.subscriptions.settle());
+    const waiter = flow.awaitsRoom && pipeline.isIdle ? this.#origin : pipeline.waiter;
+    flow.waits.note(waiter?.mark, this.server.config.requestTimeoutMs);
+    this.#quitIfDue();
+  }
+
+  /**
+   * After too long a wait, the input in the socket is refused too before the connection closes.
+   * Clients would send an unanswered write again, without the command that was refused before it.
+   */
+  #quitIfDue(): void {
+    const { waits, isLost } = this.#flow;
+    if (this.#state === 'serving' && waits.hasExpired) {
+      this.server.cut(this, 'waited');
+      this.#state = 'last input';
+    }
+    const expectsMore = waits.hasExpired && waits.hasUnread && !isLost;
+    if (this.#state === 'last input' && this.#isUsedUp && !expectsMore) this.quit();
   }
 
   /** Parses up to the end of a command or of a piece of input. Returns false if there is no input. */
@@ -239,7 +270,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       const input = this.#flow.take();
       if (input === undefined) return false;
       parser.push(input.bytes);
-      this.#arrival = input.arrival;
+      this.#origin = { arrival: input.arrival, mark: input.mark };
     }
     parser.limits = this.access.limits;
     const parsed = parser.next();
@@ -256,8 +287,12 @@ export class Session implements ByteStreamEvents, RedisConnection {
       return this.#closeWith('unauthorized', 'NOAUTH too many commands without a valid token');
     if (parsed.type === 'invalid')
       return this.#closeWith('protocol', `ERR Protocol error: ${parsed.why}`);
-    if (parsed.type === 'too-large')
-      return { name: '', bytes: 0, plan: rejection(`${TOO_LARGE} ${parsed.why}`, this) };
+    if (parsed.type === 'too-large') {
+      const text = this.#flow.waits.hasExpired
+        ? WAITED_TOO_LONG.text
+        : `${TOO_LARGE} ${parsed.why}`;
+      return { name: '', bytes: 0, plan: rejection(text, this) };
+    }
     const name = optionOf(parsed.words[0]!);
     let bytes = name === 'exec' ? (this.transaction?.bytes ?? 0) : 0;
     for (const { length } of parsed.words) bytes += WORD_BYTES + length;
@@ -267,7 +302,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   /** Answers the earlier commands, then says `text` and closes. */
   #closeWith(reason: CutReason, text: string): Command {
     this.server.cut(this, reason);
-    this.#pipeline.add('', rejection(text, this), this.#arrival);
+    this.#pipeline.add('', rejection(text, this), this.#origin);
     this.quit();
     return { name: '', bytes: 0, plan: undefined };
   }

@@ -84,4 +84,13 @@ slow('outlast the heartbeats of the client port for as long as they take bytes',
   assert.equal(isCut, true);
 });
 
+slow('a job that closes without reading has all its commands run', async () => {
+  await using cluster = await startNodes(1);
+  const { hostname, port } = new URL(cluster.nodes[0].redisUrl);
+  const job = connect(port, hostname).on('error', () => undefined);
+  job.write((encoded('INCR n') + encoded('PUBLISH c m')).repeat(5), () => job.destroy());
+  const client = cluster.connect();
+  await eventually('five increments', async () => (await client.call('GET n')) === '$5');
+});
+
 slow.run();

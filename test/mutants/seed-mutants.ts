@@ -1,5 +1,6 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
 import { OPERATION_STEPS_MAX } from '../../src/core/datatypes/operation.ts';
+import { SMALL_REPLY_BYTES } from '../../src/node/memory/memory-budget.ts';
 import { hasPages, hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 import { knobsOf } from '../../src/sim/world/swarm.ts';
@@ -19,6 +20,8 @@ const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
 const withRows = ({ side }: Scenario): boolean => side === 'rows';
 const withTypedKeys = ({ side }: Scenario): boolean => side === 'typed';
 const withLongLifetimes = (it: Scenario): boolean => withTypedKeys(it) && it.ttlMsMax > 2000;
+const withSlowReaders = (it: Scenario): boolean =>
+  withTypedKeys(it) && SMALL_REPLY_BYTES.name in knobsOf(it.seed);
 const withStrongKeys = ({ side }: Scenario): boolean => side === 'strong';
 const withSites = ({ layout }: Scenario): boolean => layout !== undefined;
 const withReaping = ({ forgets }: Scenario): boolean => forgets;
@@ -720,6 +723,27 @@ const TYPED_KEYS: readonly SeedMutant[] = [
     invariant: 'no write begins late',
     options: CALM,
     needs: withTypedKeys,
+  },
+  {
+    name: 'a wait for room without an end, and a write behind it (A20)',
+    changes: [['src/redis/session', 'this.server.config.requestTimeoutMs', 'Infinity']],
+    invariant: 'no write begins late',
+    options: CALM,
+    needs: withSlowReaders,
+  },
+  {
+    name: 'a write that passes a read which may run again (A20)',
+    changes: [['src/redis/pipeline', '!this.#mayPassReads(plan)', 'false']],
+    invariant: 'no write begins late',
+    options: CALM,
+    needs: withSlowReaders,
+  },
+  {
+    name: 'a pop that waits among the large replies (A20)',
+    changes: [['src/redis/reply-room', `undefined : 'small reply'`, `undefined : 'large reply'`]],
+    invariant: 'small replies go first',
+    options: CALM,
+    needs: withSlowReaders,
   },
   {
     name: 'a refused DEL of the Redis port that goes on later with a fresh timeout (A17)',

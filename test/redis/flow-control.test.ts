@@ -1,50 +1,23 @@
 /** Slow readers and large replies at the Redis port (RULES A20). */
 import * as assert from 'node:assert/strict';
-import { Listing } from '../../src/core/datatypes/listing.ts';
 import { suite } from '../suite.ts';
 import { portWith, times } from './mock-port.ts';
 import { encoded } from './resp-client.ts';
+import {
+  LARGE,
+  MiB,
+  SMALL_NODE,
+  VALUE,
+  VALUE_REPLY_BYTES,
+  bySize,
+  crowded,
+  gets,
+  run,
+  slowClients,
+  statesOf,
+} from './slow-clients.ts';
 
 const flow = suite('the flow control of the Redis port');
-
-const MiB = 1 << 20;
-/** These are the limits of `--memory 512MiB`. */
-const SMALL_NODE = { allClientsBytesMax: 128 * MiB };
-const VALUE = new Uint8Array(100_000);
-const VALUE_REPLY_BYTES = '$100000\r\n\r\n'.length + VALUE.length;
-const each = () => times(50, VALUE);
-const LARGE = new Listing({ type: 'array', count: 50, bytes: 5e6, heldBytes: 5e6, each });
-const SMALL = { type: 'array', items: [] };
-
-/**
- * The node answers each command after 10 ms by `resultOf`, and the `readers` take bytes at their
- * rate.
- */
-const run = (world, { seconds, resultOf, readers = [], bytesPerSecond = 1e9 }) => {
-  const { asked, budget, port, time } = world;
-  for (let tick = 1; tick <= seconds * 100; tick++) {
-    for (const { text, reply } of asked.splice(0)) {
-      const [key, ...names] = text.split(/:? /);
-      reply({ type: 'operated', results: names.map((name) => resultOf(key, name)) });
-    }
-    for (const reader of readers) reader.read(bytesPerSecond / 100);
-    time.advance(10);
-    if (tick % 100 > 0) continue;
-    budget.cutUnread();
-    port.review();
-  }
-};
-
-const slowClients = ({ connect }, count, commands) =>
-  times(count).map(() => {
-    const client = connect({ isSlow: true });
-    client.send(...commands);
-    return client;
-  });
-
-const gets = (count) => Array.from({ length: count }, (_, at) => `GET k${at}`);
-const statesOf = (clients) => [...new Set(clients.map(({ state }) => state))];
-const bySize = (key, name) => (name === 'expire' ? 1n : key.startsWith('large') ? LARGE : SMALL);
 
 flow('while memory is plentiful, a client may read slowly or not at all', () => {
   const world = portWith();
@@ -83,6 +56,8 @@ for (const [commands, replies, before = []] of [
   [['HGETALL large'], 1, ['HGETALL small']],
   [['HGETALL large1', 'HGETALL large2', 'HGETALL large3'], 3, ['HGETALL small']],
   [['LPOP large 50'], 1],
+  [['HGETALL large', 'EXPIRE large 5'], 1],
+  [['MULTI', 'HGETALL large', 'EXEC'], 1],
   [['MULTI', 'HGETALL large1', 'EXPIRE large1 5', 'HGETALL large2', 'EXEC'], 2],
 ]) {
   flow(`50 clients are slowed and not cut off: ${[...before, ...commands].join(', ')}`, () => {
@@ -99,32 +74,62 @@ for (const [commands, replies, before = []] of [
   });
 }
 
-/**
- * Twenty clients have asked for a large reply and read nothing, so some of them still wait for
- * room.
- */
-const crowded = (world = portWith(SMALL_NODE)) => {
-  const stuck = slowClients(world, 20, ['HGETALL large']);
-  run(world, { seconds: 1, resultOf: bySize });
-  return { ...world, stuck, served: () => stuck.filter((it) => it.unreadBytes > 0).length };
-};
-
-flow('a GET and a small listing wait for no other connection', () => {
-  const { client, asked, served } = crowded();
-  client.send('GET a', 'HGETALL small', 'LPOP small2 5');
-  [new Uint8Array(MiB), SMALL, SMALL].forEach((result, at) => asked[at].answer(result));
-  assert.deepEqual([client.heard().length, served() < 20], [3, true]);
+flow('200 clients whose replies are small but long are slowed too, and not cut off', () => {
+  const world = portWith(SMALL_NODE);
+  const readers = slowClients(world, 200, ['HGETALL medium']);
+  run(world, { seconds: 2, resultOf: bySize, readers });
+  assert.deepEqual(statesOf(readers), ['open']);
+  assert.ok(readers.every(({ readBytes }) => readBytes > 900_000));
 });
 
-flow('replies that need room go on one after another while slow GETs hold the memory', () => {
-  const world = portWith(SMALL_NODE);
-  world.budget.record({ cut: assert.fail }, { held: 110 * MiB, reserved: 0 });
-  const readers = slowClients(world, 10, ['MGET a b', 'HGETALL large']);
-  run(world, { seconds: 3, resultOf: bySize, readers });
-  assert.deepEqual(
-    readers.map(({ readBytes }) => readBytes > 5e6),
-    times(10, true),
+flow('small replies wait for no slow reader, and none is cut off for them', async () => {
+  const { client, asked, stuck, served, time } = crowded(
+    portWith({ ...SMALL_NODE, partitions: 1 }),
   );
+  const commands = ['GET a', 'HGETALL medium', 'LPOP jobs 40', 'MGET a b', 'EVAL return 1 a'];
+  client.send(...commands, 'MULTI', ...times(5, 'LPOP jobs 40'), 'EXEC', 'KEYS *');
+  const startedMs = time.nowMs;
+  for (let step = 0; step < 10; step++) {
+    for (const { text, reply } of asked.splice(0)) {
+      const [key, ...names] = text.split(/:? /);
+      const results = names.map((name) => (name === 'get' ? VALUE : bySize(key, name)));
+      reply(key === '' ? { type: 'keys', keys: ['a'] } : { type: 'operated', results });
+    }
+    await new Promise(setImmediate);
+    time.advance(1);
+  }
+  const heard = client.heard();
+  assert.deepEqual([heard.length, heard.includes('-REFUSED')], [13, false]);
+  assert.deepEqual([statesOf(stuck), served() < 20, time.nowMs - startedMs], [['open'], true, 10]);
+});
+
+flow('a reader is cut off only for a small reply, and last one that is owed a write', () => {
+  const world = portWith(SMALL_NODE);
+  const readers = slowClients(world, 3, gets(130));
+  run(world, { seconds: 1, resultOf: () => VALUE });
+  const poppers = slowClients(world, 15, ['LPOP large 50']);
+  run(world, { seconds: 1, resultOf: bySize });
+  assert.ok(world.budget.heldBytes > 112 * MiB, `${world.budget.heldBytes}`);
+  const [large] = slowClients(world, 1, ['HGETALL large']);
+  run(world, { seconds: 6, resultOf: bySize, readers, bytesPerSecond: 100 });
+  assert.deepEqual([large.isRefused, statesOf([...poppers, ...readers])], [true, ['open']]);
+  world.client.send('MULTI', ...times(5, 'LPOP jobs 40'), 'EXEC');
+  run(world, { seconds: 0.6, resultOf: bySize, readers, bytesPerSecond: 100 });
+  assert.deepEqual(world.client.heard().at(-1), ['*', ...times(5, ['*'])]);
+  assert.deepEqual([statesOf(poppers), statesOf(readers).includes('cut')], [['open'], true]);
+});
+
+flow('slow readers that try again all finish', () => {
+  const world = portWith(SMALL_NODE);
+  let readers = slowClients(world, 30, ['HGETALL large']);
+  for (let second = 0; second < 150; second++) {
+    run(world, { seconds: 1, resultOf: bySize, readers, bytesPerSecond: 160_000 });
+    readers = readers.map((it) =>
+      it.isRefused ? slowClients(world, 1, ['HGETALL large'])[0] : it,
+    );
+  }
+  assert.deepEqual(statesOf(readers), ['open']);
+  assert.ok(readers.every(({ readBytes }) => readBytes > 5e6));
 });
 
 flow('the rest of a long pipeline does not take the room of its own replies', () => {
@@ -136,76 +141,80 @@ flow('the rest of a long pipeline does not take the room of its own replies', ()
   assert.equal(Math.round(client.readBytes / 1e6), 35);
 });
 
-/** Returns a crowded node, and a client of it that has had a large reply to `command`. */
-const crowdedAfter = (command) => {
-  const world = portWith(SMALL_NODE);
-  const [client] = slowClients(world, 1, [command]);
-  run(world, { seconds: 1, resultOf: bySize, readers: [client] });
-  return { ...crowded(world), client };
-};
-
-flow('a read waits before it runs only if that very key was large', () => {
-  const [same, other] = times(2, 'HGETALL large').map(crowdedAfter);
-  same.client.send('HGETALL large');
-  other.client.send('HGETALL small');
-  assert.deepEqual([same.texts(), other.texts()], [[], ['small: hgetall']]);
-});
-
-flow('a command that waits for room is dropped with its connection', () => {
-  const { client, texts, time } = crowdedAfter('LPOP large 50');
-  client.send('LPOP mine 50');
-  client.events.closed();
-  time.advance(100_000);
-  assert.ok(!texts().includes('mine: lpop'));
-});
-
-flow('the oldest waiter goes on after five seconds', () => {
+flow('large replies get room oldest first', () => {
   const world = crowded();
   const before = world.served();
-  run(world, { seconds: 5, resultOf: bySize });
+  for (const { events } of world.stuck.slice(0, 2)) events.closed();
+  run(world, { seconds: 1, resultOf: bySize });
   assert.deepEqual([world.served(), world.stuck[before].unreadBytes > 0], [before + 1, true]);
 });
 
-flow('a command whose last reply was large waits before it runs, and later ones behind it', () => {
-  const { client, stuck, texts, time } = crowdedAfter('LPOP large 50');
-  client.send('LPOP mine 50', 'INCR b');
-  assert.deepEqual(texts(), []);
+flow('an MGET drops what it holds while it waits, and no later write of its keys passes it', () => {
+  const world = crowded();
+  const { client, asked, texts, budget, stuck, time } = world;
+  const heldBytes = budget.heldBytes;
+  const value = new Uint8Array(700_000);
+  client.send('MGET a b c', 'INCR other', 'SET a new');
+  assert.deepEqual(texts(), ['a: get', 'b: get', 'c: get', 'other: incr']);
+  for (const { text, answer } of asked.splice(0)) answer(text === 'other: incr' ? 1n : value);
+  assert.deepEqual([texts(), budget.heldBytes - heldBytes < 1000], [[], true]);
   for (const { events } of stuck) events.closed();
   time.advance(20);
+  assert.deepEqual(texts(), ['a: get', 'b: get', 'c: get']);
+  for (const { answer } of asked.splice(0)) answer(value);
+  asked.pop().answer(null);
   assert.deepEqual(
-    texts().filter((text) => !text.startsWith('large')),
-    ['mine: lpop', 'b: incr'],
+    client.heard().map(({ length }) => length),
+    [4, 2, 3],
   );
 });
 
-flow(
-  'a read that is put off stays before the writes of its key, also if its client is gone',
-  () => {
-    const { client, asked, texts, time } = crowded();
-    client.send('HGETALL large');
-    client.send('DEL large');
-    asked.pop().answer(LARGE);
-    assert.deepEqual(texts(), []);
-    client.events.closed();
-    time.advance(1);
-    assert.deepEqual(texts(), ['large: hgetall del']);
-  },
-);
+flow('while there is room, a listing and a write of its key still share an operation', () => {
+  const { client, texts } = portWith(SMALL_NODE);
+  client.send('ZRANGE k 0 9', 'ZADD k 1 a', 'ZRANGE k 0 9', 'ZADD k 2 b');
+  assert.deepEqual(texts(), ['k: zrange zadd zrange zadd']);
+});
 
-flow('50 KEYS run a few at a time, and count while they gather', async () => {
+flow('a union that had to wait starts afresh', () => {
+  const { client, asked, stuck, time } = crowded();
+  const setOf = (...members) => ({ type: 'set', items: members.map((it) => Buffer.from(it)) });
+  client.send('SUNION a b');
+  asked.shift().answer(setOf('gone'));
+  asked.shift().answer(LARGE);
+  for (const { events } of stuck) events.closed();
+  time.advance(20);
+  for (const { answer } of asked.splice(0)) answer(setOf('stays'));
+  assert.deepEqual(client.heard(), [['*', '$stays']]);
+});
+
+flow('50 KEYS that turn out large go on a few at a time, and none is cut off', async () => {
   const world = portWith({ ...SMALL_NODE, partitions: 1 });
   const clients = slowClients(world, 50, ['KEYS *']);
-  const keys = times(100, 'k'.repeat(1000));
-  const page = async (next) => {
-    for (const { reply } of world.asked.splice(0)) reply({ type: 'keys', keys, next });
+  const keys = times(600, 'k'.repeat(1000));
+  let mostBytes = 0;
+  for (let step = 0; step < 1000 && clients.some(({ readBytes }) => readBytes < 3e6); step++) {
+    for (const { reply, after = [0] } of world.asked.splice(0))
+      reply({ type: 'keys', keys, next: after[0] < 4 ? Uint8Array.of(after[0] + 1) : undefined });
     await new Promise(setImmediate);
     world.time.advance(1);
-  };
-  const running = world.asked.length;
-  await page(Uint8Array.of(1));
-  assert.ok(running <= 2 && world.budget.heldBytes > running * 100_000, `${running} at once`);
-  while (world.asked.length > 0) await page(undefined);
-  assert.ok(clients.every(({ unreadBytes, state }) => unreadBytes > 100_000 && state === 'open'));
+    mostBytes = Math.max(mostBytes, world.budget.heldBytes);
+    for (const client of clients) client.read(Infinity);
+  }
+  const sizes = new Set(clients.map(({ readBytes }) => readBytes));
+  assert.deepEqual([[...sizes], statesOf(clients)], [[3000 * 1009 + 7], ['open']]);
+  assert.ok(mostBytes > 3e6 && mostBytes < 64 * MiB, `${mostBytes} bytes`);
+});
+
+flow('a small result behind a slow reply keeps no shared block', () => {
+  const world = portWith();
+  const [client] = slowClients(world, 1, ['HGETALL large']);
+  run(world, { seconds: 0.1, resultOf: bySize });
+  const block = new Uint8Array(65_536);
+  client.send('GET a');
+  world.asked.pop().answer(block.subarray(0, 1));
+  block.fill(1);
+  run(world, { seconds: 1, resultOf: bySize, readers: [client] });
+  assert.deepEqual([...client.lastBytes.subarray(-3)], [0, 13, 10]);
 });
 
 flow('input that waits for its stage is charged and marked, and comes before a close', () => {

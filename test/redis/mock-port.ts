@@ -25,8 +25,9 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
       act(...args);
       time.advance(1);
     };
-  const handle = ({ key = '', commands = [] }, reply, { leftMs }) =>
+  const handle = ({ key = '', commands = [], after }, reply, { leftMs }) =>
     asked.push({
+      after,
       leftMs,
       reply,
       text: `${showKey(key)}: ${commands.map(({ name }) => name).join(' ')}`,
@@ -71,6 +72,9 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
       isRead: true,
       unreadBytes: 0,
       readBytes: 0,
+      isRefused: false,
+      /** These pieces of commands are in the socket, and arrive whenever it is read. */
+      unsent: [],
       read: (bytesMax) => {
         const bytes = Math.min(bytesMax, client.unreadBytes);
         client.readBytes += bytes;
@@ -83,14 +87,25 @@ export const portWith = ({ tokens, links, intercept, logged, partitions = 0, ...
       /** Returns the replies since the last call, with errors cut to their prefixes. */
       heard: () => replies.splice(0).map(prefixOnly),
     };
+    const deliverUnsent = () => {
+      while (client.isRead && client.unsent.length > 0)
+        client.events.received(bytesOfString(client.unsent.shift().map(encoded).join('')));
+    };
     client.events = port.accept({
       remote: 'client:1',
       write: isSlow
-        ? ({ length }) => (client.unreadBytes += length)
+        ? (bytes) => {
+            client.unreadBytes += bytes.length;
+            client.lastBytes = bytes.slice(-16);
+            client.isRefused ||= bytes[0] === '-'.charCodeAt(0);
+          }
         : replyParser((reply) => replies.push(reply)),
       sentBytes: () => client.readBytes,
       bufferedBytes: () => client.unreadBytes,
-      setReading: (isRead) => (client.isRead = isRead),
+      setReading: (isRead) => {
+        client.isRead = isRead;
+        clock.endOfTurn(deliverUnsent);
+      },
       end: () => (client.state = 'ended'),
       terminate: () => (client.state = 'cut'),
     });

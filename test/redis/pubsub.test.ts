@@ -98,7 +98,8 @@ pubsub('a publisher that was not read during a stall stays connected until it wr
   const { world, pass, connect } = setUp();
   const client = connect(0, { requestsPerSecondMax: 10 });
   world.hosts[0].clock.pause(2500);
-  client.send(...Array(20).fill('PUBLISH c x'));
+  client.send(...Array(19).fill('PUBLISH c x'));
+  client.send(`PUBLISH c ${'x'.repeat(40_000)}`);
   await pass(4500, 20);
   assert.deepEqual([client.heard(), client.isOpen], [Array(20).fill(':0'), true]);
   client.send('SET k old');

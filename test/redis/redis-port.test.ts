@@ -49,9 +49,13 @@ redis('writes that waited through a stall are refused, in the socket or behind t
   assert.deepEqual(client.heard(), [':1', '-REFUSED', '-REFUSED', ':1', ':1']);
 });
 
+/** With so much input waiting, a connection is not read on. */
+const LONG_SET = `SET long ${'x'.repeat(40_000)}`;
+
 redis('a connection that was not read during a stall and soon after it is closed', () => {
   const { client, connect, asked, time, stall } = portWith({ inFlightMax: 1 });
-  client.send('INCR a', 'INCR b', 'FLUSHDB');
+  client.send('INCR a', 'FLUSHDB');
+  client.send(LONG_SET);
   stall();
   connect().send('PING');
   time.advance(200);
@@ -342,9 +346,10 @@ redis('the replies to MGET and EXEC have a limit', () => {
 redis('with too many keys in flight it stops reading, and refuses nothing', () => {
   const { client, asked } = portWith({ inFlightMax: 2 });
   client.send('DEL a b c', 'INCR d');
+  client.send(LONG_SET);
   assert.deepEqual([asked.length, client.isRead], [2, false]);
   for (const each of asked) each.answer(1n);
-  assert.deepEqual([client.heard(), client.isRead], [[':3', ':1'], true]);
+  assert.deepEqual([client.heard(), client.isRead], [[':3', ':1', ':1'], true]);
 });
 
 redis('the rates of a connection and of a token slow a client down', () => {
@@ -439,6 +444,7 @@ redis('such pipelines take half of the memory at most, and go on when there is r
   assert.deepEqual([first.isRead, second.isRead, second.written], [false, false, 1]);
   assert.ok(first.written >= 6 && first.written <= 7, `${first.written} commands`);
   first.events.closed();
+  world.time.advance(1);
   world.port.review();
   world.time.advance(1);
   assert.deepEqual([second.isRead, second.state], [true, 'open']);

@@ -101,10 +101,15 @@ export class Arrival {
   /** This many stalls were certainly over before the input was sent. */
   readonly #stalls: number;
 
-  constructor(clock: DeadlineClock) {
+  /** `unreadMs` is for how long the node has left the input in its socket. */
+  constructor(clock: DeadlineClock, unreadMs = 0) {
     this.#clock = clock;
     this.#stalls = clock.stalls() - Number(clock.isCatchingUp());
-    this.#atMs = clock.nowMs();
+    this.#atMs = clock.nowMs() - unreadMs;
+  }
+
+  get ageMs(): number {
+    return this.#clock.nowMs() - this.#atMs;
   }
 
   get hasStalled(): boolean {

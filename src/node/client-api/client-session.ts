@@ -8,9 +8,7 @@
  * A refused request never ends a greeted connection; a frame of the protocol between nodes, a token
  * that is no longer valid, or a client that does not read its answers does.
  */
-import { kept } from '../../core/base/bytes.ts';
-import { Arrival } from '../../core/base/deadline.ts';
-import type { Deadline } from '../../core/base/deadline.ts';
+import type { Arrival, Deadline } from '../../core/base/deadline.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { AWAIT_BUDGET, ENTRY_STEPS } from '../../core/base/slices.ts';
@@ -47,7 +45,7 @@ import { timeoutMsOf } from './client-handler.ts';
 import { ConnectionToken } from './connection-token.ts';
 import type { TokenParts } from './connection-token.ts';
 import { ConnectionWatches, tooManyWatches } from './connection-watches.ts';
-import { LargeReads, heldBytesOf, isRead } from './large-reads.ts';
+import { LargeReads, heldBytesOf, isRead, isWrite } from './large-reads.ts';
 import { READ_FIRST, inPlaceOf, overloaded, replyRefusal } from './reply-refusals.ts';
 
 export type ClientPortParts = (FlowParts & TokenParts) & {
@@ -157,8 +155,9 @@ export class ClientSession implements ConnectionEvents {
     const isLarge = frame.length >= SMALL_FRAME_BYTES;
     const savesCopy = isLarge && flow.nextInput === undefined && this.#mayDecode(frame);
     // HELLO is never queued, since a client may send only a few bytes before it is accepted.
-    if (this.#state === 'serving' && !savesCopy) return flow.guard(() => flow.queue(kept(frame)));
-    flow.guard(() => this.#decode(frame, new Arrival(this.#parts.stalls)));
+    if (this.#state === 'serving' && !savesCopy)
+      return flow.guard(() => flow.queue(new Uint8Array(frame)));
+    flow.guard(() => this.#decode(frame, flow.arrival));
     this.#regulate();
   }
 
@@ -196,10 +195,16 @@ export class ClientSession implements ConnectionEvents {
     return isDue || this.#state === 'closing' ? 'more' : 'none';
   }
 
+  get isIdle(): boolean {
+    return this.#inFlight.size === 0;
+  }
+
   #regulate(): void {
     const connection = this.#connection;
     this.#sharedBytes = Math.min(this.#sharedBytes, connection.bufferedBytes());
-    this.#flow.regulate(connection.partBytes?.() ?? 0, -this.#sharedBytes);
+    const flow = this.#flow;
+    flow.regulate(connection.partBytes?.() ?? 0, -this.#sharedBytes);
+    flow.waits.note(flow.awaitsRoom ? flow.waits.mark : undefined);
   }
 
   #decode(frame: Uint8Array, arrival: Arrival): void {
@@ -363,6 +368,7 @@ export class ClientSession implements ConnectionEvents {
   #handle(id: number, request: HandledRequest, bytes: number, deadline: Deadline): void {
     if ('requests' in request) this.#flow.spend(request.requests.length * REQUEST_STEPS);
     this.#flow.requestBytes += bytes;
+    this.#flow.owesWrite ||= isWrite(request);
     const put = request.type === 'put-many' ? request.requests[0] : request;
     if (put?.type === 'put') {
       this.#originMs ??= put.writtenAt - this.#parts.clock.monotonicMs();

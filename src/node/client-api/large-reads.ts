@@ -11,8 +11,10 @@ import type { ClientHandler, HandledRequest, ServerReply } from '../../wire/clie
 import { bytesOfContent } from '../../wire/content-bytes.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Answer } from '../capability/client-requests.ts';
+import { replyKindOf } from '../memory/flow-control.ts';
 import type { FlowControl } from '../memory/flow-control.ts';
 import type { Room } from '../memory/room-queue.ts';
+import { bytesOfReply } from './reply-bytes.ts';
 import { overloaded } from './reply-refusals.ts';
 
 type Waiting = { readonly room: Room; readonly timer: Timer; end: Answer; repeat(): void };
@@ -25,6 +27,9 @@ export const isRead = (request: HandledRequest, reply: ServerReply): boolean => 
   if (type === 'operated') return request.type === 'operate' && isReadOnly(request);
   return type === 'value' || type === 'replica-is' || type === 'rows';
 };
+
+export const isWrite = (request: HandledRequest): boolean =>
+  request.type === 'operate' ? !isReadOnly(request) : request.type.startsWith('put');
 
 /** Returns the memory of a reply's collections. Plain values never wait, and do not count. */
 export const heldBytesOf = (reply: ServerReply): number => {
@@ -51,8 +56,9 @@ export class LargeReads {
   ): void {
     const hear: Answer = (reply) => {
       const bytes = heldBytesOf(reply);
-      if (this.#flow.mayKeep(bytes) || !isRead(request, reply)) return answer(reply);
-      const room = this.#flow.reserve('large reply', bytes);
+      const kind = bytes === 0 ? undefined : replyKindOf(Math.min(bytes, bytesOfReply(reply)));
+      if (kind === undefined || this.#flow.isLost || !isRead(request, reply)) return answer(reply);
+      const room = this.#flow.reserve(kind, bytes);
       const end: Answer = (last) => {
         this.#flow.guard(() => answer(last));
         this.#flow.release(room);

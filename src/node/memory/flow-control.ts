@@ -13,12 +13,21 @@ import type { Trace } from '../../ports/trace.ts';
 import type { Config } from '../config/config.ts';
 import type { Stage, Stages } from '../turns/stages.ts';
 import type { Turns } from '../turns/turns.ts';
-import type { BudgetConfig, Holder, MemoryBudget, RoomKind, Usage } from './memory-budget.ts';
+import { SMALL_REPLY_BYTES } from './memory-budget.ts';
+import type {
+  BudgetConfig,
+  Holder,
+  MemoryBudget,
+  ReplyKind,
+  RoomKind,
+  Usage,
+} from './memory-budget.ts';
 import type { Room } from './room-queue.ts';
+import { RoomWaits } from './room-waits.ts';
 
 export type FlowParts = {
   readonly clock: Clock;
-  readonly config: BudgetConfig & Pick<Config, 'inFlightMax'>;
+  readonly config: BudgetConfig & Pick<Config, 'inFlightMax' | 'requestTimeoutMs'>;
   readonly trace?: Trace;
   readonly budget: MemoryBudget;
   readonly stalls: DeadlineClock;
@@ -31,6 +40,8 @@ export type FlowSocket = Pick<Connection, 'bufferedBytes' | 'sentBytes' | 'setRe
 /** The session of the connection. */
 export type FlowOwner = {
   readonly demand: Demand;
+  /** Whether all requests that it has taken are answered. */
+  readonly isIdle: boolean;
   /** Takes input as far as it may, and then calls `regulate`. */
   decode(): void;
   /** Takes input and writes replies as far as it may, and then calls `regulate`. */
@@ -44,7 +55,9 @@ export type FlowOwner = {
   missedStall?(): void;
 };
 
-export type Input = { readonly bytes: Uint8Array; readonly arrival: Arrival };
+/** When input was read, and its mark among the connection's waits for room. */
+export type Origin = { readonly arrival: Arrival; readonly mark: number };
+export type Input = Origin & { readonly bytes: Uint8Array };
 type Queued = Input & { before: Queued | undefined; after: Queued | undefined };
 
 /**
@@ -53,8 +66,8 @@ type Queued = Input & { before: Queued | undefined; after: Queued | undefined };
  */
 export type Demand = 'more' | 'ahead' | 'none';
 
-/** A larger reply needs room, and is written only as fast as its client reads. */
-export const LARGE_REPLY_BYTES = knob('flow.largeReplyBytes', 256 * 1024, [16, 256]);
+/** A reply up to this size needs no room, and a client with so much unread is not behind. */
+const FREE_REPLY_BYTES = knob('flow.freeReplyBytes', 256 * 1024, [16, 256]);
 /** A request needs room once so much of it has arrived and it is not whole yet. */
 const LARGE_REQUEST_BYTES = knob('flow.largeRequestBytes', 32 * 1024, [16]);
 /** A request in flight is in memory so many times: as it came, in its record, and for disk or peers. */
@@ -66,12 +79,21 @@ const COUNTED_FROM_BYTES = 256;
 /** With less than this part of its limit under way, a connection goes on while memory is short. */
 const SMALL_SHARE = 1 / 512;
 
+/** Returns the kind of room that a reply of this size needs, if any. */
+export const replyKindOf = (bytes: number): ReplyKind | undefined => {
+  if (bytes > SMALL_REPLY_BYTES.value) return 'large reply';
+  return bytes > FREE_REPLY_BYTES.value ? 'small reply' : undefined;
+};
+
 export class FlowControl implements Holder {
   /** The size of the requests that are not answered yet, and the room that their values may need. */
   requestBytes = 0;
   reservedBytes = 0;
   /** The connection has had its share of this turn, and is advanced in a later one. */
   awaitsTurn = false;
+  /** The session sets it with each write, and it lasts until the client has all replies. */
+  owesWrite = false;
+  readonly waits: RoomWaits;
   readonly #socket: FlowSocket;
   readonly #parts: FlowParts;
   readonly #owner: FlowOwner;
@@ -79,7 +101,7 @@ export class FlowControl implements Holder {
   readonly #input = new Line<Queued>();
   #inputBytes = 0;
   #replyBytes = 0;
-  #usage: Usage = { held: 0, reserved: 0 };
+  #usage: Usage = { held: 0, reserved: 0, replies: 0 };
   #requestRoom: Room | undefined;
   /** What the socket had sent when that was last seen to change. */
   #progress = { sentBytes: NaN, atMs: 0 };
@@ -89,6 +111,7 @@ export class FlowControl implements Holder {
   #awaitsReader = false;
   #isDecodeDue = false;
   #isAdvanceDue = false;
+  #isLost = false;
   #isClosed = false;
 
   constructor(socket: FlowSocket, parts: FlowParts, owner: FlowOwner) {
@@ -96,10 +119,27 @@ export class FlowControl implements Holder {
     this.#parts = parts;
     this.#owner = owner;
     this.#meter = parts.turns.meter();
+    this.waits = new RoomWaits(parts.clock, () => this.advanceSoon());
   }
 
-  get isClosed(): boolean {
-    return this.#isClosed;
+  /** Whether the socket is gone, so that nobody gets a reply any more. */
+  get isLost(): boolean {
+    return this.#isLost;
+  }
+
+  /** Whether a large request is not read on, because it has no room yet. */
+  get awaitsRoom(): boolean {
+    return this.#requestRoom?.isGranted === false;
+  }
+
+  /** Whether so little input waits that reading more costs nothing, and tells when it was sent. */
+  get hasLittleInput(): boolean {
+    return this.#inputBytes < LARGE_REQUEST_BYTES.value;
+  }
+
+  /** The arrival of input that is read now. A request's time runs while it waits for room. */
+  get arrival(): Arrival {
+    return this.#missedFrom ?? new Arrival(this.#parts.stalls, this.waits.lastMs);
   }
 
   get isReading(): boolean {
@@ -117,12 +157,12 @@ export class FlowControl implements Holder {
 
   /** Keeps `bytes`, which must not change, for the stage `decode`. Call it in the socket's callback. */
   queue(bytes: Uint8Array): void {
-    const arrival = this.#missedFrom ?? new Arrival(this.#parts.stalls);
-    this.#input.add({ bytes, arrival, before: undefined, after: undefined });
+    const { arrival, waits } = this;
+    this.#input.add({ bytes, arrival, mark: waits.mark, before: undefined, after: undefined });
     this.#inputBytes += INPUT_BYTES + bytes.length;
     this.#record(this.#usage.held + bytes.length);
     // A socket goes on reading until `regulate` stops it, so much input cannot wait for its stage.
-    if (this.#inputBytes >= LARGE_REQUEST_BYTES.value || this.#parts.budget.isShort)
+    if (!this.hasLittleInput || this.#parts.budget.isShort)
       return this.guard(() => this.#owner.decode());
     if (this.#isDecodeDue) return;
     this.#isDecodeDue = true;
@@ -152,6 +192,15 @@ export class FlowControl implements Holder {
     return false;
   }
 
+  /**
+   * Returns whether it is too late to begin a Redis command that changes anything. Once that is so
+   * for one command, it is so for all that follow.
+   */
+  isTooLate(arrival: Arrival): boolean {
+    if (this.#isLost && arrival.ageMs >= this.#parts.config.requestTimeoutMs) this.waits.expire();
+    return this.waits.hasExpired;
+  }
+
   /** Whether the connection's unread replies and its requests in flight allow one more request. */
   get mayStart(): boolean {
     return this.#isWithinShare(this.requestBytes);
@@ -164,7 +213,7 @@ export class FlowControl implements Holder {
 
   /** Whether output that can wait should, because the client has enough to read. */
   get isBehind(): boolean {
-    return this.#socket.bufferedBytes() > LARGE_REPLY_BYTES.value;
+    return this.#unreadBytes > FREE_REPLY_BYTES.value;
   }
 
   /**
@@ -174,17 +223,15 @@ export class FlowControl implements Holder {
   mayReserve(lastValueBytes: number): boolean {
     if (this.reservedBytes === 0) return true;
     const { budget, config } = this.#parts;
-    const [unread, share] = [this.#socket.bufferedBytes(), config.clientBufferBytesMax / 2];
+    const [unread, share] = [this.#unreadBytes, config.clientBufferBytesMax / 2];
     const mayBorrow = unread === 0 && lastValueBytes * config.inFlightMax <= share;
     const allowed = budget.allowanceOf(this.#usage, share, mayBorrow ? 'may borrow' : 'own share');
     return unread + this.#replyBytes + this.reservedBytes < allowed;
   }
 
-  /** Whether a reply for which no room was reserved may be kept. If not, its read waits for room. */
-  mayKeep(bytes: number): boolean {
-    return (
-      bytes <= LARGE_REPLY_BYTES.value || this.#isClosed || bytes <= this.#parts.budget.spareBytes
-    );
+  /** Returns undefined if the room cannot be granted at once. */
+  tryReserve(kind: RoomKind, bytes: number): Room | undefined {
+    return this.#parts.budget.rooms[kind].tryReserve(bytes);
   }
 
   /** The session is advanced when the room is granted, unless that happens at once. */
@@ -195,14 +242,14 @@ export class FlowControl implements Holder {
   /** Ends the reservation for a reply, once that is held. */
   release(room: Room): void {
     room.release();
-    this.#record(Math.max(this.#usage.held, this.#replyBytes), true);
+    this.#record(Math.max(this.#usage.held, this.#replyBytes));
   }
 
   /** Counts more bytes of replies that are not written yet, or fewer if negative. */
   holdReply(bytes: number): void {
     this.#replyBytes += bytes;
     // Others must see a large reply before they keep theirs.
-    if (bytes > LARGE_REPLY_BYTES.value) this.#record(this.#usage.held + bytes);
+    if (bytes > FREE_REPLY_BYTES.value) this.#record(this.#usage.held + bytes);
   }
 
   /**
@@ -213,18 +260,20 @@ export class FlowControl implements Holder {
     if (this.#isClosed) return;
     const { budget, config } = this.#parts;
     const inputBytes = this.#inputBytes + partBytes + REQUEST_COPIES * this.requestBytes;
-    const unread = this.#socket.bufferedBytes();
+    const unread = this.#unreadBytes;
     this.#awaitsReader = unread > 0;
+    if (unread === 0 && this.#owner.isIdle) this.owesWrite = false;
     this.#record(inputBytes + otherBytes + this.#replyBytes + unread);
-    if (partBytes < LARGE_REQUEST_BYTES.value)
+    if (partBytes < LARGE_REQUEST_BYTES.value || this.#isLost || this.waits.hasExpired)
       this.#requestRoom = void this.#requestRoom?.release();
     else {
       const bytes = REQUEST_COPIES * config.links.clientFrameBytesMax;
       this.#requestRoom ??= this.reserve('request', bytes);
     }
     const { demand } = this.#owner;
-    const hasRoom = demand === 'ahead' ? !budget.isShort : this.#requestRoom?.isGranted !== false;
-    this.#setReading(demand !== 'none' && hasRoom);
+    const hasRoom = demand === 'ahead' ? !budget.isShort : !this.awaitsRoom;
+    if (!this.#isLost) this.#setReading(demand !== 'none' && hasRoom);
+    this.waits.setHeldUp(!this.isReading || this.#requestRoom !== undefined);
     budget.enforce();
   }
 
@@ -265,7 +314,7 @@ export class FlowControl implements Holder {
 
   unreadMs(): number {
     const atMs = this.#parts.clock.monotonicMs();
-    const sentBytes = this.#socket.bufferedBytes() > 0 ? (this.#socket.sentBytes?.() ?? NaN) : NaN;
+    const sentBytes = this.#unreadBytes > 0 ? (this.#socket.sentBytes?.() ?? NaN) : NaN;
     if (sentBytes !== this.#progress.sentBytes) this.#progress = { sentBytes, atMs };
     return atMs - this.#progress.atMs;
   }
@@ -274,12 +323,23 @@ export class FlowControl implements Holder {
     this.#owner.cut(reason);
   }
 
+  /** Call it when the socket is gone. The input stays counted until `close`. */
+  lose(): void {
+    this.#isLost = true;
+  }
+
   close(): void {
+    this.lose();
+    this.waits.close();
     this.#isClosed = true;
     this.#isDecodeDue = false;
     this.#input.takeAll();
-    this.#requestRoom?.release();
+    this.#requestRoom = void this.#requestRoom?.release();
     this.#parts.budget.record(this, { held: 0, reserved: 0 });
+  }
+
+  get #unreadBytes(): number {
+    return this.#isLost ? 0 : this.#socket.bufferedBytes();
   }
 
   #setReading(shouldRead: boolean): void {
@@ -294,20 +354,18 @@ export class FlowControl implements Holder {
 
   #isWithinShare(requestBytes: number): boolean {
     const { budget, config } = this.#parts;
-    const unread = this.#socket.bufferedBytes() + this.#replyBytes;
+    const unread = this.#unreadBytes + this.#replyBytes;
     if (unread + requestBytes <= SMALL_SHARE * config.clientBufferBytesMax) return true;
     return unread <= config.clientBufferBytesMax / 2 && !budget.isTooMuch(this.#usage.held);
   }
 
-  #record(bytes: number, hadRoom = false): void {
+  #record(bytes: number): void {
     const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
-    const isCounted = hadRoom || (this.#usage.granted ?? 0) > 0;
-    const isSame = held === this.#usage.held && reserved === this.#usage.reserved && !isCounted;
+    const replies = held === 0 ? 0 : Math.min(held, this.#unreadBytes + this.#replyBytes);
+    const usage = this.#usage;
+    const isSame = held === usage.held && reserved === usage.reserved && replies === usage.replies;
     if (this.#isClosed || isSame) return;
-    // Input does not count as granted, since it may wait behind a command that needs room.
-    const unread = isCounted ? this.#socket.bufferedBytes() + this.#replyBytes : 0;
-    const granted = unread > LARGE_REPLY_BYTES.value ? unread : 0;
-    this.#parts.budget.record(this, (this.#usage = { held, reserved, granted }));
+    this.#parts.budget.record(this, (this.#usage = { held, reserved, replies }));
   }
 
   readonly #resume = (): void => {

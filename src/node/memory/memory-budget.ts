@@ -3,19 +3,20 @@
  * requests, its transaction and its unread replies, and *reserves* room for replies in flight. A
  * watch holds its unread changes.
  *
- *     0 ── connections may borrow ── ¼ ── ½ ── large requests and replies wait ── 1 ── cuts
+ *     0 ── ½ ── large replies wait ── ¾ ── large requests wait ── ⅞ ── small replies wait ── 1
  */
 import { knob } from '../../core/base/knobs.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Config } from '../config/config.ts';
 import { allClientsBytesOf } from '../config/memory.ts';
 import { RoomQueue } from './room-queue.ts';
+import type { Room } from './room-queue.ts';
 
 export type Usage = {
   readonly held: number;
   readonly reserved: number;
-  /** These unread bytes count from a reply that was granted room until few of them are left. */
-  readonly granted?: number;
+  /** The part of `held` that is replies which the client has yet to read. */
+  readonly replies?: number;
 };
 
 export type Holder = {
@@ -23,6 +24,8 @@ export type Holder = {
   cut(reason: 'memory' | 'unread'): void;
   /** Returns for how long the holder's client has read none of its pending output. */
   unreadMs?(): number;
+  /** Whether its client may be owed the reply to a write, which it cannot ask for again. */
+  readonly owesWrite?: boolean;
 };
 
 /** The holders in a pool share their bytes, as the subscribers of one message do. */
@@ -35,50 +38,65 @@ export type Pool = {
 
 export type BudgetConfig = Pick<Config, 'clientBufferBytesMax' | 'allClientsBytesMax' | 'links'>;
 
-/** Most replies of unknown size are small, so they do not wait behind those known to be large. */
-export type RoomKind = 'request' | 'large reply' | 'unknown reply';
+export type ReplyKind = 'small reply' | 'large reply';
+export type RoomKind = 'request' | ReplyKind;
 
 type Ranked = { readonly holder: Holder; readonly bytes: number; readonly unreadMs: number };
 
+/** A reply up to this size never waits behind a larger one. */
+export const SMALL_REPLY_BYTES = knob('flow.smallReplyBytes', 1024 * 1024, [64, 1024]);
+
 /** From this part of the total on, memory is short. */
 const SHORT_FROM = 1 / 2;
+/** From this part on, the memory is kept for small replies. */
+const KEPT_FROM = 3 / 4;
+/** From this part on, it is kept for the replies that need no room. */
+const FULL_FROM = 7 / 8;
 /** A connection may have more than its own share until this part is held or reserved. */
 const BORROW_UNTIL = knob('flow.borrowUntil', 1 / 4, [0]);
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
 const CUT_UNTIL = 127 / 128;
-/**
- * While memory is short, the clients that have read nothing for two heartbeats may keep this part.
- */
-const UNREAD_SHARE = 1 / 8;
+/** Simulated clients hold little, so room is granted as if the total were smaller. */
+const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
 
-/** The oldest reply that waits for room goes on once none has got any for so long. */
-const REPLY_PATIENCE_MS = knob('flow.replyPatienceMs', 5000, [10, 100]);
+const REQUEST_PATIENCE_MS = 200;
+const REPLY_PATIENCE_MS = knob('flow.replyPatienceMs', 500, [10, 100]);
 
 const NO_USAGE: Usage = { held: 0, reserved: 0 };
 
 export class MemoryBudget {
   readonly rooms: Readonly<Record<RoomKind, RoomQueue>>;
-  grantedBytes = 0;
   readonly #config: BudgetConfig;
   readonly #usages = new Map<Holder, Usage>();
   readonly #pools: Pool[] = [];
   #held = 0;
   #reserved = 0;
+  #replies = 0;
   #cuts = 0;
   #isCutting = false;
 
   constructor(clock: Clock, config: BudgetConfig) {
     this.#config = config;
-    const ofReplies = { shareMin: 1 / 16, patienceMs: REPLY_PATIENCE_MS.value, lapses: false };
+    const isBelow = (part: number, bytes: number): boolean =>
+      bytes < part * TOTAL_SCALE.value * this.bytesMax;
+    const leavesKeptPart = (reserved: number): boolean =>
+      isBelow(KEPT_FROM, this.heldBytes + reserved);
     this.rooms = {
-      request: new RoomQueue(clock, this, {
-        share: 5 / 8,
-        shareMin: 0,
-        patienceMs: 200,
-        lapses: true,
+      request: new RoomQueue(clock, {
+        fits: leavesKeptPart,
+        patience: { ms: REQUEST_PATIENCE_MS, makeRoom: releaseAll },
       }),
-      'large reply': new RoomQueue(clock, this, { share: SHORT_FROM, ...ofReplies }),
-      'unknown reply': new RoomQueue(clock, this, { share: 3 / 4, ...ofReplies }),
+      'small reply': new RoomQueue(clock, {
+        fits: (reserved) => isBelow(FULL_FROM, this.heldBytes + reserved),
+        patience: {
+          ms: REPLY_PATIENCE_MS.value,
+          makeRoom: () => this.#cutUntil(KEPT_FROM, 'memory'),
+        },
+      }),
+      'large reply': new RoomQueue(clock, {
+        fits: (reserved) =>
+          leavesKeptPart(reserved) && isBelow(SHORT_FROM, this.#replies + reserved),
+      }),
     };
   }
 
@@ -102,11 +120,6 @@ export class MemoryBudget {
     return this.heldBytes >= SHORT_FROM * this.bytesMax;
   }
 
-  /** Returns the bytes that anybody may take without a reservation. */
-  get spareBytes(): number {
-    return BORROW_UNTIL.value * this.bytesMax - this.heldBytes;
-  }
-
   /** The pool has to call `enforce` when it has grown. */
   addPool(pool: Pool): void {
     this.#pools.push(pool);
@@ -115,7 +128,7 @@ export class MemoryBudget {
   record(holder: Holder, usage: Usage): void {
     const before = this.#usages.get(holder) ?? NO_USAGE;
     this.#held += usage.held - before.held;
-    this.grantedBytes += (usage.granted ?? 0) - (before.granted ?? 0);
+    this.#replies += (usage.replies ?? 0) - (before.replies ?? 0);
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);
@@ -139,41 +152,51 @@ export class MemoryBudget {
 
   /** Cuts off holders while all together hold more than the total. */
   enforce(): void {
-    if (this.heldBytes <= this.bytesMax || this.#isCutting) return;
+    if (this.heldBytes > this.bytesMax) this.#cutUntil(CUT_UNTIL, 'memory');
+  }
+
+  /** Cuts off clients that do not read, while memory is short. Call it once a gossip round. */
+  cutUnread(): void {
+    this.#cutUntil(SHORT_FROM, 'unread', 2 * this.#config.links.heartbeatMs);
+  }
+
+  /** Cuts off holders that have not read for `unreadMsMin`, until less than `part` is held. */
+  #cutUntil(part: number, reason: 'memory' | 'unread', unreadMsMin = 0): void {
+    if (this.#isCutting) return;
     this.#isCutting = true;
-    for (const { holder } of this.#ranked()) {
-      if (this.heldBytes <= CUT_UNTIL * this.bytesMax) break;
+    for (const { holder } of this.#ranked().filter(({ unreadMs }) => unreadMs >= unreadMsMin)) {
+      if (this.heldBytes < part * this.bytesMax) break;
       this.#cuts += 1;
-      holder.cut('memory');
+      holder.cut(reason);
     }
     this.#isCutting = false;
   }
 
-  /**
-   * Cuts off clients that do not read, if others need their memory. Call it once a gossip round.
-   */
-  cutUnread(): void {
-    const patienceMs = 2 * this.#config.links.heartbeatMs;
-    const unread = this.#ranked().filter(({ unreadMs }) => unreadMs >= patienceMs);
-    let left = unread.reduce((sum, { bytes }) => sum + bytes, 0);
-    for (const { holder, bytes } of unread) {
-      const isNeeded = this.isShort || this.rooms['large reply'].hasWaiters;
-      if (!isNeeded || left <= UNREAD_SHARE * this.bytesMax) return;
-      left -= bytes;
-      this.#cuts += 1;
-      holder.cut('unread');
-    }
-  }
-
-  /** Sorts the holders by the seconds since they last read, and then by size, both descending. */
+  /** Returns the holders in the order in which they are cut off. */
   #ranked(): readonly Ranked[] {
-    const secondsOf = ({ unreadMs }: Ranked): number => Math.floor(unreadMs / 1000);
     return [
       ...[...this.#usages].map(([holder, { held }]) => [holder, held] as const),
       ...this.#pools.flatMap((pool) => (pool.bytes > 0 ? pool.holders() : [])),
     ]
       .filter(([, bytes]) => bytes > 0)
       .map(([holder, bytes]) => ({ holder, bytes, unreadMs: holder.unreadMs?.() ?? 0 }))
-      .toSorted((a, b) => secondsOf(b) - secondsOf(a) || b.bytes - a.bytes);
+      .toSorted(
+        (a, b) =>
+          Number(goesFirst(b)) - Number(goesFirst(a)) ||
+          unreadSecondsOf(b) - unreadSecondsOf(a) ||
+          b.bytes - a.bytes,
+      );
   }
 }
+
+/** A client may never send the rest of the request for which it has room. */
+const releaseAll = (rooms: Iterable<Room>): void => {
+  for (const room of rooms) room.release();
+};
+
+const unreadSecondsOf = ({ unreadMs }: Ranked): number => Math.floor(unreadMs / 1000);
+
+/** A client that is slow or holds much goes first, unless it would lose the reply to a write. */
+const goesFirst = (each: Ranked): boolean =>
+  each.holder.owesWrite !== true &&
+  (unreadSecondsOf(each) > 0 || each.bytes > SMALL_REPLY_BYTES.value);

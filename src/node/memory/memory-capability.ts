@@ -43,7 +43,7 @@ export const memoryUse = (dependencies: Dependencies): Capability => {
     status: () => ({ memory: report() }),
     notes: () => [
       budget.isShort &&
-        `the clients of ${self} hold over half of allClientsBytesMax: large requests and replies wait, and it may cut off clients that do not read or hold most`,
+        `the clients of ${self} hold over half of allClientsBytesMax: large replies may wait or be refused, and it may cut off clients that do not read or hold most`,
     ],
     metrics: () => {
       const { budgetBytes, residentBytes, uses, clientsBytesMax, cuts } = report();

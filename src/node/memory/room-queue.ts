@@ -1,36 +1,25 @@
-/** Grants memory to large requests or replies a few at a time, oldest first (RULES A20). */
-import { knob } from '../../core/base/knobs.ts';
+/** Grants memory to one kind of request or reply, oldest first (RULES A20). */
 import type { Clock } from '../../ports/clock.ts';
 
 /** A room is a reservation of memory for one request or reply, granted or still pending. */
 export type Room = { readonly isGranted: boolean; release(): void };
 
 export type RoomTerms = {
-  /** Room is granted while less than this part of the total is held, or reserved in this queue. */
-  readonly share: number;
-  /** Room is always granted while granted replies take less than this part of the total. */
-  readonly shareMin: number;
-  /** If no room was granted for this long, the oldest waiter gets it in any case. */
-  readonly patienceMs: number;
-  /** If true, a grant after `patienceMs` releases earlier ones, which clients may never use. */
-  readonly lapses: boolean;
+  /** Returns whether one more claim is granted while this queue has reserved `reservedBytes`. */
+  fits(reservedBytes: number): boolean;
+  /** If no room was granted for `ms`, the queue calls `makeRoom` and grants its oldest claim. */
+  readonly patience?: { readonly ms: number; makeRoom(granted: Iterable<Room>): void };
 };
 
-type Total = Readonly<Record<'bytesMax' | 'heldBytes' | 'grantedBytes', number>>;
-type Claim = { isGranted: boolean; readonly bytes: number; readonly granted: () => void };
+type Claim = Room & { isGranted: boolean; readonly bytes: number; readonly granted?: () => void };
 
 /** The queue checks this often whether holders have freed memory. */
 const POLL_MS = 10;
-/** A waiter needs at most this part of the total to be free, so that the largest gets room too. */
-const NEEDED_MAX = 1 / 8;
-/** Simulated clients hold little, so their queues see a smaller total. */
-const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
 
 export class RoomQueue {
-  /** This many reservations have had to wait so far. */
+  /** The number of claims that have had to wait so far. */
   waits = 0;
   readonly #clock: Clock;
-  readonly #total: Total;
   readonly #terms: RoomTerms;
   readonly #waiting = new Set<Claim>();
   readonly #granted = new Set<Claim>();
@@ -38,37 +27,31 @@ export class RoomQueue {
   #sinceMs = 0;
   #isPolling = false;
 
-  constructor(clock: Clock, total: Total, terms: RoomTerms) {
+  constructor(clock: Clock, terms: RoomTerms) {
     this.#clock = clock;
-    this.#total = total;
     this.#terms = terms;
   }
 
-  get hasWaiters(): boolean {
-    return this.#waiting.size > 0;
-  }
-
-  /** `granted` is called only if the room is not granted at once. */
-  reserve(bytes: number, granted: () => void): Room {
-    const claim = { bytes, granted, isGranted: false, release: (): void => this.#release(claim) };
-    if (this.hasWaiters || !this.#fits(claim)) this.#wait(claim);
-    else this.#grant(claim);
+  /** Returns undefined if the room cannot be granted at once. */
+  tryReserve(bytes: number): Room | undefined {
+    if (this.#waiting.size > 0 || !this.#terms.fits(this.#reservedBytes)) return undefined;
+    const claim = { bytes, isGranted: false, release: (): void => this.#release(claim) };
+    this.#grant(claim);
     return claim;
   }
 
-  #fits({ bytes }: Claim): boolean {
-    const bytesMax = TOTAL_SCALE.value * this.#total.bytesMax;
-    if (this.#total.grantedBytes + this.#reservedBytes < this.#terms.shareMin * bytesMax)
-      return true;
-    const needed = Math.min(bytes, NEEDED_MAX * bytesMax);
-    return this.#total.heldBytes + this.#reservedBytes + needed <= this.#terms.share * bytesMax;
+  /** `granted` is called only if the room is not granted at once. The caller bounds the wait. */
+  reserve(bytes: number, granted: () => void): Room {
+    return this.tryReserve(bytes) ?? this.#wait(bytes, granted);
   }
 
-  #wait(claim: Claim): void {
-    if (!this.hasWaiters) this.#sinceMs = this.#clock.monotonicMs();
+  #wait(bytes: number, granted: () => void): Room {
+    const claim = { bytes, granted, isGranted: false, release: (): void => this.#release(claim) };
+    if (this.#waiting.size === 0) this.#sinceMs = this.#clock.monotonicMs();
     this.waits += 1;
     this.#waiting.add(claim);
     if (!this.#isPolling) this.#poll();
+    return claim;
   }
 
   #grant(claim: Claim): void {
@@ -80,11 +63,11 @@ export class RoomQueue {
   #release(claim: Claim): void {
     if (!this.#granted.delete(claim)) return void this.#waiting.delete(claim);
     this.#reservedBytes -= claim.bytes;
-    if (this.hasWaiters) this.#clock.endOfTurn(this.#advance);
+    if (this.#waiting.size > 0) this.#clock.endOfTurn(this.#advance);
   }
 
   #poll(): void {
-    this.#isPolling = this.hasWaiters;
+    this.#isPolling = this.#waiting.size > 0;
     if (!this.#isPolling) return;
     this.#clock.setTimeout(() => {
       this.#advance();
@@ -94,15 +77,17 @@ export class RoomQueue {
 
   readonly #advance = (): void => {
     const nowMs = this.#clock.monotonicMs();
+    const { fits, patience } = this.#terms;
     for (const claim of this.#waiting) {
-      if (!this.#fits(claim)) {
-        if (nowMs - this.#sinceMs < this.#terms.patienceMs) return;
-        if (this.#terms.lapses) for (const earlier of this.#granted) this.#release(earlier);
+      if (!fits(this.#reservedBytes)) {
+        if (patience === undefined || nowMs - this.#sinceMs < patience.ms) return;
+        patience.makeRoom(this.#granted);
       }
       this.#sinceMs = nowMs;
-      this.#waiting.delete(claim);
+      // Making room may have ended the connection of this very claim.
+      if (!this.#waiting.delete(claim)) continue;
       this.#grant(claim);
-      claim.granted();
+      claim.granted?.();
     }
   };
 }

@@ -57,10 +57,14 @@ const pageOf = async (
   connection: RedisConnection,
   request: Omit<ScanRequest, 'type' | 'timeoutMs'>,
 ): Promise<KeysReply> => {
-  if (connection.isClosed) throw new CommandError('ERR the connection is closed');
   const reply = await connection.server.requests.scan(request);
   if (reply.type === 'failed') throw new CommandError(failureOf(reply, 'read').text);
   return reply;
+};
+
+/** A command that only reads ends as soon as nobody waits for its reply. */
+const checkAwaited = ({ isLost }: RedisConnection): void => {
+  if (isLost) throw new CommandError('ERR the connection is closed');
 };
 
 /** Does `task` for the numbers below `count`, some at once. It begins no more after one fails. */
@@ -163,6 +167,9 @@ const scan = async (
   return arrayOf([bytesOfString(String(to < CURSOR_END ? to : 0)), arrayOf(found)]);
 };
 
+const replyBytesOf = (names: readonly Key[]): number =>
+  names.reduce((sum, { length }) => sum + `$${length}\r\n\r\n`.length + length, 0);
+
 const listKeys = async (
   [arg]: Args,
   connection: RedisConnection,
@@ -174,11 +181,12 @@ const listKeys = async (
   const pattern = patternOf(arg!);
   const glob = new Glob(pattern);
   await walk(connection, { database: connection.database, prefix: prefixOf(pattern) }, (keys) => {
+    checkAwaited(connection);
     const names = glob.filter(keys.map(nameOfKey));
     found.push(...names);
     const added = names.reduce((sum, { length }) => sum + LISTED_KEY_BYTES + length, 0);
     bytes += added;
-    hold(added + LISTED_KEY_BYTES * names.length);
+    hold(added + LISTED_KEY_BYTES * names.length, replyBytesOf(names));
     if (bytes <= clientBufferBytesMax) return;
     throw new CommandError(
       `${TOO_LARGE} the keys take over ${clientBufferBytesMax} bytes: use SCAN`,
@@ -190,7 +198,10 @@ const listKeys = async (
 
 const countKeys = async (_: Args, connection: RedisConnection): Promise<Result> => {
   let count = 0;
-  await walk(connection, { database: connection.database }, (keys) => void (count += keys.length));
+  await walk(connection, { database: connection.database }, (keys) => {
+    checkAwaited(connection);
+    count += keys.length;
+  });
   return BigInt(count);
 };
 

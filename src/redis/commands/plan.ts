@@ -30,14 +30,24 @@ export type PlanNeed = Need & { readonly isChannel?: true };
 /** It is sliced if a client chooses how much work it is. */
 export type Outcome = Result | Slices<Result>;
 
-/** A running command can tell when it arrived, and count the bytes that it has gathered of its reply. */
-export type Running = { readonly arrival: Arrival; hold(bytes: number): void };
+export type Running = {
+  readonly arrival: Arrival;
+  /** Counts a part of the reply. Throws CommandError if there is no room, and the plan runs again. */
+  hold(heldBytes: number, replyBytes: number): void;
+};
+
+/** Takes the results of each part, in order, so that they need not be kept. */
+export type Fold = {
+  /** Returns the bytes that the fold holds now. */
+  add(results: readonly Result[]): Slices<number>;
+  reply(): Result;
+};
 
 /** Without `needs`, any client that was admitted may run it. */
 export type Plan = {
   /** Called once the token has allowed the plan, also if a transaction only queues it. */
   readonly allowed?: () => void;
-  /** The plan waits until there is so much memory for its reply. */
+  /** The most memory that a plan takes which only reads, and counts its reply with `hold`. */
   readonly replyBytesMax?: number | undefined;
 } & (
   | {
@@ -48,11 +58,8 @@ export type Plan = {
       readonly begin?: (() => Slices<void>) | undefined;
       /** Runs like an `ordered` plan when the parts have been answered, and before `reply`. */
       readonly finish?: (() => Promise<void>) | undefined;
-      /**
-       * Takes the results of each part, in order, so that they need not be kept for `reply`. Returns
-       * the bytes that it holds instead. Within a transaction it is not called.
-       */
-      readonly fold?: (results: readonly Result[]) => Slices<number>;
+      /** Outside a transaction, a new fold makes the reply in place of `reply`. */
+      readonly fold?: () => Fold;
       /** Makes the reply from the results of each part. */
       readonly reply: (results: readonly (readonly Result[])[]) => Outcome;
       /** What it needs besides. */
@@ -116,7 +123,7 @@ export type RedisConnection = {
     readonly denialOf: (plan: Plan) => string | undefined;
   };
   /** Whether nobody waits for a reply any more. */
-  readonly isClosed: boolean;
+  readonly isLost: boolean;
   /** Makes the connection as it was when it was accepted. */
   reset(): void;
   /** Closes it after the replies that are due. */

@@ -11,7 +11,7 @@ import type { Result } from '../../core/datatypes/results.ts';
 import { errorOf } from '../requests/failures.ts';
 import { partsOf } from './key-commands.ts';
 import { failing } from './plan.ts';
-import type { Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
+import type { Fold, Plan, PortCommand, PortCommands, RedisConnection } from './plan.ts';
 
 type Operator = 'union' | 'intersection' | 'difference';
 
@@ -67,17 +67,24 @@ function* combining(
   { server }: RedisConnection,
   resultOf = setOf,
 ): Slices<Plan> {
-  const combination = new Combination(operator, server.config.clientBufferBytesMax);
+  const fold = (): Fold => {
+    const combination = new Combination(operator, server.config.clientBufferBytesMax);
+    return {
+      *add([set]) {
+        yield* combination.add(set!);
+        return combination.heldBytes;
+      },
+      reply: () => combination.error ?? resultOf(combination),
+    };
+  };
   return {
     type: 'keys',
     parts: yield* partsOf('smembers', keys),
-    *fold([set]) {
-      yield* combination.add(set!);
-      return combination.heldBytes;
-    },
+    fold,
     *reply(results) {
-      for (const [set] of results) yield* combination.add(set!);
-      return combination.error ?? resultOf(combination);
+      const { add, reply } = fold();
+      for (const each of results) yield* add(each);
+      return reply();
     },
   };
 }

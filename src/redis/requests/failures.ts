@@ -28,6 +28,11 @@ export const failureOf = (
   return errorOf(`REFUSED nothing was changed (${code}: ${reason})`);
 };
 
+/** The error of a command that has waited for too long, or that follows one which has (A20). */
+export const WAITED_TOO_LONG: ErrorResult = errorOf(
+  'REFUSED nothing was changed (OVERLOADED: this connection has waited too long for other clients, and is closed)',
+);
+
 /** The error of a write to several keys, if some of them may have been changed before `cause`. */
 export const partlyApplied = (cause: ErrorResult): ErrorResult =>
   cause.text.startsWith(UNKNOWN)

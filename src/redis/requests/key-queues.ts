@@ -3,6 +3,7 @@
  * has one operation in flight, and the commands that wait for it travel together in the next,
  * as far as `batches.ts` allows.
  */
+import { marksOf } from '../../core/base/errors.ts';
 import type { Key } from '../../core/base/ids.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import type { Result } from '../../core/datatypes/results.ts';
@@ -13,8 +14,8 @@ import type { OperationReply } from '../../wire/operation-messages.ts';
 import type { FailedReply } from '../../wire/peer-messages.ts';
 import { batchLengthOf, isTransaction, resendsOf } from './batches.ts';
 import type { Member } from './batches.ts';
-import { bytesOf, hasLargeReply, isListing, isWrite, sumOf } from './command-costs.ts';
-import { failureOf } from './failures.ts';
+import { bytesOf, hasLargeReply, isWrite, sumOf } from './command-costs.ts';
+import { WAITED_TOO_LONG, failureOf } from './failures.ts';
 import type { NodeRequests } from './node-requests.ts';
 
 /** Commands for one key that run with nothing in between. */
@@ -28,8 +29,8 @@ export type KeyFacts = {
 
 /** This is what the queues know of the sender of some commands. */
 type Sender = Pick<Member, 'arrival'> & {
-  /** Returns true to drop the results of an operation that only reads. It then has to call `repeat`. */
-  readonly putsOff: ((results: readonly Result[], repeat: () => void) => boolean) | undefined;
+  /** Whether these are all its commands, so that refusing them leaves no write half done. */
+  readonly isWhole: boolean;
   /** Takes a result for each command. After that, `start` has more to do. */
   readonly done: (results: readonly Result[]) => void;
 };
@@ -44,7 +45,6 @@ type Queue = { readonly key: Key; readonly entries: Entry[] };
 export type KeyQueuesLimits = {
   readonly inFlightMax: number;
   readonly valueBytesMax: number;
-  readonly collections: { readonly bytesMax: number };
   readonly replica: { readonly recordBytesMax: number };
   readonly links: { readonly clientFrameBytesMax: number };
 };
@@ -79,27 +79,20 @@ export class KeyQueues {
     );
   }
 
-  /**
-   * Each value to come reserves the largest size. A listing is taken to be as large as the last large
-   * reply, which had `lastBytes`.
-   */
-  add({ key, commands }: KeyCommands, lastBytes: number, { arrival, putsOff, done }: Sender): void {
-    const { valueBytesMax, collections, replica } = this.#limits;
-    const hasListing = lastBytes > valueBytesMax && commands.some(isListing);
+  /** Each value to come reserves the largest size. */
+  add({ key, commands }: KeyCommands, { arrival, isWhole, done }: Sender): void {
+    const { valueBytesMax, replica } = this.#limits;
     const largeReplies = sumOf(commands, (command) => Number(hasLargeReply(command)));
     const entry: Entry = {
       commands,
       done,
       arrival,
-      putsOff,
+      isWhole,
       weight: commands.length + largeReplies * (COMMANDS_PER_REQUEST - 1),
       bytes: bytesOf(commands),
       largeReplies,
       sharing: 'any',
-      reservedBytes: Math.max(
-        Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
-        hasListing ? Math.min(lastBytes, collections.bytesMax) : 0,
-      ),
+      reservedBytes: Math.min(largeReplies * valueBytesMax, replica.recordBytesMax + valueBytesMax),
     };
     this.#weight += entry.weight;
     this.#flow.requestBytes += entry.bytes;
@@ -121,16 +114,13 @@ export class KeyQueues {
 
   #send(queue: Queue): void {
     const { key, entries } = queue;
+    if (this.#flow.isTooLate(entries[0]!.arrival)) this.#refuseWrites(entries);
+    if (entries.length === 0) return void this.#queues.delete(key);
     const sent = entries.splice(0, this.#batchLengthOf(queue));
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     const hear = (reply: OperationReply): void => {
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
-      const { putsOff } = sent[0]!;
-      if (putsOff && !commands.some(isWrite) && putsOff(results, () => this.#ready.push(queue))) {
-        // The sender reserves room of the right size instead.
-        this.#flow.reservedBytes -= sumOf(sent, (entry) => entry.reservedBytes);
-        return void entries.unshift(...sent.map((entry) => ({ ...entry, reservedBytes: 0 })));
-      }
+      if (reply.type === 'failed' && hasWaitedInVain(reply)) this.#flow.waits.expire();
       const resends = sent.length === 1 ? undefined : resendsOf(sent, reply);
       if (resends !== undefined) entries.unshift(...sent.filter((_, index) => resends[index]));
       if (entries.length === 0) this.#queues.delete(key);
@@ -151,6 +141,18 @@ export class KeyQueues {
     );
   }
 
+  #refuseWrites(entries: Entry[]): void {
+    for (const entry of entries.splice(0)) {
+      const { isWhole, commands } = entry;
+      if (!isWhole || !commands.some(isWrite)) entries.push(entry);
+      else
+        this.#answer(
+          entry,
+          commands.map(() => WAITED_TOO_LONG),
+        );
+    }
+  }
+
   #answer({ done, weight, bytes, reservedBytes }: Entry, results: readonly Result[]): void {
     this.#weight -= weight;
     this.#flow.requestBytes -= bytes;
@@ -167,6 +169,10 @@ export class KeyQueues {
     });
   }
 }
+
+/** `NodeRequests` passes on a refusal for overload only once the request's time is up. */
+const hasWaitedInVain = ({ code, details }: FailedReply): boolean =>
+  code === 'OVERLOADED' && marksOf(code, details).outcome === 'refused';
 
 const failuresOf = (commands: readonly Command[], reply: FailedReply): Result[] =>
   commands.map((command) => failureOf(reply, isWrite(command) ? 'write' : 'read'));

@@ -2,7 +2,7 @@
 import { ByteWriter } from '../../core/base/byte-writer.ts';
 import { BYTES_PER_STEP, ENTRY_STEPS, SLICE_STEPS, whole } from '../../core/base/slices.ts';
 import type { Slices } from '../../core/base/slices.ts';
-import { Listing, countOfItems, eachItemOf, isList } from '../../core/datatypes/listing.ts';
+import { Listing, countOfItems, eachItemOf, isList, isLong } from '../../core/datatypes/listing.ts';
 import type { ListResult } from '../../core/datatypes/listing.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 
@@ -128,6 +128,16 @@ export class ReplyWriter {
     length += bytes.length;
   }
 }
+
+/** Returns a small result with bytes of its own, so that it keeps no larger buffer from being freed. */
+export const copyOf = (result: Result): Result => {
+  if (result instanceof Uint8Array)
+    return result.length < GATHERED_BYTES_MAX ? new Uint8Array(result) : result;
+  if (!isList(result) || result instanceof Listing || result instanceof Pushes) return result;
+  return isLong(result.items.length)
+    ? result
+    : { type: result.type, items: result.items.map(copyOf) };
+};
 
 /** About how many bytes the reply holds until it is written, or how many are then written. */
 export const sizeOf = (result: Result, which: 'heldBytes' | 'bytes' = 'heldBytes'): number => {

@@ -107,6 +107,11 @@ export class RequestParser {
     this.#at = 0;
   }
 
+  /** Drops what has come of the command that is not whole yet. It then counts as too large. */
+  passOver(): void {
+    this.#words = undefined;
+  }
+
   /** Undefined when the input is used up. */
   next(): Parsed | undefined {
     let parsed: Parsed | undefined;

@@ -71,6 +71,7 @@ export const PATHS = [
   "client's set repeated",
   'command of the table',
   'transaction applied',
+  'large reply refused',
   'keys taken back',
   'strong read',
   'strong write',

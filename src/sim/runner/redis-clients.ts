@@ -9,7 +9,9 @@ import type { Key } from '../../core/base/ids.ts';
 import type { Command } from '../../core/datatypes/operation.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
+import type { Config } from '../../node/config/config.ts';
 import { failed } from '../../node/coordinator/refusals.ts';
+import type { MemoryBudget } from '../../node/memory/memory-budget.ts';
 import type { Node } from '../../node/node.ts';
 import type { ByteStreamEvents } from '../../ports/byte-stream.ts';
 import { RedisPort, factsOf } from '../../redis/redis-port.ts';
@@ -72,21 +74,13 @@ export class RedisClients {
     }, DELAY_MS);
   }
 
-  #connect({ id, clock }: Host, node: Node): Connection {
-    const { world, scenario, digest } = this.#dependencies;
+  #connect(host: Host, node: Node): Connection {
+    const { scenario } = this.#dependencies;
     const unanswered = new Set<Transaction>();
     const appliers: Connection['appliers'] = new Map();
-    const port = new RedisPort({
-      handler: observed(node.handler, { unanswered, appliers }),
-      node: { ...factsOf(node, { self: id, clock, digest }), memory: notSimulated },
-      config: { ...scenario.config, requestTimeoutMs: scenario.timeoutMs },
-      clock,
-      trace: { log: (level, event) => world.say(`${id} ${level} ${event}`) },
-      admit: undefined,
-      engine: undefined,
-      sha1: notSimulated,
-    });
-    node.extend({ on: { stopping: () => port.stop() }, drain: port.drain });
+    const config = { ...scenario.config, requestTimeoutMs: scenario.timeoutMs };
+    const handler = observed(node.handler, { unanswered, appliers });
+    const port = portAt(host, this.#dependencies, config, handler, node.budget);
     const waiting: Connection['waiting'] = [];
     let received = '';
     const close = (): void => void this.#connections.delete(node);
@@ -111,6 +105,32 @@ export class RedisClients {
     return connection;
   }
 }
+
+/** Opens a Redis port at the running node of `host`. It stops with that node. */
+export const portAt = (
+  { id, clock, node }: Host,
+  { world, digest }: SideDependencies,
+  config: Config,
+  handler: ClientHandler,
+  budget: MemoryBudget,
+): RedisPort => {
+  const port = new RedisPort({
+    handler,
+    node: { ...factsOf(node!, { self: id, clock, digest }), budget, memory: notSimulated },
+    config,
+    clock,
+    trace: {
+      // The judge takes any warning of this port for a crash, but a wait may end a connection.
+      log: (level, event, facts) =>
+        world.say(`${id} ${facts?.['reason'] === 'waited' ? 'ends a wait' : `${level} ${event}`}`),
+    },
+    admit: undefined,
+    engine: undefined,
+    sha1: notSimulated,
+  });
+  node!.extend({ on: { stopping: () => port.stop() }, drain: port.drain });
+  return port;
+};
 
 /** Commands have left their queue when the node first sees them. A retry gives them no new time. */
 const observed = (
@@ -146,7 +166,7 @@ const notSimulated = (): never => {
   throw new Error('simulated clients use neither scripts nor INFO');
 };
 
-const encoded = (command: string): string => {
+export const encoded = (command: string): string => {
   const words = command.split(' ');
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 };

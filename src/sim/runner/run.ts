@@ -29,6 +29,7 @@ import { Workload } from './workload.ts';
 import { RowWorkload } from './row-workload.ts';
 import { STRONG_PREFIX } from './side-workload.ts';
 import type { SideWorkload } from './side-workload.ts';
+import { SlowReaders } from './slow-readers.ts';
 import { StrongWorkload } from './strong-workload.ts';
 import { TransactionWorkload } from './transaction-workload.ts';
 import { TypedWorkload, withEagerSweeps } from './typed-workload.ts';
@@ -109,6 +110,7 @@ const run = (options: RunOptions): RunResult => {
   const side: SideWorkload | undefined =
     Side && new Side({ world, scenario, history, judge, digest, count });
   const transactions = new TransactionWorkload({ world, scenario, history, judge, digest, count });
+  const slowReaders = new SlowReaders({ world, scenario, history, judge, digest, count });
   let phase: Phase = 'start';
   const stepper = new Stepper(world, judge);
   const enter = (next: Phase): void => {
@@ -125,6 +127,7 @@ const run = (options: RunOptions): RunResult => {
     workload.start();
     side?.start();
     transactions.start();
+    slowReaders.start();
     watchers.start();
     pubsub.start();
     for (const strike of scenario.strikes) {
@@ -137,6 +140,7 @@ const run = (options: RunOptions): RunResult => {
     stepper.advanceWhile(FAULTS_MS, () => !workload.isDone);
     side?.end(stepper);
     transactions.end();
+    slowReaders.end();
     pubsub.end();
     endFaults(world);
     killForGood(world, scenario);

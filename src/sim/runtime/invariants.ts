@@ -57,6 +57,7 @@ export const INVARIANTS = {
   'the later string wins': 'no SET hides one that began after it had ended',
   'no write begins late':
     'a write whose outcome stayed unknown undoes nothing that began after its begin-by time',
+  'small replies go first': 'no small reply is refused for the room that slow readers hold',
   'segments follow their record': 'a disk holds exactly the segments that its records name',
   'a list has one order': 'all readers see any two elements of a list in the same order',
   'commands agree with the value':

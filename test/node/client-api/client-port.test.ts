@@ -566,10 +566,29 @@ port('reads large frames a few at a time, and goes on though those are stuck', (
   clock.advance(10);
   assert.equal(read(), 2);
   for (let look = 1; look < 20; look++) clock.advance(10);
-  assert.equal(read(), 3);
+  assert.equal(read(), 4);
   for (const { events } of clients) events.closed(1006, '');
   clock.advance(10);
   assert.deepEqual([budget.heldBytes, clock.pending], [0, 0]);
+});
+
+port('counts the wait for room into the time of a large request, and of those behind it', () => {
+  const { greeted, handled, clock, budget } = world({ config: { ...ROOMY, turnStepsMax: 1e9 } });
+  const { say, inbox, state, events } = greeted();
+  const setPartBytes = (partBytes) => {
+    state.partBytes = partBytes;
+    events.buffersChanged();
+  };
+  budget.record({ cut: assert.fail }, { held: 0.8 * budget.bytesMax, reserved: 0 });
+  setPartBytes(40_000);
+  for (let ms = 0; ms < 300; ms += 10) clock.advance(10);
+  state.partBytes = 0;
+  say(10, putOf(100_000, 150));
+  say(11, putOf(10, 150));
+  say(12, putOf(10, 1000));
+  for (let ms = 0; ms < 5; ms++) clock.advance(1);
+  say(13, putOf(10, 150));
+  assert.deepEqual([short(inbox), handled.length], [['10 TIMEOUT', '11 TIMEOUT'], 2]);
 });
 
 port('answers with an error in place of a reply that would end the connection', () => {
@@ -708,8 +727,13 @@ port(
 const HGETALL = { ...GET, type: 'operate', commands: [{ name: 'hgetall', args: [] }] };
 const operated = (result) => ({ type: 'operated', results: [result], node: 'n1', degraded: false });
 
-port('puts off a large read until there is room or its time is up, but no plain value', () => {
-  const config = { ...ROOMY, clientBufferBytesMax: 1e6, allClientsBytesMax: 3e6 };
+port('puts off a large read until there is room or its time is up, but no small one', () => {
+  const config = {
+    ...ROOMY,
+    clientBufferBytesMax: 4e6,
+    allClientsBytesMax: 12e6,
+    turnStepsMax: 1e9,
+  };
   const { clock, handled, greeted, budget } = world({ config });
   const [holders, { say, inbox }] = [[greeted(), greeted()], greeted()];
   const leaveUnread = (bytes) => {
@@ -718,19 +742,22 @@ port('puts off a large read until there is room or its time is up, but no plain 
       events.buffersChanged();
     }
   };
-  const large = operated({ type: 'array', items: [new Uint8Array(300_000)] });
+  const listing = (bytes) => operated({ type: 'array', items: [new Uint8Array(bytes)] });
+  const large = listing(1_200_000);
   const answers = () => short(inbox.splice(0).filter(([id]) => id !== 0));
-  leaveUnread(450_000);
+  leaveUnread(1_800_000);
   holders[0].say(2, HGETALL);
   handled.pop().reply(large);
-  leaveUnread(700_000);
+  leaveUnread(3_100_000);
   say(2, HGETALL);
   say(3, { ...HGETALL, timeoutMs: 1000 });
   say(4, GET);
+  say(5, HGETALL);
   for (const { reply } of handled.splice(0, 2)) reply(large);
-  handled.pop().reply({ ...VALUE, values: [new Uint8Array(300_000)] });
+  handled.shift().reply({ ...VALUE, values: [new Uint8Array(1_200_000)] });
+  handled.shift().reply(listing(900_000));
   clock.advance(100);
-  assert.deepEqual([answers(), handled], [['4 value', '2 OVERLOADED'], []]);
+  assert.deepEqual([answers(), handled], [['4 value', '5 operated', '2 OVERLOADED'], []]);
   leaveUnread(0);
   clock.advance(10);
   handled.pop().reply(large);
