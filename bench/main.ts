@@ -27,10 +27,13 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
     measures: 'more load than a cluster can serve',
     run: () => import('./cluster/overload.ts'),
   },
-  moves: { measures: 'joins, departures and refills', run: () => import('./moves/main.ts') },
-  ranges: {
-    measures: 'background work on a group of a million rows',
-    run: () => import('./ranges/main.ts'),
+  bulk: {
+    measures: 'work on the whole data: refills, joins, catching up, backups and restores',
+    run: () => import('./bulk/main.ts'),
+  },
+  moves: {
+    measures: 'a cluster that grows and shrinks under load, with killed nodes',
+    run: () => import('./moves/main.ts'),
   },
   collections: {
     measures: 'one member of a small set or map, and of a large one',

@@ -6,30 +6,18 @@ import { figure, markdownTable } from '../support/markdown.ts';
 import { median } from '../support/numbers.ts';
 import { settingNow, writeJson } from '../support/table.ts';
 import { bareCopy } from './bare-copy.ts';
-import { FilledCluster, buildIn } from './filled-cluster.ts';
+import { FilledCluster } from './filled-cluster.ts';
 import type { Setup } from './filled-cluster.ts';
 import { handoffUnderLoad } from './hints.ts';
-import {
-  emptyJoin,
-  idleJoin,
-  idleLeave,
-  idleRefill,
-  peaksOfJoin,
-  polledLeave,
-} from './idle-moves.ts';
-import type { IdleMove } from './idle-moves.ts';
+import { idleLeave, polledLeave } from './idle-leave.ts';
 import { killedJoin } from './killed-join.ts';
 import type { Side } from './killed-join.ts';
-import { joinUnderLoad } from './under-load.ts';
-import type { LoadedJoin } from './under-load.ts';
 
 type Options = {
   readonly keys: number;
   readonly valueBytes: number;
   readonly minutes: number;
   readonly rate?: number;
-  readonly against?: string;
-  readonly loadSeconds: number;
   readonly pollMs: number;
   readonly json?: string;
 };
@@ -54,70 +42,22 @@ type Context = {
 const rate = (megabytesPerSecond: number): string => `${figure(megabytesPerSecond)} MB/s`;
 
 /** The bare copy runs before and after the move, so that a drift of the host cancels. */
-const besideCopy =
-  (what: string, measure: (setup: Setup) => Promise<IdleMove>) =>
-  async ({ setup, copy }: Context): Promise<Result> => {
-    const before = await copy();
-    const { problems, ...move } = await measure(setup);
-    const copies = [before, await copy()];
-    const { megabytes, seconds, megabytesPerSecond } = move;
-    const ratio = megabytesPerSecond / median(copies);
-    const measured = `${rate(megabytesPerSecond)}: ${figure(megabytes)} MB in ${figure(seconds)} s`;
-    const beside = `bare copy: ${copies.map(figure).join(' and ')} MB/s`;
-    return { lines: [[what, measured, beside, ratio]], problems, data: { ...move, copies, ratio } };
-  };
+const leave = async ({ setup, copy }: Context): Promise<Result> => {
+  const before = await copy();
+  const { problems, ...move } = await idleLeave(setup);
+  const copies = [before, await copy()];
+  const { megabytes, seconds, megabytesPerSecond } = move;
+  const ratio = megabytesPerSecond / median(copies);
+  const measured = `${rate(megabytesPerSecond)}: ${figure(megabytes)} MB in ${figure(seconds)} s`;
+  const beside = `bare copy: ${copies.map(figure).join(' and ')} MB/s`;
+  const line: Line = ['leave, 4 → 3', measured, beside, ratio];
+  return { lines: [line], problems, data: { ...move, copies, ratio } };
+};
 
 const copyAlone = async ({ copy }: Context): Promise<Result> => {
   const copies = [await copy(), await copy(), await copy()];
   const line: Line = ['bare copy', `${rate(median(copies))}, of ${copies.map(figure).join(', ')}`];
   return { lines: [line], problems: [], data: { copies } };
-};
-
-const load = async ({ setup, options }: Context): Promise<Result> => {
-  const { against: checkout, loadSeconds: secondsMax } = options;
-  const rateOf = ({ megabytesPerSecond, isCutOff }: LoadedJoin): string =>
-    rate(megabytesPerSecond) + (isCutOff ? ` in its first ${secondsMax} s` : '');
-  const ours = await joinUnderLoad(setup, { perSecond: options.rate, secondsMax });
-  const { perSecond, megabytesPerSecond, failed, operations, p99Ms, p99MsBefore } = ours;
-  console.error(`  ${rate(megabytesPerSecond)} for ${figure(ours.seconds)} s, ${failed} failed`);
-  const theirs =
-    checkout === undefined
-      ? undefined
-      : await joinUnderLoad({ ...setup, checkout }, { perSecond, secondsMax });
-  const what = `join under ${figure(perSecond)} operations a second`;
-  const measured = `${rateOf(ours)}; ${failed} of ${figure(operations)} failed`;
-  const first: Line =
-    theirs === undefined
-      ? [what, measured]
-      : [
-          what,
-          measured,
-          `other build: ${rateOf(theirs)}; ${theirs.failed} failed`,
-          megabytesPerSecond / theirs.megabytesPerSecond,
-        ];
-  const latency: Line = [
-    "clients' p99 meanwhile",
-    `${figure(p99Ms)} ms`,
-    `before: ${figure(p99MsBefore)} ms`,
-    p99Ms / p99MsBefore,
-  ];
-  const failures =
-    failed === 0 ? [] : [`${failed} operations failed: ${ours.errorCodes.join(', ')}`];
-  return {
-    lines: [first, latency],
-    problems: [...failures, ...ours.problems],
-    data: { ours, theirs },
-  };
-};
-
-const memory = async ({ setup }: Context): Promise<Result> => {
-  const small = await peaksOfJoin({ ...setup, keys: Math.ceil(setup.keys / 10) });
-  const large = await peaksOfJoin(setup);
-  const lines = (['sender', 'receiver'] as const).map((side): Line => {
-    const [mb, smallMb] = [large[`${side}Mb`], small[`${side}Mb`]];
-    return [`memory of a ${side}`, `${mb} MB`, `a tenth of the keys: ${smallMb} MB`, mb / smallMb];
-  });
-  return { lines, problems: [], data: { small, large } };
 };
 
 const polling = async ({ setup, options }: Context): Promise<Result> => {
@@ -134,17 +74,6 @@ const polling = async ({ setup, options }: Context): Promise<Result> => {
     problems: [...plain.problems, ...polled.problems],
     data: { plain, polled },
   };
-};
-
-const handover = async ({ setup }: Context): Promise<Result> => {
-  const data = await emptyJoin(setup);
-  const { seconds, partitions, cpuSeconds } = data;
-  const line: Line = [
-    'join without data',
-    `${partitions} partitions in ${figure(seconds)} s`,
-    `CPU of all nodes for each: ${figure((1000 * cpuSeconds) / partitions)} ms`,
-  ];
-  return { lines: [line], problems: [], data };
 };
 
 const hints = async ({ setup, options: { rate: perSecond = 100 } }: Context): Promise<Result> => {
@@ -174,13 +103,8 @@ const kill =
 
 const MEASURES = {
   copy: copyAlone,
-  join: besideCopy('join, 3 → 4', idleJoin),
-  refill: besideCopy('refill of a wiped node', idleRefill),
-  leave: besideCopy('leave, 4 → 3', idleLeave),
-  handover,
-  load,
+  leave,
   hints,
-  memory,
   polling,
   'kill-sender': kill('sender'),
   'kill-receiver': kill('receiver'),
@@ -188,7 +112,7 @@ const MEASURES = {
 
 export type Figure = keyof typeof MEASURES;
 export const FIGURES = Object.keys(MEASURES) as readonly Figure[];
-const NEED_COPY: readonly Figure[] = ['copy', 'join', 'refill', 'leave'];
+const NEED_COPY: readonly Figure[] = ['copy', 'leave'];
 
 const cellsOf = ([what, measured, beside = '', ratio]: Line): readonly string[] => [
   what,
@@ -217,9 +141,8 @@ const report = (results: ReadonlyMap<Figure, Result>, options: Options): void =>
 
 /** If one figure cannot be measured, it prints those before it, and throws. */
 export const printFigures = async (chosen: readonly Figure[], options: Options): Promise<void> => {
-  const { keys, valueBytes, minutes, against } = options;
+  const { keys, valueBytes, minutes } = options;
   if (keys < 100) throw new RangeError('figures need at least 100 keys');
-  if (against !== undefined) buildIn(against);
   const setup: Setup = { keys, valueBytes, deadlineMs: performance.now() + minutes * 60_000 };
   const results = new Map<Figure, Result>();
 

@@ -1,15 +1,7 @@
-/**
- * A cluster that was filled while it was stopped, and single moves in it. A move is judged by the
- * status and the ring alone, which every release reports.
- */
+/** A cluster that was filled while it was stopped, and the rates of single moves in it. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { connect } from '../../src/client/index.ts';
-import type { Client } from '../../src/client/index.ts';
-import type { Status } from '../../src/node/telemetry/status.ts';
-import type { TransferStatus } from '../../src/node/transfer/transfer-reports.ts';
 import { verifyDataDirectory } from '../../src/server/offline.ts';
 import { Nodes } from '../cluster/nodes.ts';
 import type { NodeOptions } from '../cluster/nodes.ts';
@@ -17,19 +9,17 @@ import { temporaryFolder } from '../support/folder.ts';
 import { sum } from '../support/numbers.ts';
 import { Worker } from '../support/worker.ts';
 import type { Filling } from './fill-process.ts';
-import { arrivalsOf, keysByPartition, ownersIn, replicasOf } from './ownership.ts';
+import { Operator, idOf } from './operator.ts';
+import type { Patience } from './operator.ts';
+import { arrivalsOf, keysByPartition, replicasOf } from './ownership.ts';
 import type { Owners, Replica } from './ownership.ts';
 import { keysMissingIn, meanRowBytes } from './stored-rows.ts';
 
-export type Setup = {
+export type Setup = Patience & {
   readonly keys: number;
   readonly valueBytes: number;
-  /** When to give up, by `performance.now()`. */
-  readonly deadlineMs: number;
   /** Another checkout to run instead of this one. */
   readonly checkout?: string | undefined;
-  /** The shortest pause between two questions about a move. */
-  readonly pollMs?: number;
   readonly nodeOptions?: Pick<NodeOptions, 'redisPorts' | 'settings'>;
 };
 
@@ -42,13 +32,9 @@ export type Move = {
 };
 
 const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
-/** Questions cost the nodes time, so the pause between them grows with the length of a move. */
-const PAUSE = { msMin: 50, msMax: 1000, share: 0.02 };
-
-const idOf = (index: number): string => `n${index + 1}`;
 
 /** The files of a checkout that a cluster needs. Throws Error if it has not been built. */
-export const buildIn = (checkout: string): { readonly program: string; readonly fill: string } => {
+const buildIn = (checkout: string): { readonly program: string; readonly fill: string } => {
   const program = resolve(checkout, 'dist/src/cli/main.js');
   const fill = resolve(checkout, 'dist/bench/scale/fill.js');
   if (existsSync(program) && existsSync(fill)) return { program, fill };
@@ -58,7 +44,7 @@ export const buildIn = (checkout: string): { readonly program: string; readonly 
 export class FilledCluster {
   readonly #setup: Setup;
   readonly #folder = temporaryFolder('moves');
-  readonly #operators = new Map<number, Client>();
+  #operator: Operator | undefined;
   #nodes: Nodes | undefined;
   #keysIn: readonly (readonly string[])[] = [];
   #rowBytes = 0;
@@ -90,9 +76,8 @@ export class FilledCluster {
     return this.#nodes!;
   }
 
-  /** The owners after the last move. */
-  get owners(): Owners {
-    return this.#owners;
+  get operator(): Operator {
+    return this.#operator!;
   }
 
   dirOf(index: number): string {
@@ -103,64 +88,21 @@ export class FilledCluster {
     return (rows * this.#rowBytes) / 1e6;
   }
 
-  async status(index: number): Promise<Status> {
-    return this.#operator(index).status();
-  }
-
-  /** Starts a node that is no member yet, and returns its index once it has heard of the cluster. */
-  async addSpare(): Promise<number> {
-    const node = await this.nodes.spare();
-    const index = this.nodes.pids.length - 1;
-    await this.nodes.listening(index);
-    await this.#until(`${node} to find the cluster`, async () => {
-      const { cluster } = await this.status(index);
-      return cluster === (await this.status(0)).cluster;
-    });
-    return index;
-  }
-
-  /** From the command until the spare owns its last partition. Rejects once `signal` aborts. */
-  async join(spare: number, signal?: AbortSignal): Promise<Move> {
-    const node = idOf(spare);
-    const beganMs = await this.#change({ type: 'join', node, zone: 'default', weight: 1 });
-    await sleep(this.#setup.pollMs ?? 0);
-    await this.#until(`${node} to join`, () => this.#ownsAll(spare), signal);
-    return this.#moved(beganMs, this.#owners, spare);
+  /** From the command until the spare owns its last partition. */
+  join(spare: number): Promise<Move> {
+    return this.#timed(this.#owners, spare, () => this.operator.join(spare));
   }
 
   /** From the moment that the node listens on an empty directory, until it is complete. */
   async refill(index: number): Promise<Move> {
-    await this.nodes.end(index);
-    this.nodes.wipe(index);
-    this.nodes.launch(index);
-    await this.nodes.listening(index);
-    const beganMs = performance.now();
-    await this.#until(`${idOf(index)} to refill`, () => this.#ownsAll(index));
+    await this.operator.restartEmpty(index);
     const others = this.#owners.map((owners) => owners.filter((node) => node !== idOf(index)));
-    return this.#moved(beganMs, others, index);
+    return this.#timed(others, index, () => this.operator.ownsAll(index));
   }
 
   /** From the command until the first node has heard that the leaver has left. */
-  async leave(index: number): Promise<Move> {
-    const beganMs = await this.#change({ type: 'leave', node: idOf(index) });
-    let wasLeaving = false;
-    await this.#until(`${idOf(index)} to leave`, async () => {
-      const answer = await this.#operator(0).admin('transfers.status');
-      const { leavers, moving } = answer as unknown as TransferStatus;
-      wasLeaving ||= leavers.length > 0;
-      return wasLeaving && leavers.length + moving.length === 0;
-    });
-    return this.#moved(beganMs, this.#owners, 0);
-  }
-
-  /** Waits until nothing moves, and former owners have given up their rows. */
-  async settled(): Promise<void> {
-    for (const index of this.nodes.pids.keys()) {
-      await this.#until(`${idOf(index)} to settle`, async () => {
-        const { transfers, incomplete } = await this.status(index);
-        return transfers.moving + transfers.departing + incomplete === 0;
-      });
-    }
+  leave(index: number): Promise<Move> {
+    return this.#timed(this.#owners, 0, () => this.operator.leave(index));
   }
 
   /**
@@ -198,8 +140,7 @@ export class FilledCluster {
 
   /** Stops the nodes, and keeps their directories. */
   async stop(): Promise<void> {
-    await Promise.all([...this.#operators.values()].map((client) => client.close('now')));
-    this.#operators.clear();
+    await this.#operator?.close();
     await this.#nodes?.stop();
   }
 
@@ -212,14 +153,9 @@ export class FilledCluster {
       dir: this.#folder.path,
       program,
     });
-    for (const index of this.nodes.pids.keys()) {
-      await this.#until('the cluster features', async () => {
-        // The first release has no features.
-        const { features }: Partial<Status> = await this.status(index);
-        return (features?.pending.length ?? 0) === 0;
-      });
-    }
-    this.#owners = ownersIn(await this.#operator(0).ring());
+    this.#operator = new Operator(this.nodes, this.#setup);
+    await this.operator.featuresEnabled();
+    this.#owners = await this.operator.owners();
   }
 
   async #fill(count: number): Promise<void> {
@@ -237,60 +173,14 @@ export class FilledCluster {
     this.#rowBytes = await meanRowBytes(dirs[0]!);
   }
 
-  #operator(index: number): Client {
-    let client = this.#operators.get(index);
-    if (client === undefined) {
-      const options = { addresses: 'given', node: idOf(index), timeoutMs: 2000 } as const;
-      this.#operators.set(index, (client = connect(this.nodes.addresses[index]!, options)));
-    }
-    return client;
-  }
-
-  /** Returns when the command was given. */
-  async #change(change: Readonly<Record<string, string | number>>): Promise<number> {
+  async #timed(before: Owners, witness: number, move: () => Promise<void>): Promise<Move> {
     const beganMs = performance.now();
-    await this.#operator(0).admin('membership.change', { ...change, yes: true });
-    return beganMs;
-  }
-
-  async #ownsAll(index: number): Promise<boolean> {
-    const { node, nodes, transfers, incomplete } = await this.status(index);
-    const owned = nodes.find(({ id }) => id === node)?.partitions ?? 0;
-    return owned > 0 && transfers.moving + transfers.arriving + incomplete === 0;
-  }
-
-  async #moved(beganMs: number, before: Owners, witness: number): Promise<Move> {
+    await move();
     const seconds = (performance.now() - beganMs) / 1000;
-    this.#owners = ownersIn(await this.#operator(witness).ring());
+    this.#owners = await this.operator.owners(witness);
     const arrivals = arrivalsOf(before, this.#owners);
     const rows = sum(arrivals.map(({ partition }) => this.#keysIn[partition]!.length));
     const megabytes = this.megabytesOf(rows);
     return { seconds, megabytes, megabytesPerSecond: megabytes / seconds, arrivals };
-  }
-
-  /** A line for each node, for the report of a move that does not end. */
-  async #states(): Promise<string> {
-    const lineOf = ({ node, transfers, incomplete, admission, notes }: Status): string =>
-      `${node}: ${JSON.stringify({ ...transfers, incomplete, slices: admission.slices, pressure: admission.pressure, notes })}`;
-    const lines = this.nodes.pids.map((_, index) =>
-      this.status(index).then(lineOf, (error: unknown) => `${idOf(index)}: ${error}`),
-    );
-    return (await Promise.all(lines)).join('\n');
-  }
-
-  async #until(what: string, isMet: () => Promise<boolean>, signal?: AbortSignal): Promise<void> {
-    const beganMs = performance.now();
-    const { pollMs = PAUSE.msMin } = this.#setup;
-    while (!(await isMet().catch(() => false))) {
-      const nowMs = performance.now();
-      if (nowMs > this.#setup.deadlineMs) {
-        const seconds = Math.round((nowMs - beganMs) / 1000);
-        throw new Error(
-          `time is up after ${seconds} s of waiting for ${what}\n${await this.#states()}`,
-        );
-      }
-      const pauseMs = Math.min(PAUSE.msMax, Math.max(pollMs, (nowMs - beganMs) * PAUSE.share));
-      await sleep(pauseMs, undefined, { signal });
-    }
   }
 }

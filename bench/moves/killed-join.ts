@@ -74,7 +74,7 @@ export const killedJoin = (setup: Setup, side: Side): Promise<KilledJoin> =>
     const client = connect(cluster.nodes.addresses);
     const [joined, settled] = [new AbortController(), new AbortController()];
     try {
-      const receiver = await cluster.addSpare();
+      const receiver = await cluster.operator.addSpare();
       const writes = new CheckedWrites(client, setup.keys);
       const writing = writes.writeUntil(settled.signal);
       const killer = new Killer(cluster, receiver);
@@ -88,7 +88,7 @@ export const killedJoin = (setup: Setup, side: Side): Promise<KilledJoin> =>
         throw new Error(`the join was over before the ${side} could be killed: use more --keys`);
       }
       await cluster.nodes.healthy();
-      await cluster.settled();
+      await cluster.operator.settled();
       settled.abort();
       await writing;
       const problems = [

@@ -38,7 +38,7 @@ const flags = wakefulCommand('npm run bench -- moves')
   .option('--value-bytes <count>', 'of each value', integer, 1024)
   .option(
     '--rate <per second>',
-    'half of them puts; else 20 % of a closed loop, for figures 25 %',
+    'half of them puts; else 20 % of a closed loop, for figures 100',
     integer,
   )
   .addOption(
@@ -51,8 +51,6 @@ const flags = wakefulCommand('npm run bench -- moves')
       .choices(FIGURES)
       .conflicts(['part', 'calm']),
   )
-  .option('--against <checkout>', 'figure load: compare with this one, built with its tests')
-  .option('--load-seconds <seconds>', 'figure load: a join is cut off then', positiveNumber, 20)
   .option('--poll-ms <ms>', 'figure polling: pause between two questions', positiveNumber, 20)
   .option('--json <file>', 'the result, to be kept')
   .parse()
@@ -64,8 +62,6 @@ const flags = wakefulCommand('npm run bench -- moves')
     readonly calm: number;
     readonly minutes: number;
     readonly figures?: true | readonly Figure[];
-    readonly against?: string;
-    readonly loadSeconds: number;
     readonly pollMs: number;
     readonly json?: string;
   }>();
@@ -75,10 +71,6 @@ if (options.figures !== undefined) {
   const chosen = options.figures === true ? FIGURES : options.figures;
   await printFigures(chosen, options).catch(reportFailure);
   process.exit();
-}
-if (options.against !== undefined) {
-  console.error('error: --against needs --figures');
-  process.exit(1);
 }
 
 type Phase = Partial<Moved & Killed> & {

@@ -11,7 +11,7 @@ import { sum } from '../support/numbers.ts';
 
 const SAMPLE_ROWS = 256;
 
-const reading = async <T>(dir: string, read: (storage: Storage) => T): Promise<T> => {
+export const reading = async <T>(dir: string, read: (storage: Storage) => T): Promise<T> => {
   const storage = openStorage(dir);
   try {
     return read(storage);

@@ -27,11 +27,13 @@ const LIFE = startId('5ca1e5ca1e5ca1e5');
 
 type Open = { readonly storage: Storage; readonly forest: Forest; readonly unlock: () => void };
 
-/** The key of each index, its lifetime, and which directory is to lack which of them. */
+/** The key of each index, its value and its lifetime. */
 export type Contents = {
   readonly keyAt: (index: number) => Key;
+  readonly valueAt?: (index: number) => Uint8Array;
   readonly lifetimeMsOf?: (index: number) => number | undefined;
-  readonly lacks?: (dir: number, index: number) => boolean;
+  /** The directories may hold records already, though none of these keys. */
+  readonly isAdded?: boolean;
 };
 
 const PLAIN_KEYS: Contents = { keyAt: (index) => keyOfText(keyOf(index)) };
@@ -46,22 +48,21 @@ export const fill = async (
   keys: number,
   valueBytes: number,
   owners?: readonly (readonly number[])[],
-  { keyAt, lifetimeMsOf, lacks }: Contents = PLAIN_KEYS,
+  { keyAt, valueAt, lifetimeMsOf, isAdded = false }: Contents = PLAIN_KEYS,
 ): Promise<void> => {
   const opened = dirs.map(open);
   try {
-    const partitions = partitionsOf(opened, owners !== undefined);
+    const partitions = partitionsOf(opened, owners !== undefined, isAdded);
     const value = new Uint8Array(valueBytes).map((_, i) => (i * 31) & 0xff);
     const nowMs = Date.now();
     for (const [index, indexes] of indexesByPartition(keys, partitions, keyAt).entries()) {
       const partition = partitionId(index);
       const rows = rowsOf(partition, indexes, keyAt, (i) =>
-        recordOf(i, value, nowMs, lifetimeMsOf?.(i)),
+        recordOf(i, valueAt?.(i) ?? value, nowMs, lifetimeMsOf?.(i)),
       );
-      const commits = (owners?.[index] ?? [...opened.keys()]).map((at) => {
-        const held = lacks === undefined ? rows : rows.filter((row) => !lacks(at, row.index));
-        return commit(opened[at]!, partition, partitions, held);
-      });
+      const commits = (owners?.[index] ?? [...opened.keys()]).map((at) =>
+        commit(opened[at]!, partition, partitions, rows),
+      );
       await Promise.all(commits);
     }
   } finally {
@@ -78,10 +79,10 @@ const open = (dir: string): Open => {
   return { storage, forest: new Forest(storage), unlock };
 };
 
-const partitionsOf = (opened: readonly Open[], hasOwners: boolean): number => {
+const partitionsOf = (opened: readonly Open[], hasOwners: boolean, isAdded: boolean): number => {
   const counts = opened.map(({ storage }) => {
     const used = [LOG_TABLE, 'records'] as const;
-    if (used.some((table) => storage.range(table, { limit: 1 }).length > 0)) {
+    if (!isAdded && used.some((table) => storage.range(table, { limit: 1 }).length > 0)) {
       throw new Error('only a directory without records can be filled');
     }
     const membership = foldHistory(loadBook(storage).history);
@@ -113,7 +114,6 @@ const indexesByPartition = (
 };
 
 type Row = {
-  readonly index: number;
   readonly name: Uint8Array;
   readonly position: Uint8Array;
   readonly row: Uint8Array;
@@ -132,7 +132,7 @@ const rowsOf = (
     const position = positionOf(nodeDigest.md5, key);
     const name = recordKey(partition, position, key);
     const { bytes: row, hash } = encodeStored(nodeDigest, key, { record: record(index) });
-    return { index, name, position, row, hash };
+    return { name, position, row, hash };
   }).sort((a, b) => compareBytes(a.name, b.name));
 
 const recordOf = (index: number, value: Uint8Array, nowMs: number, ttlMs?: number): RecordOfKey => {

@@ -1,9 +1,6 @@
 /** Measures a node with a cold page cache. Each measurement restarts the node. */
 import { equal } from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { keyOf } from '../cluster/jobs.ts';
 import { percentile } from '../support/numbers.ts';
 import { anonymousMb } from '../support/processes.ts';
@@ -131,12 +128,4 @@ export const besideReaders = async (node: ColdNode, keys: number): Promise<Figur
   } finally {
     await readers.stop();
   }
-};
-
-export const coldBackup = async (node: ColdNode): Promise<Figures> => {
-  await node.restart();
-  const words = [node.program, 'backup', join(node.folder.path, 'backup'), '--url', node.url];
-  const beganMs = performance.now();
-  await promisify(execFile)(process.execPath, words);
-  return { 'a cold backup, s': (performance.now() - beganMs) / 1000 };
 };

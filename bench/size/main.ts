@@ -9,7 +9,7 @@ import { figure, markdownTable } from '../support/markdown.ts';
 import { reportFailure } from '../support/processes.ts';
 import { writeJson } from '../support/table.ts';
 import { ColdNode } from './cold-node.ts';
-import { afterStart, besideReaders, coldBackup, coldRequests } from './figures.ts';
+import { afterStart, besideReaders, coldRequests } from './figures.ts';
 import type { Figures } from './figures.ts';
 
 type Flags = {
@@ -39,8 +39,7 @@ const measure = async (name: string, program: string): Promise<Figures> => {
     const requests = await coldRequests(node, flags.keys);
     say('64 readers');
     const beside = await besideReaders(node, flags.keys);
-    say('a cold backup');
-    return { ...started, ...requests, ...beside, ...(await coldBackup(node)) };
+    return { ...started, ...requests, ...beside };
   } finally {
     await node.remove();
   }

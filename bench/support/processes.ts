@@ -20,6 +20,10 @@ const cpuOf = (path: number | string): number => {
   return (Number(fields[11]) + Number(fields[12])) / TICKS;
 };
 
+/** CPU seconds of this process's children that have ended. */
+export const childrenCpuSeconds = (): number =>
+  sum(statOf('self').slice(13, 15).map(Number)) / TICKS;
+
 /** Pages of mapped files that processes or threads had to read from disk (major faults). */
 export const diskReads = (pids: readonly (number | string)[]): number =>
   sum(pids.map((pid) => Number(statOf(pid)[9])));
@@ -50,7 +54,7 @@ export const cpuSoFar = (pids: readonly number[]): Cpu => {
   return { seconds: of((pid) => pid), loopSeconds: of((pid) => `${pid}/task/${pid}`) };
 };
 
-const memoryMb = (pid: number, field: 'RssAnon' | 'VmRSS'): number => {
+const memoryMb = (pid: number, field: 'RssAnon' | 'VmRSS' | 'VmHWM'): number => {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Math.round(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? 0) / 1024);
 };
@@ -60,6 +64,9 @@ export const anonymousMb = (pid: number): number => memoryMb(pid, 'RssAnon');
 
 /** All resident memory of a process, MB, with what the kernel still holds of LMDB's file. */
 export const residentMb = (pid: number): number => memoryMb(pid, 'VmRSS');
+
+/** The most resident memory that a process has had, MB. */
+export const peakResidentMb = (pid: number): number => memoryMb(pid, 'VmHWM');
 
 /** The part of a mapped file that a process has touched and the kernel still holds, MB. */
 export const mappedMb = (pid: number, file: string): number => {

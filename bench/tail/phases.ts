@@ -142,8 +142,8 @@ const runBackgroundWork = async (timeline: Timeline, cluster: FilledCluster): Pr
     await promisify(execFile)(process.execPath, [CLI, ...args, '--url', nodes.addresses[0]!]);
   };
   if (timeline.wants('join') || timeline.wants('leave')) {
-    const spare = await cluster.addSpare();
-    await phase('join', () => cluster.join(spare).finally(() => cluster.settled()));
+    const spare = await cluster.operator.addSpare();
+    await phase('join', () => cluster.join(spare).finally(() => cluster.operator.settled()));
     if (timeline.wants('leave')) {
       await phase('leave', () => cluster.leave(spare));
       await nodes.end(spare);

@@ -10,6 +10,7 @@ export type Group = {
 
 /** Run by `npm run test:long`: files that start many processes or take over 15 s of CPU time. */
 const LONG: readonly string[] = [
+  'bench/bulk',
   'bench/paper',
   'contributing',
   'endurance/',
