@@ -389,12 +389,12 @@ export const LIMITS = {
   scrubIntervalMs: live.ms(
     24 * HOUR_MS,
     [1000, 720 * HOUR_MS],
-    'Interval between scrubs, which check every record on this node and repair damage.',
+    'Time from the start of one scrub to that of the next, or up to a tenth less. Scrubs check every record on this node and repair damage.',
   ),
   scrubPaceMs: live.ms(
     1000,
     [0, 60_000],
-    'Shortest pause after every 256 scrubbed records (fewer if they are large). Lower values finish sooner but load the disk more.',
+    'Pause after every 256 scrubbed records (fewer if they are large). The default shrinks as far as needed to keep `scrubIntervalMs`. Any other value is kept.',
   ),
   admission: {
     thresholdMs: live.ms(

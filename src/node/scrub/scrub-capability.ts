@@ -1,4 +1,5 @@
 /** Checks every row on disk at intervals, and reports damage. */
+import type { Storage } from '../../ports/storage.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -9,6 +10,7 @@ import { ScrubService } from './scrub-service.ts';
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'random' | 'trace' | 'incidents' | 'tell' | 'commands'> & {
     readonly clocks: PeerClocks;
+    readonly storage: Storage;
   };
 
 const FINDINGS = ['damaged', 'misplaced', 'miscounted', 'logged', 'hints'] as const;

@@ -15,7 +15,9 @@ import { knob } from '../../core/base/knobs.ts';
 import { LEAVES, NO_HASH, leafOf } from '../../core/merkle/merkle.ts';
 import { Rate } from '../../core/load/rate.ts';
 import type { Random } from '../../ports/random.ts';
+import type { Storage } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
+import { DEFAULT_CONFIG } from '../config/config.ts';
 import type { Findings } from '../storage/audit.ts';
 import type { ScrubReport } from '../telemetry/status.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
@@ -25,6 +27,7 @@ import type { DeskParts } from '../background/desk-parts.ts';
 export type ScrubDependencies = DeskParts & {
   readonly clocks: Pick<PeerClocks, 'nowMs'>;
   readonly random: Random;
+  readonly storage: Pick<Storage, 'pages'>;
   readonly trace: Trace;
   readonly tell: (event: ScrubEvent) => void;
 };
@@ -36,6 +39,10 @@ const LOG_ROWS_PER_SLICE = knob('scrub.sliceLogRows', 32, [2, 8]);
 const PARTITIONS_PER_SLICE = knob('scrub.slicePartitions', 32, [1, 3]);
 /** The first round comes soon, so that a node that restarts often is scrubbed, too. */
 const FIRST_ROUND_MS = 60_000;
+/** The pauses of a scrub round take at most this share of the interval. The rest is for the checks. */
+const PAUSES_SHARE = 0.8;
+/** A scrub round begins up to this share of the interval early, so that the nodes drift apart. */
+const JITTER_SHARE = 0.1;
 /** The rows a second that checks of missed keys may read, which bounds what they cost clients. */
 const MISS_ROWS_PER_SECOND = 2500;
 /** A check costs as much as this many rows, besides those of its leaf. */
@@ -55,7 +62,11 @@ export class ScrubService implements ScrubPorts {
   /** The slice whose check threw, and so crashed the actor. */
   #failedSlice: Slice | undefined;
   #rounds = 0;
+  #roundBeganAtMs = 0;
   #roundEndedAtMs: number | undefined;
+  /** All scrub rounds of this process begin here, so that each row's turns are an interval apart. */
+  #firstPartition: PartitionId | undefined;
+  #rowsOfLastSlice = 0;
   /** A request for a fast scrub round holds until one has ended, also across a restart. */
   #isHurried = false;
 
@@ -128,22 +139,32 @@ export class ScrubService implements ScrubPorts {
   }
 
   restMs(): number {
-    const { config, random } = this.#dependencies;
+    const { clock, config, random } = this.#dependencies;
     const { scrubIntervalMs } = config;
     // A crash of the actor cut the last scrub round short, so the next one begins at once.
     if (this.report().state === 'checking') return 0;
-    if (this.#rounds > 0) return scrubIntervalMs * (0.5 + random.fraction());
-    return Math.min(scrubIntervalMs, FIRST_ROUND_MS) * random.fraction();
+    if (this.#rounds === 0) return Math.min(scrubIntervalMs, FIRST_ROUND_MS) * random.fraction();
+    const dueAtMs = this.#roundBeganAtMs + scrubIntervalMs * (1 - JITTER_SHARE * random.fraction());
+    return Math.max(0, dueAtMs - clock.monotonicMs());
   }
 
   paceMs(): number {
-    const { admission, config } = this.#dependencies;
-    const grantedMs = admission.grant('scrub');
-    return this.#isHurried ? grantedMs : Math.max(config.scrubPaceMs, grantedMs);
+    const grantedMs = this.#dependencies.admission.grant('scrub');
+    return this.#isHurried ? grantedMs : Math.max(this.#pauseMs(), grantedMs);
+  }
+
+  /** The default pause shrinks to the last slice's share of the interval. Any other is kept. */
+  #pauseMs(): number {
+    const { config, storage } = this.#dependencies;
+    const { scrubIntervalMs, scrubPaceMs } = config;
+    if (scrubPaceMs !== DEFAULT_CONFIG.scrubPaceMs) return scrubPaceMs;
+    const rows = storage.pages?.().find(({ table }) => table === 'records')?.entries ?? 0;
+    const share = Math.max(1, this.#rowsOfLastSlice) / Math.max(1, rows);
+    return Math.min(scrubPaceMs, share * PAUSES_SHARE * scrubIntervalMs);
   }
 
   startRound(): void {
-    const { ring, random, tell } = this.#dependencies;
+    const { clock, ring, random, tell } = this.#dependencies;
     const { partitions, table } = ring.inForce;
     // Without a ring nobody knows where a row belongs.
     if (table.length === 0) {
@@ -153,8 +174,9 @@ export class ScrubService implements ScrubPorts {
     // Rows that crash the actor every time must end the node, so they are tried again first.
     if (this.#failedSlice !== undefined) this.#check(this.#failedSlice);
     this.#partitionsLeft = partitions;
-    // A random start gives each partition its turn even if no scrub round ever ends.
-    const partition = partitionId(random.integer(partitions));
+    this.#roundBeganAtMs = clock.monotonicMs();
+    // A random start gives each partition its turn even if the node restarts within every round.
+    const partition = (this.#firstPartition ??= partitionId(random.integer(partitions)));
     const cursor = { phase: 'log', hintsAfter: undefined, partition, leaf: 0 } as const;
     tell({ type: 'round.started', cursor, partitions });
   }
@@ -162,7 +184,9 @@ export class ScrubService implements ScrubPorts {
   checkSlice(cursor: ScrubCursor, partitionsLeft: number): void {
     const { admission, clock, trace, tell } = this.#dependencies;
     admission.begin('scrub');
+    const rowsBefore = this.#found.rows;
     const next = this.#check({ cursor, partitionsLeft });
+    this.#rowsOfLastSlice = this.#found.rows - rowsBefore;
     this.#partitionsLeft = next?.partitionsLeft;
     if (next !== undefined) {
       const finished = partitionsLeft - next.partitionsLeft;

@@ -110,4 +110,57 @@ scrub('dates the hints that it repairs as the replica dates others', () => {
   assert.deepEqual(hintDates, [AGREED_MS]);
 });
 
+const DAY_MS = DEFAULT_CONFIG.scrubIntervalMs;
+
+/** Follows two scrub rounds over so many rows, `rowsPerSlice` at a time. Returns their times. */
+const roundsOver = (rows, rowsPerSlice, config = {}) => {
+  const state = { nowMs: 0, left: 0, event: undefined };
+  const look = () => {
+    state.left -= rowsPerSlice;
+    const next = state.left > 0 ? 0 : LEAVES;
+    return { rows: rowsPerSlice, work: 256, next, damaged: [], misplaced: [], miscounted: [] };
+  };
+  const service = new ScrubService({
+    random: { fraction: () => 0.5, integer: () => 0 },
+    clock: { monotonicMs: () => state.nowMs },
+    trace: { log: () => undefined },
+    config: { ...DEFAULT_CONFIG, ...config },
+    admission: { begin: () => undefined, grant: () => 0 },
+    ring: { inForce: { partitions: 1, table: [[]] } },
+    storage: { pages: () => [{ table: 'records', entries: rows }] },
+    store: {
+      audit: { checkLog: () => ({ rows: 0, damaged: 0, done: true }), look, beyond: () => [] },
+      hints: { look: () => ({ rows: 0, damaged: [] }) },
+    },
+    tell: (event) => (state.event = event),
+  });
+  return [0, 1].map(() => {
+    const beganMs = (state.nowMs += service.restMs());
+    state.left = rows;
+    service.startRound();
+    for (let left = 1; ; left -= state.event.finished) {
+      service.checkSlice(state.event.cursor, left);
+      if (state.event.type === 'round.done') return { beganMs, tookMs: state.nowMs - beganMs };
+      state.nowMs += service.paceMs();
+    }
+  });
+};
+
+scrub('keeps its interval with very many rows, and with large ones', () => {
+  for (const [first, second] of [roundsOver(50_000_000, 256), roundsOver(400_000, 4)]) {
+    assert.ok(first.tookMs > 0.75 * DAY_MS && first.tookMs < 0.85 * DAY_MS, `${first.tookMs} ms`);
+    assert.equal(Math.round(second.beganMs - first.beganMs), 0.95 * DAY_MS);
+  }
+});
+
+scrub('pauses no longer than the default with few rows', () => {
+  assert.equal(roundsOver(25_600, 256)[0].tookMs, 102_000);
+});
+
+scrub('keeps a pause that the operator has set, and does not rest after a late round', () => {
+  const [first, second] = roundsOver(25_600, 256, { scrubPaceMs: 900, scrubIntervalMs: 10_000 });
+  assert.equal(first.tookMs, 102 * 900);
+  assert.equal(second.beganMs, first.beganMs + first.tookMs);
+});
+
 scrub.run();
