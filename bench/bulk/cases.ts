@@ -74,9 +74,9 @@ const putKeys = async (url: string, data: Data, first: number): Promise<void> =>
 export const catchUp =
   (share: number): Work =>
   async (trial, original, load) => {
-    const { keys, valueBytes, isGroup } = original.data;
+    const { keys, valueBytes, kind } = original.data;
     const missed = Math.ceil(keys * share);
-    const data = new Data(keys + missed, valueBytes, isGroup);
+    const data = new Data(keys + missed, valueBytes, kind);
     const settings = { COTERIE_REPLICA_HINTS_MAX: String(Math.floor(missed * HINTED_SHARE)) };
     await trial.start(await original.filled(), { settings });
     const { nodes } = trial;

@@ -11,29 +11,33 @@ import { keyOf } from '../cluster/jobs.ts';
 import { reading } from '../moves/stored-rows.ts';
 
 export const VALUE_BYTES_MIN = 4;
+/** All keys begin with this, unless they are rows of a group. */
+export const PREFIX = 'user';
 const GROUP = 'readings';
 const NOISE_BYTES = 2 ** 24;
 /** A prime, so that values begin at all places of the noise. */
 const STRIDE = 1_000_003;
 
+/** `group`: all keys are rows of one group. */
+export type Kind = 'plain' | 'group' | 'strong';
+
 /** Every index has a key and a value, also those beyond `keys`. */
 export class Data {
   readonly keys: number;
   readonly valueBytes: number;
-  /** Whether all keys are rows of one group. */
-  readonly isGroup: boolean;
+  readonly kind: Kind;
   readonly #noise: Buffer;
 
-  constructor(keys: number, valueBytes: number, isGroup: boolean) {
+  constructor(keys: number, valueBytes: number, kind: Kind) {
     this.keys = keys;
     this.valueBytes = valueBytes;
-    this.isGroup = isGroup;
+    this.kind = kind;
     this.#noise = createHash('shake128', { outputLength: NOISE_BYTES + valueBytes }).digest();
   }
 
   /** The key as a client names it. */
   nameAt(index: number): string | [group: string, sort: string] {
-    return this.isGroup ? [GROUP, String(index).padStart(9, '0')] : keyOf(index);
+    return this.kind === 'group' ? [GROUP, String(index).padStart(9, '0')] : keyOf(index);
   }
 
   keyAt(index: number): Key {

@@ -2,7 +2,9 @@
 import { join } from 'node:path';
 import { fill } from '../scale/fill.ts';
 import { temporaryFolder } from '../support/folder.ts';
+import { PREFIX } from './data.ts';
 import type { Data } from './data.ts';
+import { writeStrongKeys } from './strong-rows.ts';
 import { FOUNDERS, Trial } from './trial.ts';
 import type { TrialOptions } from './trial.ts';
 
@@ -40,11 +42,13 @@ export class Original {
     const cluster = this.#cluster;
     if (this.#isFilled) return cluster;
     console.error(`writing ${data.keys} values of ${data.valueBytes} bytes`);
-    await cluster.start();
+    const isStrong = data.kind === 'strong';
+    await cluster.start(undefined, { flags: isStrong ? ['--strong', PREFIX] : [] });
+    await cluster.operator.settled();
     await cluster.operator.close();
     await cluster.nodes.stop();
     const dirs = FOUNDERS.map((index) => cluster.dirOf(index));
-    await writeKeys(dirs, data, 0, data.keys);
+    await (isStrong ? writeStrongKeys(dirs, data) : writeKeys(dirs, data, 0, data.keys));
     this.#isFilled = true;
     return cluster;
   }

@@ -1,5 +1,6 @@
 /** Runs the chosen cases, each for the builds in turn. */
 import { CLI } from '../cluster/nodes.ts';
+import { holdIfInterrupted } from '../support/processes.ts';
 import { backup, catchUp, joinNode, refill, replace, restore, scrub } from './cases.ts';
 import type { Work } from './cases.ts';
 import { getsAndPuts } from './clients.ts';
@@ -13,7 +14,8 @@ type Case = {
   readonly does: string;
   readonly work: Work;
   readonly hasClients?: true;
-  readonly hasLargeValues?: true;
+  /** Without it, the data is that of the plan. */
+  readonly on?: 'large values' | 'strong keys';
 };
 
 export type Plan = {
@@ -52,9 +54,15 @@ const BY_NAME = {
   'backup-large': {
     does: 'a twentieth of the keys, of 10 KiB',
     work: backup,
-    hasLargeValues: true,
+    on: 'large values',
   },
-  'restore-large': { does: 'the restore of those', work: restore, hasLargeValues: true },
+  'restore-large': { does: 'the restore of those', work: restore, on: 'large values' },
+  'join-strong': {
+    does: 'the join among clients, with all keys strong',
+    work: joinNode,
+    hasClients: true,
+    on: 'strong keys',
+  },
 } satisfies Record<string, Case>;
 
 export type CaseName = keyof typeof BY_NAME;
@@ -67,6 +75,7 @@ const optionsOf = (build: Build, plan: Plan): TrialOptions => ({
   isCold: plan.cold === true,
 });
 
+/** A case that fails or runs out of time has no figures, and the later ones still run. */
 const inTrial = async (
   options: TrialOptions,
   task: (trial: Trial) => Promise<Figures>,
@@ -74,6 +83,9 @@ const inTrial = async (
   const trial = new Trial(options);
   try {
     return await task(trial);
+  } catch (error) {
+    await holdIfInterrupted();
+    return { keys: NaN, seconds: NaN, cpuSeconds: NaN, problems: [(error as Error).message] };
   } finally {
     await trial.remove();
   }
@@ -113,12 +125,15 @@ async function* rowsOn(data: Data, names: readonly CaseName[], plan: Plan): Asyn
 }
 
 export async function* rowsOf(plan: Plan): AsyncGenerator<Row> {
-  const { keys, valueBytes, group = false } = plan;
-  const names = CASE_NAMES.filter((name) => plan.only.includes(name));
-  const large = names.filter((name) => CASES[name].hasLargeValues);
-  const usual = names.filter((name) => !large.includes(name));
-  if (usual.length > 0) yield* rowsOn(new Data(keys, valueBytes, group), usual, plan);
-  if (large.length === 0) return;
-  const data = new Data(Math.ceil(keys * LARGE.shareOfKeys), LARGE.valueBytes, group);
-  yield* rowsOn(data, large, plan);
+  const { keys, valueBytes } = plan;
+  const kind = plan.group ? 'group' : 'plain';
+  const dataFor = new Map<Case['on'], Data>([
+    [undefined, new Data(keys, valueBytes, kind)],
+    ['large values', new Data(Math.ceil(keys * LARGE.shareOfKeys), LARGE.valueBytes, kind)],
+    ['strong keys', new Data(keys, valueBytes, 'strong')],
+  ]);
+  for (const [on, data] of dataFor) {
+    const names = CASE_NAMES.filter((name) => plan.only.includes(name) && CASES[name].on === on);
+    if (names.length > 0) yield* rowsOn(data, names, plan);
+  }
 }

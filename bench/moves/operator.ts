@@ -110,12 +110,13 @@ export class Operator {
     });
   }
 
-  /** Waits until nothing moves, and former owners have given up their rows. */
+  /** Waits until nothing moves, all owners vote, and former owners have given up their rows. */
   async settled(): Promise<void> {
     for (const index of this.#nodes.pids.keys()) {
       await this.until(`${idOf(index)} to settle`, async () => {
-        const { transfers, incomplete } = await this.status(index);
-        return transfers.moving + transfers.departing + incomplete === 0;
+        const { transfers, incomplete, votes } = await this.status(index);
+        const { missing = 0, moving = 0 } = votes ?? {};
+        return transfers.moving + transfers.departing + incomplete + missing + moving === 0;
       });
     }
   }

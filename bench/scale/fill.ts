@@ -31,6 +31,8 @@ type Open = { readonly storage: Storage; readonly forest: Forest; readonly unloc
 export type Contents = {
   readonly keyAt: (index: number) => Key;
   readonly valueAt?: (index: number) => Uint8Array;
+  /** In place of the record of one put. */
+  readonly recordAt?: (index: number) => RecordOfKey;
   readonly lifetimeMsOf?: (index: number) => number | undefined;
   /** The directories may hold records already, though none of these keys. */
   readonly isAdded?: boolean;
@@ -48,7 +50,7 @@ export const fill = async (
   keys: number,
   valueBytes: number,
   owners?: readonly (readonly number[])[],
-  { keyAt, valueAt, lifetimeMsOf, isAdded = false }: Contents = PLAIN_KEYS,
+  { keyAt, valueAt, recordAt, lifetimeMsOf, isAdded = false }: Contents = PLAIN_KEYS,
 ): Promise<void> => {
   const opened = dirs.map(open);
   try {
@@ -57,8 +59,11 @@ export const fill = async (
     const nowMs = Date.now();
     for (const [index, indexes] of indexesByPartition(keys, partitions, keyAt).entries()) {
       const partition = partitionId(index);
-      const rows = rowsOf(partition, indexes, keyAt, (i) =>
-        recordOf(i, valueAt?.(i) ?? value, nowMs, lifetimeMsOf?.(i)),
+      const rows = rowsOf(
+        partition,
+        indexes,
+        keyAt,
+        (i) => recordAt?.(i) ?? recordOf(i, valueAt?.(i) ?? value, nowMs, lifetimeMsOf?.(i)),
       );
       const commits = (owners?.[index] ?? [...opened.keys()]).map((at) =>
         commit(opened[at]!, partition, partitions, rows),

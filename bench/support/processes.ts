@@ -142,12 +142,14 @@ export const whenInterrupted = (cleanUp: () => Promise<void>): (() => void) => {
   };
 };
 
-/**
- * Prints why a benchmark failed, and sets its exit code. If an interruption was the cause, it never
- * returns: the process ends once everything has been cleaned up.
- */
-export const reportFailure = async (error: unknown): Promise<void> => {
+/** Never returns after an interruption: the process ends once everything has been cleaned up. */
+export const holdIfInterrupted = async (): Promise<void> => {
   if (isEnding) await new Promise(() => undefined);
+};
+
+/** Prints why a benchmark failed, and sets its exit code, unless an interruption was the cause. */
+export const reportFailure = async (error: unknown): Promise<void> => {
+  await holdIfInterrupted();
   console.error(`error: ${error instanceof Error ? error.message : error}`);
   process.exitCode = 1;
 };

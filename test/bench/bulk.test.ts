@@ -12,7 +12,7 @@ const test = suite('the benchmark of work on the whole data');
 
 test('a node takes a copy for its own directory, and a key that it lacks is found', async () => {
   const options = { build: THIS_BUILD, deadlineMs: performance.now() + 120_000 };
-  const original = new Original(new Data(300, 20, false), options);
+  const original = new Original(new Data(300, 20, 'plain'), options);
   const trial = new Trial(options);
   try {
     await trial.start(await original.filled());
@@ -20,7 +20,7 @@ test('a node takes a copy for its own directory, and a key that it lacks is foun
     assert.equal(streams.records, 0);
     assert.doesNotMatch(notes.join(), /copy/);
     const figures = await trial.measure(300, undefined, () => trial.copiesEqual());
-    const more = new Data(301, 20, false);
+    const more = new Data(301, 20, 'plain');
     const { problems } = await trial.checked(figures, more, [2]);
     assert.deepEqual(problems, ['n3 holds 300 of its 301 keys']);
 
