@@ -6,7 +6,7 @@ import type { Node } from '../../src/node/node.ts';
 import type { Host } from '../../src/sim/world/world.ts';
 import type { HandledReply } from '../../src/wire/client-messages.ts';
 import { suite } from '../suite.ts';
-import { cluster, codeOf } from './cluster.ts';
+import { cluster, clusterOf, codeOf } from './cluster.ts';
 import { lastOf, requestOf } from './typed-cluster.ts';
 
 const stories = suite('stories');
@@ -420,6 +420,22 @@ stories('a full hint store does not hold up what it keeps', () => {
     world.clock.advance(100);
   }
   assert.ok(other!.node!.recordOf(keyOfText('k')) !== undefined);
+});
+
+stories('with full hints, a put fails just where fewer than W owners are up', () => {
+  const replica = { ...DEFAULT_CONFIG.replica, hintsMax: 0 };
+  const { world, put } = clusterOf({ seed: 1, nodes: 5, partitions: 32, config: { replica } });
+  const down = world.hosts.slice(3);
+  for (const host of down) world.crash(host);
+  world.clock.advance(2000);
+  const outcomes = new Set();
+  for (let at = 0; at < 30; at++) {
+    const key = keyOfText(`k${at}`);
+    const owners = world.hosts[0].node.ringView.ownersOf(key);
+    const up = owners.filter((owner) => down.every(({ id }) => id !== owner)).length;
+    outcomes.add(`${up >= 2} ${codeOf(put(at % 3, 'v', { key }, 3100)) === 'applied'}`);
+  }
+  assert.deepEqual([...outcomes].toSorted(), ['false false', 'true true']);
 });
 
 stories('a node that has stopped leaves no timer behind, though a client still waits', () => {
