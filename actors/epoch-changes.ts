@@ -14,7 +14,9 @@ import type { Change, ShardChangePorts } from './shard-change.ts';
 export type Waits = {
   readonly round: number;
   readonly busy: readonly Change[];
-  /** The shards whose last change failed. They wait for the next round. */
+  /** The shards whose last change failed, in the order of those failures. */
+  readonly failed: readonly ShardId[];
+  /** Those of them that wait for the next round. */
   readonly resting: readonly ShardId[];
   /** The round since which each shard has needed other acceptors. */
   readonly overdue: Readonly<Record<ShardId, number>>;
@@ -65,11 +67,13 @@ export const epochChangesMachine = setup({
         enqueue.spawnChild('shardChange', { id: change.shard, input: { ...change, ports } });
       }
     }),
-    dropChange: enqueueActions(({ context: { busy, resting }, event, enqueue }) => {
+    dropChange: enqueueActions(({ context: { busy, failed, resting }, event, enqueue }) => {
       if (event.type !== 'change.ended') return;
+      const others = failed.filter((shard) => shard !== event.shard);
       enqueue.stopChild(event.shard);
       enqueue.assign({
         busy: busy.filter(({ shard }) => shard !== event.shard),
+        failed: event.hasFailed ? [...others, event.shard] : others,
         resting: event.hasFailed ? [...resting, event.shard] : resting,
       });
       enqueue.raise({ type: 'shards.changed' });
@@ -77,7 +81,7 @@ export const epochChangesMachine = setup({
   },
 }).createMachine({
   id: 'epoch-changes',
-  context: ({ input }) => ({ ...input, round: 0, busy: [], resting: [], overdue: {} }),
+  context: ({ input }) => ({ ...input, round: 0, busy: [], failed: [], resting: [], overdue: {} }),
   entry: 'recheckRows',
   initial: 'idle',
   states: {

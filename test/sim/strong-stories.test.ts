@@ -1,8 +1,10 @@
 /** Strong keys in a simulated cluster, one fault at a time (RULES S). */
 import * as assert from 'node:assert/strict';
+import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { rowKey } from '../../src/core/base/row-keys.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { StrongStore } from '../../src/node/strong/strong-store.ts';
 import { whyNotLinearizable } from '../../src/sim/checkers/register-model.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
@@ -161,6 +163,29 @@ stories('the keys follow their partitions to other nodes, and the old ones leave
     world.killForGood(host);
   }
   for (const key of keys) assert.deepEqual(get(4, key).texts, [key]);
+});
+
+stories('a node with new acceptors in all its shards has only a few paused at a time', () => {
+  const { world, restart } = strong({ partitions: 64 });
+  const stored = ({ disk }) =>
+    new StrongStore({
+      storage: disk.platter,
+      digest: nodeDigest,
+      store: { shareCommits: () => undefined },
+    });
+  restart(world.hosts[2], (disk) => disk.wipe());
+  let pausedMax = 0;
+  const isOver = () => {
+    const all = world.hosts.map(stored);
+    const sealed = [...all[0].epochs].filter(([, { number }]) => number === 2);
+    const paused = sealed.filter(
+      ([shard]) => all.filter(({ votes }) => votes.get(shard)?.epoch === 2).length < 2,
+    );
+    pausedMax = Math.max(pausedMax, paused.length);
+    return sealed.length === 64 && paused.length === 0;
+  };
+  until(world, 'the new epochs', isOver, 20_000, 5);
+  assert.ok(pausedMax > 0 && pausedMax <= 6, `${pausedMax} shards at once`);
 });
 
 stories('acceptors that own nothing any more find each other, and hand over', () => {

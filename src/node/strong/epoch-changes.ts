@@ -25,9 +25,12 @@ import type { StrongRequests } from './strong-requests.ts';
 export type EpochChangesDependencies = CopyDependencies &
   Pick<NodeBasics, 'send' | 'tell'> & { readonly calls: Calls; readonly requests: StrongRequests };
 
-/** A shard pauses from its seal until its rows are copied, so only a few are changed at a time. */
-const CHANGES_MAX = knob('epochs.changes', 8, [1, 2]);
-/** So many shards are copied at a time, and as many cleared. */
+/**
+ * A shard pauses from its seal until a majority has copied its rows, and copies share the node's
+ * time. So a node proposes a successor only while it takes part in fewer changes than this.
+ */
+const CHANGES_MAX = knob('epochs.changes', 2, [1]);
+/** So many shards are copied at a time, and as many left and cleared. */
 const COPIES_MAX = knob('epochs.copies', 32, [1, 2]);
 const REQUEST_MS = 3000;
 
@@ -114,16 +117,17 @@ export class EpochChanges implements EpochChangesPorts {
     }
   }
 
-  review({ round, busy, resting, overdue: before }: Waits): void {
+  review({ round, busy, failed, resting, overdue: before }: Waits): void {
     const { self, rows, shards, strongKeys, tell } = this.#dependencies;
     if (this.#isStopping) return;
     this.#unchecked ??= new Set(rows.epochs.keys());
     const skipped = new Set([...resting, ...busy.map(({ shard }) => shard)]);
     const overdue = { ...before };
     const [few, many] = [CHANGES_MAX.value, COPIES_MAX.value];
-    const room = { propose: few, copy: many, leave: few, clear: many };
+    const room = { propose: few, copy: many, leave: many, clear: many };
     for (const { kind } of busy) room[kind] -= 1;
     const changes: Change[] = [];
+    const proposals: Change[] = [];
     const begin = (change: Change): void => {
       if (room[change.kind]-- <= 0) return;
       if (change.kind === 'clear') this.#unchecked?.delete(change.shard);
@@ -139,7 +143,7 @@ export class EpochChanges implements EpochChangesPorts {
         const since = (overdue[shard] = before[shard] ?? round);
         // The later acceptors give the first ones time.
         const isTurn = round - since >= shards.inReach(epoch).indexOf(self);
-        if (isTurn) begin({ kind: 'propose', shard, epoch, successor });
+        if (isTurn) proposals.push({ kind: 'propose', shard, epoch, successor });
       } else if (standing === 'copying') {
         // S2: no vote comes before the event that rules out other first epochs.
         const isFounded = strongKeys.prefixes.founded.has(homeOfShard(shard));
@@ -147,6 +151,12 @@ export class EpochChanges implements EpochChangesPorts {
       } else if (rows.votes.has(shard)) begin({ kind: 'leave', shard, epoch });
       else if (this.#unchecked?.has(shard)) begin({ kind: 'clear', shard, epoch });
     }
+    // A shard that has failed before may lack its majority for long, and must not hold up the others.
+    room.propose -= [...busy, ...changes].filter(
+      ({ kind, shard }) => (kind === 'copy' || kind === 'leave') && !failed.includes(shard),
+    ).length;
+    // Shards that have never failed come first, and the others take turns.
+    proposals.toSorted((a, b) => failed.indexOf(a.shard) - failed.indexOf(b.shard)).forEach(begin);
     if (changes.length + Object.keys({ ...before, ...overdue }).length === 0) return;
     tell('epochChanges', { type: 'shards.reviewed', changes, overdue });
   }

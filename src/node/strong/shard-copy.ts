@@ -158,6 +158,7 @@ export class ShardCopy implements Copy {
 
   #take(key: Key, copied: Row, source: NodeId): void {
     const { self, rows } = this.#dependencies;
+    if (source === self && !this.#epoch.isRecovery) return;
     const stored = rows.rowOf(this.#shard, key);
     const own = stored === 'damaged' ? DAMAGED_ROW : stored;
     if (!this.#epoch.isRecovery) {
