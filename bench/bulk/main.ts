@@ -60,6 +60,7 @@ try {
     rows.push(row);
     const cpu = figure((1e6 * row.cpuSeconds) / row.keys);
     console.error(`  ${row.name}, ${row.build}: ${figure(row.seconds)} s, ${cpu} µs for a key`);
+    for (const problem of row.problems) console.error(`    ${problem}`);
     // A long run that is interrupted keeps what it has measured.
     if (flags.json !== undefined) writeJson(flags.json, { options: flags, rows });
   }
