@@ -111,6 +111,10 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#pipeline.isIdle;
   }
 
+  get isParked(): boolean {
+    return this.#pipeline.waiter !== undefined;
+  }
+
   received(bytes: Uint8Array): void {
     if (!this.#takesCommands) return;
     this.server.statistics.inputBytes += bytes.length;
@@ -250,7 +254,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
   }
 
   /**
-   * After too long a wait, the input in the socket is refused too before the connection closes.
+   * After too long a wait, the input on its way is refused too before the connection closes.
    * Clients would send an unanswered write again, without the command that was refused before it.
    */
   #quitIfDue(): void {
@@ -259,7 +263,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
       this.server.cut(this, 'waited');
       this.#state = 'last input';
     }
-    const expectsMore = waits.hasExpired && waits.hasUnread && !isLost;
+    const expectsMore = waits.expectsInput && !isLost;
     if (this.#state === 'last input' && this.#isUsedUp && !expectsMore) this.quit();
   }
 

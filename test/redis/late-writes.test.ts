@@ -30,7 +30,7 @@ late('a read that finds no room in time is refused, with all later writes', () =
   client.send('LRANGE large 0 -1', 'DEL large', 'MSET a 1 b 2', 'MULTI', 'INCR a', 'EXEC', 'PING');
   run(world, { seconds: 4.9, resultOf: bySize });
   assert.deepEqual([client.heard(), client.state], [[], 'open']);
-  run(world, { seconds: 0.2, resultOf: bySize });
+  run(world, { seconds: 0.5, resultOf: bySize });
   assert.deepEqual(client.heard(), [
     ...times(3, '-REFUSED'),
     '+OK',
@@ -39,6 +39,32 @@ late('a read that finds no room in time is refused, with all later writes', () =
     '+PONG',
   ]);
   assert.deepEqual([written, client.state], [[], 'ended']);
+});
+
+late('the rest of a pipeline is refused too while it keeps coming, but not for ever', () => {
+  const world = crowded(worldWithOthers());
+  const { client, written } = world;
+  client.send('LRANGE large 0 -1');
+  run(world, { seconds: 5, resultOf: bySize });
+  let sent = 0;
+  for (; client.state === 'open' && sent < 100; sent++) {
+    client.send('DEL large');
+    run(world, { seconds: 0.1, resultOf: bySize });
+  }
+  assert.deepEqual([client.heard(), written], [times(1 + sent, '-REFUSED'), []]);
+  assert.ok(sent > 40 && sent < 60, `closed after ${sent}`);
+});
+
+late('replies behind a waiting one do not keep it from its room', () => {
+  const world = portWith(SMALL_NODE);
+  const readers = slowClients(world, 1, ['HGETALL large', ...times(12, 'LPOP large2 50')]);
+  const first = world.asked.shift();
+  run(world, { seconds: 0.1, resultOf: bySize });
+  slowClients(world, 2, ['LPOP large3 50']);
+  run(world, { seconds: 0.1, resultOf: bySize });
+  first.answer(LARGE);
+  run(world, { seconds: 6, resultOf: bySize, readers });
+  assert.deepEqual([readers[0].isRefused, Math.round(readers[0].readBytes / 5e6)], [false, 13]);
 });
 
 late('a write of several keys does not begin beside a read that may still be refused', () => {
@@ -109,7 +135,7 @@ late('a large request that finds no room in time is refused, with all later writ
   assert.equal(client.isRead, false);
   while (!client.isRead) time.advance(1);
   client.write(command.slice(50_000) + encoded('DEL k'));
-  time.advance(10);
+  time.advance(300);
   assert.deepEqual(
     [client.heard(), client.state, world.written],
     [times(2, '-REFUSED'), 'ended', []],
@@ -124,11 +150,11 @@ late('no write follows one that has waited in vain for an overloaded node', () =
       isFull ? reply(refusal) : handle(request, reply, deadline),
   });
   client.send('SET k first');
-  client.send('SET k second');
-  time.advance(6000);
+  client.send('SET k second', 'DEL k other');
+  time.advance(4900);
   isFull = false;
   time.advance(6000);
-  assert.deepEqual([client.heard(), client.state, asked], [times(2, '-REFUSED'), 'ended', []]);
+  assert.deepEqual([client.heard(), client.state, asked], [times(3, '-REFUSED'), 'ended', []]);
 });
 
 const PAIRS = times(5, ['INCR n', 'PUBLISH c m']).flat();

@@ -42,6 +42,8 @@ export type FlowOwner = {
   readonly demand: Demand;
   /** Whether all requests that it has taken are answered. */
   readonly isIdle: boolean;
+  /** Whether its next reply waits for room, so that no later one can be written. */
+  readonly isParked?: boolean;
   /** Takes input as far as it may, and then calls `regulate`. */
   decode(): void;
   /** Takes input and writes replies as far as it may, and then calls `regulate`. */
@@ -101,7 +103,7 @@ export class FlowControl implements Holder {
   readonly #input = new Line<Queued>();
   #inputBytes = 0;
   #replyBytes = 0;
-  #usage: Usage = { held: 0, reserved: 0, replies: 0 };
+  #usage: Usage = { held: 0, reserved: 0, replies: 0, parked: 0 };
   #requestRoom: Room | undefined;
   /** What the socket had sent when that was last seen to change. */
   #progress = { sentBytes: NaN, atMs: 0 };
@@ -158,6 +160,7 @@ export class FlowControl implements Holder {
   /** Keeps `bytes`, which must not change, for the stage `decode`. Call it in the socket's callback. */
   queue(bytes: Uint8Array): void {
     const { arrival, waits } = this;
+    if (waits.hasExpired) waits.setHeldUp(true);
     this.#input.add({ bytes, arrival, mark: waits.mark, before: undefined, after: undefined });
     this.#inputBytes += INPUT_BYTES + bytes.length;
     this.#record(this.#usage.held + bytes.length);
@@ -361,11 +364,16 @@ export class FlowControl implements Holder {
 
   #record(bytes: number): void {
     const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
-    const replies = held === 0 ? 0 : Math.min(held, this.#unreadBytes + this.#replyBytes);
+    const parked = this.#owner.isParked === true ? Math.min(held, this.#replyBytes) : 0;
+    const replies = held === 0 ? 0 : Math.min(held, this.#unreadBytes + this.#replyBytes) - parked;
     const usage = this.#usage;
-    const isSame = held === usage.held && reserved === usage.reserved && replies === usage.replies;
+    const isSame =
+      held === usage.held &&
+      reserved === usage.reserved &&
+      replies === usage.replies &&
+      parked === usage.parked;
     if (this.#isClosed || isSame) return;
-    this.#parts.budget.record(this, (this.#usage = { held, reserved, replies }));
+    this.#parts.budget.record(this, (this.#usage = { held, reserved, replies, parked }));
   }
 
   readonly #resume = (): void => {

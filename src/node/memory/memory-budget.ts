@@ -17,6 +17,8 @@ export type Usage = {
   readonly reserved: number;
   /** The part of `held` that is replies which the client has yet to read. */
   readonly replies?: number;
+  /** The part of `held` that is replies behind one which waits for room. Only that room frees it. */
+  readonly parked?: number;
 };
 
 export type Holder = {
@@ -72,6 +74,7 @@ export class MemoryBudget {
   #held = 0;
   #reserved = 0;
   #replies = 0;
+  #parked = 0;
   #cuts = 0;
   #isCutting = false;
 
@@ -95,7 +98,9 @@ export class MemoryBudget {
       }),
       'large reply': new RoomQueue(clock, {
         fits: (reserved) =>
-          leavesKeptPart(reserved) && isBelow(SHORT_FROM, this.#replies + reserved),
+          isBelow(SHORT_FROM, this.#replies + reserved) &&
+          // Beyond the limit, parked replies are freed one connection at a time.
+          leavesKeptPart(reserved > 0 ? reserved : -this.#parked),
       }),
     };
   }
@@ -129,6 +134,7 @@ export class MemoryBudget {
     const before = this.#usages.get(holder) ?? NO_USAGE;
     this.#held += usage.held - before.held;
     this.#replies += (usage.replies ?? 0) - (before.replies ?? 0);
+    this.#parked += (usage.parked ?? 0) - (before.parked ?? 0);
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);

@@ -2,6 +2,7 @@
  * Adds up the time that one connection waits for room, since all its later input waits as long,
  * read yet or not (RULES A20). Each input gets a *mark*: the sum when it may have been sent.
  */
+import { knob } from '../../core/base/knobs.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 
 type Wait = {
@@ -10,6 +11,13 @@ type Wait = {
   readonly untilMs: number;
   readonly timer: Timer | undefined;
 };
+
+/**
+ * Once the waits have expired, more input is expected until none has come for the first time, and
+ * for the second at most.
+ */
+const QUIET_MS = knob('flow.quietMs', 250, [1]);
+const LAST_INPUT_MS_MAX = knob('flow.lastInputMsMax', 5000, [1]);
 
 export class RoomWaits {
   /** The length of the last wait, until the input that was behind it has been read. */
@@ -21,7 +29,7 @@ export class RoomWaits {
   /** The sum when input began to gather in the socket. */
   #unreadFrom: number | undefined;
   #drainCheck: Timer | undefined;
-  #hasExpired = false;
+  #expiredAtMs: number | undefined;
 
   /** `changed` is called when the waits expire, and when the unread input has been read. */
   constructor(clock: Clock, changed: () => void) {
@@ -34,19 +42,22 @@ export class RoomWaits {
     return this.#unreadFrom ?? this.#sumMs;
   }
 
-  /** Whether the socket may still hold input that was sent before or during a wait. */
-  get hasUnread(): boolean {
-    return this.#unreadFrom !== undefined;
+  /** Whether the waits have expired, and the rest of the client's pipeline may still be on its way. */
+  get expectsInput(): boolean {
+    if (this.#expiredAtMs === undefined || this.#unreadFrom === undefined) return false;
+    return this.#clock.monotonicMs() < this.#expiredAtMs + LAST_INPUT_MS_MAX.value;
   }
 
   /** Whether some input has waited for too long. That never changes back. */
   get hasExpired(): boolean {
     if (this.#wait !== undefined && this.#clock.monotonicMs() >= this.#wait.untilMs) this.expire();
-    return this.#hasExpired;
+    return this.#expiredAtMs !== undefined;
   }
 
   expire(): void {
-    this.#hasExpired = true;
+    if (this.#expiredAtMs !== undefined) return;
+    this.#expiredAtMs = this.#clock.monotonicMs();
+    this.setHeldUp(true);
   }
 
   /** Tells the mark of the input that waits now, if any, and for how long it may wait in all. */
@@ -65,8 +76,10 @@ export class RoomWaits {
     if (isHeldUp) {
       this.#unreadFrom ??= this.#sumMs;
       this.#cancelDrainCheck();
-    } else if (this.#unreadFrom === this.#sumMs && !this.#hasExpired) this.#unreadFrom = undefined;
-    else if (this.hasUnread && this.#drainCheck === undefined) this.#checkDrainSoon();
+    } else if (this.#unreadFrom === undefined || this.#drainCheck !== undefined) return;
+    else if (this.#expiredAtMs !== undefined) this.#checkDrainAfter(QUIET_MS.value);
+    else if (this.#unreadFrom !== this.#sumMs) this.#checkDrainAfter(1);
+    else this.#unreadFrom = undefined;
   }
 
   close(): void {
@@ -86,7 +99,7 @@ export class RoomWaits {
     if (wait.timer !== undefined) this.#clock.clearTimeout(wait.timer);
     const ms = this.#clock.monotonicMs() - wait.fromMs;
     this.#endedMs += ms;
-    if (this.hasUnread) this.lastMs = ms;
+    if (this.#unreadFrom !== undefined) this.lastMs = ms;
     this.#wait = undefined;
   }
 
@@ -96,7 +109,7 @@ export class RoomWaits {
   };
 
   /** Sockets are read between a timer and the end of its turn, until they are empty or held up. */
-  #checkDrainSoon(): void {
+  #checkDrainAfter(delayMs: number): void {
     const drained = (): void => {
       if (this.#drainCheck !== check) return;
       this.#drainCheck = undefined;
@@ -104,7 +117,7 @@ export class RoomWaits {
       this.lastMs = 0;
       this.#changed();
     };
-    const check = this.#clock.setTimeout(() => this.#clock.endOfTurn(drained), 1);
+    const check = this.#clock.setTimeout(() => this.#clock.endOfTurn(drained), delayMs);
     this.#drainCheck = check;
   }
 

@@ -62,6 +62,8 @@ export class KeyQueues {
   /** Those of them that have none in flight. */
   #ready: Queue[] = [];
   #weight = 0;
+  /** The node has refused a command for overload, so writes of many keys are not whole anyway. */
+  #isOverloaded = false;
 
   constructor(requests: NodeRequests, limits: KeyQueuesLimits, node: KeyFacts, flow: FlowControl) {
     this.#flow = flow;
@@ -120,7 +122,10 @@ export class KeyQueues {
     const commands = sent.length === 1 ? sent[0]!.commands : sent.flatMap((each) => each.commands);
     const hear = (reply: OperationReply): void => {
       const results = reply.type === 'failed' ? failuresOf(commands, reply) : reply.results;
-      if (reply.type === 'failed' && hasWaitedInVain(reply)) this.#flow.waits.expire();
+      if (reply.type === 'failed' && hasWaitedInVain(reply)) {
+        this.#isOverloaded = true;
+        this.#flow.waits.expire();
+      }
       const resends = sent.length === 1 ? undefined : resendsOf(sent, reply);
       if (resends !== undefined) entries.unshift(...sent.filter((_, index) => resends[index]));
       if (entries.length === 0) this.#queues.delete(key);
@@ -144,7 +149,7 @@ export class KeyQueues {
   #refuseWrites(entries: Entry[]): void {
     for (const entry of entries.splice(0)) {
       const { isWhole, commands } = entry;
-      if (!isWhole || !commands.some(isWrite)) entries.push(entry);
+      if (!(isWhole || this.#isOverloaded) || !commands.some(isWrite)) entries.push(entry);
       else
         this.#answer(
           entry,
