@@ -49,6 +49,8 @@ type Slot = {
   /** How often the command has begun or dropped its results. A step of an earlier run is ignored. */
   run: number;
   result: Result | undefined;
+  /** Whether the result is large, and so is written only as fast as the client reads. */
+  isPaced: boolean;
   /** The memory of the results that have come so far. */
   bytes: number;
   before: Slot | undefined;
@@ -141,6 +143,7 @@ export class Pipeline {
       batch: undefined,
       run: 0,
       result: undefined,
+      isPaced: false,
       bytes: 0,
       before: undefined,
       after: undefined,
@@ -190,7 +193,7 @@ export class Pipeline {
       return true;
     }
     const writing = (this.#writing ??= writer.writeList(result, protocol));
-    while (this.#slots.first!.bytes <= SMALL_REPLY_BYTES.value || !this.#flow.isBehind) {
+    while (!this.#slots.first!.isPaced || !this.#flow.isBehind) {
       const next = writing.next();
       if (next.done === true) return true;
       if (!this.#flow.spend(next.value)) break;
@@ -232,7 +235,8 @@ export class Pipeline {
     if (arrival.hasStalled && changesData(plan)) this.#fill(slot, failureOf(STALLED, 'write'));
     else if (plan.type !== 'keys') {
       const hold = (heldBytes: number, replyBytes: number): void => {
-        if (slot.run !== run || !this.#mayKeep(slot, replyBytes)) throw new CommandError('dropped');
+        if (slot.run !== run || !this.#mayKeep(slot, replyBytes, heldBytes))
+          throw new CommandError('dropped');
         this.#gathered(slot, heldBytes);
       };
       this.#answer(slot, () => plan.run({ arrival, hold }));
@@ -248,10 +252,11 @@ export class Pipeline {
   }
 
   /** Counts more of a reply. If that finds no room, the read drops all that it holds, and waits. */
-  #mayKeep(slot: Slot, replyBytes: number): boolean {
+  #mayKeep(slot: Slot, replyBytes: number, heldBytes: number): boolean {
     const { room } = slot;
     const hadDropped = room?.hasDropped;
-    if (room === undefined || room.grow(replyBytes, slot.before === undefined)) return true;
+    const isNext = slot.before === undefined;
+    if (room === undefined || room.grow(replyBytes, slot.bytes + heldBytes, isNext)) return true;
     if (!hadDropped) this.#repeats += 1;
     slot.plan = this.#reads.get(slot);
     slot.batch = undefined;
@@ -293,10 +298,12 @@ export class Pipeline {
     // A result is a view of a block that others share, and behind a slow reply it would keep all of that.
     const waitsLong = slot.before !== undefined && this.#flow.isBehind;
     slot.result = waitsLong ? copyOf(result) : result;
+    slot.isPaced =
+      slot.bytes > SMALL_REPLY_BYTES.value && bytesIn(result) > SMALL_REPLY_BYTES.value;
     slot.plan = slot.batch = undefined;
     if (slot.room !== undefined) {
       // A small reply is written without a pause, and is in memory twice until then.
-      const isWrittenNow = slot.before === undefined && slot.bytes <= SMALL_REPLY_BYTES.value;
+      const isWrittenNow = slot.before === undefined && !slot.isPaced;
       if (!isWrittenNow || slot.room.isWaiting) slot.room.release();
       this.#reads.delete(slot);
       if (slot.room.hasDropped) this.#repeats -= 1;
@@ -358,7 +365,11 @@ export class Pipeline {
         this.#parts.statistics.countLookup(command.name, results[at]!);
         if (hasLargeReply(command)) this.#lastValueBytes = sizeOf(results[at]!);
       });
-      if (slot.room !== undefined && !this.#mayKeep(slot, sumOf(results, bytesIn))) return;
+      if (
+        slot.room !== undefined &&
+        !this.#mayKeep(slot, sumOf(results, bytesIn), sumOf(results, sizeOf))
+      )
+        return;
       const isWhole = plan.parts.length === 1 || fold !== undefined;
       const kept = (batch.results[index] = isWhole ? results : this.#withinLimit(batch, results));
       for (const result of kept) this.#gathered(slot, sizeOf(result));

@@ -19,6 +19,7 @@ export class ReplyRoom {
   #kind: ReplyKind | undefined;
   #room: Room | undefined;
   #replyBytes = 0;
+  #heldBytes = 0;
 
   constructor(flow: FlowControl, bytesMax: number, isRead: boolean) {
     this.isRead = isRead;
@@ -39,18 +40,22 @@ export class ReplyRoom {
   claim(isNext: boolean): boolean {
     const [flow, kind] = [this.#flow, this.#kind];
     if (kind === undefined) return true;
-    // A listing takes more memory than its reply has bytes.
     const isSmall = this.isRead && kind === 'small reply';
-    const bytes = isSmall ? 2 * SMALL_REPLY_BYTES.value : this.#bytesMax;
+    const bytes = isSmall ? this.#heldBytes + SMALL_REPLY_BYTES.value : this.#bytesMax;
     if (isNext && !flow.isBehind) this.#room ??= flow.reserve(kind, bytes);
     else if (flow.mayReply) this.#room ??= flow.tryReserve(kind, bytes);
     return this.#room?.isGranted === true;
   }
 
-  /** Counts more of a read's reply. Returns false if all of it must be dropped for lack of room. */
-  grow(bytes: number, isNext: boolean): boolean {
+  /**
+   * Counts `replyBytes` more of a read's reply, which then holds `heldBytes` in all. Returns false
+   * if all of it must be dropped for lack of room.
+   */
+  grow(replyBytes: number, heldBytes: number, isNext: boolean): boolean {
     if (!this.isRead || this.#kind === 'large reply') return true;
-    const kind = replyKindOf((this.#replyBytes += bytes));
+    this.#replyBytes += replyBytes;
+    this.#heldBytes = Math.max(this.#heldBytes, heldBytes);
+    const kind = replyKindOf(this.#replyBytes, heldBytes);
     if (kind === undefined || kind === this.#kind) return true;
     this.release();
     this.#kind = kind;

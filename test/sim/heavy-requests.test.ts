@@ -20,7 +20,7 @@ const LIMITS = {
   // to 100 budgets.
   turnSteps: [16, CONFIG.turnStepsMax],
   turnScripts: [1, 1],
-  // Only a reply of over 256 KiB waits for its reader, and that size is not scaled either.
+  // Only a reply of over 1 MiB waits for its reader, and that size is not scaled either.
   unreadBytes: [3, CONFIG.clientBufferBytesMax],
   // Unscaled, this is 256 MiB.
   heldBytes: [8, CONFIG.clientBufferBytesMax],

@@ -56,7 +56,7 @@ export class LargeReads {
   ): void {
     const hear: Answer = (reply) => {
       const bytes = heldBytesOf(reply);
-      const kind = bytes === 0 ? undefined : replyKindOf(Math.min(bytes, bytesOfReply(reply)));
+      const kind = bytes === 0 ? undefined : replyKindOf(bytesOfReply(reply), bytes);
       if (kind === undefined || this.#flow.isLost || !isRead(request, reply)) return answer(reply);
       const room = this.#flow.reserve(kind, bytes);
       const end: Answer = (last) => {

@@ -68,7 +68,7 @@ type Queued = Input & { before: Queued | undefined; after: Queued | undefined };
  */
 export type Demand = 'more' | 'ahead' | 'none';
 
-/** A reply up to this size needs no room, and a client with so much unread is not behind. */
+/** A reply that holds no more than this needs no room, and a client with so much unread is not behind. */
 const FREE_REPLY_BYTES = knob('flow.freeReplyBytes', 256 * 1024, [16, 256]);
 /** A request needs room once so much of it has arrived and it is not whole yet. */
 const LARGE_REQUEST_BYTES = knob('flow.largeRequestBytes', 32 * 1024, [16]);
@@ -81,10 +81,10 @@ const COUNTED_FROM_BYTES = 256;
 /** With less than this part of its limit under way, a connection goes on while memory is short. */
 const SMALL_SHARE = 1 / 512;
 
-/** Returns the kind of room that a reply of this size needs, if any. */
-export const replyKindOf = (bytes: number): ReplyKind | undefined => {
-  if (bytes > SMALL_REPLY_BYTES.value) return 'large reply';
-  return bytes > FREE_REPLY_BYTES.value ? 'small reply' : undefined;
+/** Returns the kind of room that a reply needs, if any. A short listing may hold much memory. */
+export const replyKindOf = (replyBytes: number, heldBytes: number): ReplyKind | undefined => {
+  if (replyBytes > SMALL_REPLY_BYTES.value) return 'large reply';
+  return heldBytes > FREE_REPLY_BYTES.value ? 'small reply' : undefined;
 };
 
 export class FlowControl implements Holder {
