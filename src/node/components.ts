@@ -37,6 +37,7 @@ import { Recipients } from './pubsub/recipients.ts';
 import { Mailboxes } from './pubsub/mailboxes.ts';
 import { TopicTable } from './pubsub/topic-table.ts';
 import { Phases } from './ring/phases.ts';
+import { BehindOwners } from './replica/behind-owners.ts';
 import { Completeness } from './replica/completeness.ts';
 import { ReapRounds } from './replica/reap-rounds.ts';
 import { Replica } from './replica/replica.ts';
@@ -97,6 +98,7 @@ export type Components = NodeBasics &
     readonly store: RecordStore;
     readonly gate: PrefetchGate;
     readonly completeness: Completeness;
+    readonly behind: BehindOwners;
     readonly rebuild: Rebuild;
     readonly pulls: Pulls;
     readonly segmentFetches: SegmentFetches;
@@ -259,6 +261,7 @@ export const composeComponents = (
     streamsAreEnabled: () => features.enabled.includes(STREAMS),
     filled: (partitions) => map.stepIn(partitions),
   });
+  const behind = new BehindOwners(clock);
   const replica = new Replica({
     self,
     start,
@@ -271,6 +274,7 @@ export const composeComponents = (
     trace,
     ring,
     missed: events.recordMissed,
+    hintRefused: (owner) => behind.hintRefused(owner),
     objectionTo: (key) => strongKeys.objectionTo(key),
     contextSecret: () => map.contextSecret(),
     limits: config.replica,
@@ -399,6 +403,7 @@ export const composeComponents = (
     incidents,
     map,
     movePause,
+    behind,
     rebuild,
     gate: new PrefetchGate({
       ...shared,

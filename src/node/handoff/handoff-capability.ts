@@ -2,19 +2,21 @@
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
 import type { PeerClocks } from '../peers/peer-clocks.ts';
-import { gauge } from '../telemetry/metric-kinds.ts';
+import type { BehindOwners } from '../replica/behind-owners.ts';
+import { counter, gauge } from '../telemetry/metric-kinds.ts';
 import { handHintsOver } from './hand-over.ts';
 import { HandoffService } from './handoff-service.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'send' | 'tell' | 'state'> & {
+    readonly behind: BehindOwners;
     readonly clocks: PeerClocks;
     /** `hand-over`: a stopping node first delivers the hints that it can. */
     readonly stopping?: 'at-once' | 'hand-over' | undefined;
   };
 
 export const handoff = (dependencies: Dependencies): Capability => {
-  const { config, clock, clocks, ring, store, tell, state, stopping } = dependencies;
+  const { behind, config, clock, clocks, ring, store, tell, state, stopping } = dependencies;
   const service = new HandoffService({ ...dependencies, tell: (event) => tell('handoff', event) });
   const hurry = (): void => tell('handoff', { type: 'peer.recovered' });
   return {
@@ -37,6 +39,11 @@ export const handoff = (dependencies: Dependencies): Capability => {
           'coterie_hint_oldest_age_seconds',
           'Age of the oldest hint kept for a node.',
           hints.map(({ target, oldestMs }) => ({ labels: { target }, value: oldestMs / 1000 })),
+        ),
+        counter(
+          'coterie_hints_refused_total',
+          'Writes that a node missed, and for which this node had no room to keep a hint.',
+          [...behind.refusedHints].map(([target, value]) => ({ labels: { target }, value })),
         ),
       ];
     },

@@ -8,10 +8,12 @@ import type { Carried } from '../../core/load/admission.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { encodeRecord, fullSizeOf } from '../../core/record/record-bytes.ts';
 import type { Handoff } from '../../wire/peer-messages.ts';
+import type { BehindOwners } from '../replica/behind-owners.ts';
 import type { Hint } from '../storage/stored.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 
 export type HandoffDependencies = DeskParts & {
+  readonly behind: Pick<BehindOwners, 'hintRefused'>;
   readonly send: (to: NodeId, message: Handoff) => void;
   readonly tell: (event: HandoffEvent) => void;
 };
@@ -86,12 +88,13 @@ export class HandoffService implements HandoffPorts {
    * keeps the old hint until it has given the record away (C6).
    */
   #retargetOne(hint: Hint): void {
-    const { self, store, ring, replica } = this.#dependencies;
+    const { self, behind, store, ring, replica } = this.#dependencies;
     if (replica.read(hint.key) === undefined) return this.#forget(hint);
     const all = ring.ownersOf(hint.key);
     const others = all.filter((owner) => owner !== self);
     const hasRoom = store.hints.hasRoomFor(others, hint.key);
     if (!hasRoom && !all.includes(self)) return;
+    if (!hasRoom) for (const owner of others) behind.hintRefused(owner);
     const owners = hasRoom ? others : [];
     store.change(() => {
       for (const owner of owners) store.hints.keep(owner, hint.key, hint.sinceMs);

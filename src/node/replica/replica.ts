@@ -87,6 +87,8 @@ export type ReplicaParts = {
   readonly limits: ReplicaLimits;
   /** A read found no row of `key`. If rows were lost there, this unmarks its partition (C7). */
   readonly missed?: (key: Key) => void;
+  /** The hint store had no room to note that `owner` lacks a write (C11). */
+  readonly hintRefused?: (owner: NodeId) => void;
   /** Why `key` gets no dot now, if so (S1). */
   readonly objectionTo?: (key: Key) => string | undefined;
 };
@@ -414,6 +416,7 @@ export class Replica {
     const { clocks, trace, store } = this.#parts;
     if (store.open(key).held === 'nothing') return;
     if (!store.hints.hasRoomFor([owner], key)) {
+      this.#parts.hintRefused?.(owner);
       // A full store refuses a hint with every write.
       this.#limitedLog((unsaid) =>
         trace.log('warn', 'hint.refused', { peer: owner, key, ...unsaid }),
