@@ -11,6 +11,11 @@ const PAGE_BYTES_MIN = knob('streams.pageBytesMin', 4 * 1024, [100]);
  * without clients a ping. After a slower page the next is smaller; after half of it, larger.
  */
 const TRANSFER_MS_MAX = { amongClients: 200, alone: 600 } as const;
+/**
+ * A page's size counts the rows that the source reads, and it sends only those that differ. So the
+ * size grows up to this many times what has arrived quickly, since the next page may be full.
+ */
+const SPARSE_PAGE_FACTOR = 8;
 /** A single row may be large, so the time allowed doubles with each silence, up to this factor. */
 const TIMEOUT_FACTOR_MAX = 32;
 
@@ -44,8 +49,10 @@ export class SourceLink {
     // nothing: a stream that starts again passes over its known rows on the way to the slow one.
     if (weight > 0 && transferMs <= transferMsMax) this.#timeoutFactor = 1;
     if (transferMs > transferMsMax) this.#pageBytes = Math.max(PAGE_BYTES_MIN.value, bytesMax / 2);
-    else if (transferMs < transferMsMax / 2)
-      this.#pageBytes = Math.max(this.#pageBytes, 2 * weight);
+    else if (transferMs < transferMsMax / 2) {
+      const grown = Math.min(2 * bytesMax, SPARSE_PAGE_FACTOR * weight);
+      this.#pageBytes = Math.max(this.#pageBytes, 2 * weight, grown);
+    }
   }
 
   /** The source has not answered in time, so others are preferred until `untilMs`. */

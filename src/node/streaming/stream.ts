@@ -4,7 +4,7 @@
  * page by page. This file knows what to ask and what an answer means; `streams.ts` says when.
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import { ALL_LEAVES, runsOf } from '../../core/merkle/leaf-runs.ts';
+import { ALL_LEAVES, joinedRuns, runsOf } from '../../core/merkle/leaf-runs.ts';
 import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
 import { NO_HASH, decodeLeaves, encodeHashes } from '../../core/merkle/merkle.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
@@ -91,7 +91,8 @@ export class Stream {
     this.#after = cursors.resumeAt(partition, this.#basis);
     if (leaves !== undefined) {
       const [ours, theirs] = [store.forest.tree(partition), decodeLeaves(leaves)];
-      this.#runs = runsOf(theirs, (leaf) => theirs[leaf] !== ours.leafAt(leaf));
+      const runs = runsOf(theirs, (leaf) => theirs[leaf] !== ours.leafAt(leaf));
+      this.#runs = joinedRuns(runs, theirs);
     } else if (root !== this.#ownRoot && root !== NO_HASH) this.#runs = ALL_LEAVES;
     const resumed = this.#after !== undefined;
     trace.log(resumed ? 'info' : 'debug', 'stream.started', { partition, peer: source, resumed });
