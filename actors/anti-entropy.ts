@@ -1,62 +1,217 @@
 /**
- * Anti-entropy (paper § 4.7): runs an exchange with one co-owner at intervals, or at once if there
- * is a reason, so that replicas become equal whatever messages were lost.
+ * Anti-entropy (paper § 4.7), in three regions. `tracking` knows for each co-owner whether this node
+ * is behind it (RULES C11). `catchUp` compares with those co-owners until it is not. `routine`
+ * compares with one co-owner after the other, so that replicas become equal whatever was lost.
  *
- *   resting ──interval / exchange wanted──▶ choosing ──a co-owner──▶ exchanging ──▶ resting
- *      ▲                                      │                      (one exchange machine)
- *      └────────────nobody to ask─────────────┘
+ *   routine   resting ──interval / exchange wanted──▶ choosing ──a co-owner──▶ exchanging ──▶ resting
+ *                ▲                                      │
+ *                └────────────nobody to ask─────────────┘
+ *
+ *   catchUp   idle ──news──▶ choosing ──a co-owner is due──▶ exchanging ──▶ choosing
+ *               ▲             │ │ ▲
+ *               └─not behind──┘ └─┴─ waiting: for hints, for streams, or for the next try
  */
-import { setup } from 'xstate';
+import { assign, setup } from 'xstate';
+import type { NodeId, PartitionId } from '../src/core/base/ids.ts';
+import {
+  isStreaming,
+  longestWaiting,
+  withApart,
+  withSettled,
+  withShared,
+  withStream,
+  withTry,
+} from '../src/core/merkle/standing.ts';
+import type { Settlement, SharedPartitions, Standings } from '../src/core/merkle/standing.ts';
 import { exchangeMachine } from './exchange.ts';
-import type { ExchangeInput } from './exchange.ts';
+import type { ExchangePorts } from './exchange.ts';
 
 export type AntiEntropyEvent =
   /** Do not wait: a peer is back, an operator asks, or a partition has to be refilled. */
   | { readonly type: 'exchange.wanted' }
-  | { readonly type: 'peer.chosen' }
-  | { readonly type: 'peer.none' };
+  | { readonly type: 'peer.chosen'; readonly peer: NodeId }
+  | { readonly type: 'peer.none' }
+  | { readonly type: 'ring.changed' }
+  /** These co-owners may hold writes that this node will not be sent. */
+  | { readonly type: 'peers.apart'; readonly peers: readonly NodeId[] }
+  | ({ readonly type: 'partitions.settled' } & Settlement)
+  | {
+      readonly type: 'stream.begun' | 'stream.ended';
+      readonly peer: NodeId;
+      readonly partition: PartitionId;
+    }
+  /** A comparison that was impossible may be possible now. */
+  | { readonly type: 'catch-up.wanted' };
 
-export type AntiEntropyPorts = {
-  /** Picks the co-owner for the next exchange; answers with `peer.chosen` or `peer.none`. */
+export type RoutinePorts = {
+  /** Picks the co-owner for the next routine exchange; answers with `peer.chosen` or `peer.none`. */
   choosePeer(): void;
   /** How long to rest now, ms: less while work is known to be unfinished. */
   restMs(): number;
 };
 
-export type AntiEntropyInput = {
-  readonly ports: AntiEntropyPorts;
-  readonly exchange: ExchangeInput;
+export type TrackingPorts = {
+  monotonicMs(): number;
+  sharedPartitions(): SharedPartitions;
+  /** The co-owners with which an exchange could settle an open partition now. */
+  comparable(standings: Standings): readonly NodeId[];
+  /** Whether hints for this node are still arriving. */
+  awaitsHints(): boolean;
+  publish(standings: Standings): void;
 };
+
+export type AntiEntropyInput = {
+  /** By region. */
+  readonly ports: {
+    readonly tracking: TrackingPorts;
+    readonly routine: RoutinePorts & ExchangePorts;
+    readonly catchUp: ExchangePorts;
+  };
+};
+
+type AntiEntropyContext = AntiEntropyInput & {
+  readonly standings: Standings;
+  /** The peers of the exchanges under way. */
+  readonly routinePeer: NodeId | undefined;
+  readonly catchUpPeer: NodeId | undefined;
+};
+
+/** Hints begin to arrive within this time after a return. A failed try is repeated after it, too. */
+const CATCH_UP_DELAY_MS = 1000;
 
 export const antiEntropyMachine = setup({
   types: {
-    context: {} as AntiEntropyInput,
+    context: {} as AntiEntropyContext,
     input: {} as AntiEntropyInput,
     events: {} as AntiEntropyEvent,
   },
   actors: { exchange: exchangeMachine },
-  delays: { rest: ({ context }) => context.ports.restMs() },
-  actions: { choosePeer: ({ context }) => context.ports.choosePeer() },
+  delays: {
+    rest: ({ context }) => context.ports.routine.restMs(),
+    lookAgain: CATCH_UP_DELAY_MS / 4,
+  },
+  guards: {
+    peerIsDue: ({ context }) => context.catchUpPeer !== undefined,
+    behind: ({ context }) => context.ports.tracking.comparable(context.standings).length > 0,
+  },
+  actions: {
+    choosePeer: ({ context }) => context.ports.routine.choosePeer(),
+    recordRoutinePeer: assign(({ event }) => ({
+      routinePeer: event.type === 'peer.chosen' ? event.peer : undefined,
+    })),
+    recordDuePeer: assign(({ context }) => {
+      const { standings } = context;
+      const ports = context.ports.tracking;
+      // Hints and streams bring what the next comparison would find.
+      if (ports.awaitsHints() || isStreaming(standings)) return { catchUpPeer: undefined };
+      const beforeMs = ports.monotonicMs() - CATCH_UP_DELAY_MS;
+      return { catchUpPeer: longestWaiting(standings, ports.comparable(standings), beforeMs) };
+    }),
+    recordTry: assign(({ context: { ports, catchUpPeer, standings } }) => ({
+      standings: withTry(standings, catchUpPeer!, ports.tracking.monotonicMs()),
+    })),
+    recordNews: assign(({ context, event }) => ({ standings: standingsAfter(context, event) })),
+    publish: ({ context }) => context.ports.tracking.publish(context.standings),
+  },
 }).createMachine({
   id: 'anti-entropy',
-  context: ({ input }) => input,
-  initial: 'resting',
+  context: ({ input }) => {
+    const ports = input.ports.tracking;
+    const standings = withShared(new Map(), ports.sharedPartitions(), ports.monotonicMs());
+    return { ...input, standings, routinePeer: undefined, catchUpPeer: undefined };
+  },
+  type: 'parallel',
   states: {
-    resting: {
-      on: { 'exchange.wanted': 'choosing' },
-      after: { rest: 'choosing' },
+    tracking: {
+      entry: 'publish',
+      on: {
+        'ring.changed': { actions: ['recordNews', 'publish'] },
+        'peers.apart': { actions: ['recordNews', 'publish'] },
+        'partitions.settled': { actions: ['recordNews', 'publish'] },
+        'stream.begun': { actions: ['recordNews', 'publish'] },
+        'stream.ended': { actions: ['recordNews', 'publish'] },
+      },
     },
-    choosing: {
-      entry: 'choosePeer',
-      on: { 'peer.chosen': 'exchanging', 'peer.none': 'resting' },
+    routine: {
+      initial: 'resting',
+      states: {
+        resting: {
+          on: { 'exchange.wanted': 'choosing' },
+          after: { rest: 'choosing' },
+        },
+        choosing: {
+          entry: 'choosePeer',
+          on: {
+            'peer.chosen': { target: 'exchanging', actions: 'recordRoutinePeer' },
+            'peer.none': 'resting',
+          },
+        },
+        exchanging: {
+          invoke: {
+            src: 'exchange',
+            systemId: 'exchange',
+            input: ({ context }) => ({
+              ports: context.ports.routine,
+              peer: context.routinePeer!,
+              purpose: 'routine',
+            }),
+            onDone: { target: 'resting', actions: 'recordRoutinePeer' },
+          },
+        },
+      },
     },
-    exchanging: {
-      invoke: {
-        src: 'exchange',
-        systemId: 'exchange',
-        input: ({ context }) => context.exchange,
-        onDone: 'resting',
+    catchUp: {
+      initial: 'idle',
+      states: {
+        idle: {
+          on: {
+            'ring.changed': 'choosing',
+            'peers.apart': 'choosing',
+            'catch-up.wanted': 'choosing',
+          },
+        },
+        choosing: {
+          entry: 'recordDuePeer',
+          always: [
+            { guard: 'peerIsDue', target: 'exchanging' },
+            { guard: 'behind', target: 'waiting' },
+            { target: 'idle' },
+          ],
+        },
+        waiting: { after: { lookAgain: 'choosing' } },
+        exchanging: {
+          invoke: {
+            src: 'exchange',
+            systemId: 'catchUp',
+            input: ({ context }) => ({
+              ports: context.ports.catchUp,
+              peer: context.catchUpPeer!,
+              purpose: 'catch-up',
+            }),
+            onDone: { target: 'choosing', actions: 'recordTry' },
+          },
+        },
       },
     },
   },
 });
+
+const standingsAfter = (
+  { ports: { tracking: ports }, standings }: AntiEntropyContext,
+  event: AntiEntropyEvent,
+): Standings => {
+  switch (event.type) {
+    case 'ring.changed':
+      return withShared(standings, ports.sharedPartitions(), ports.monotonicMs());
+    case 'peers.apart':
+      return withApart(standings, event.peers, ports.monotonicMs());
+    case 'partitions.settled':
+      return withSettled(standings, event);
+    case 'stream.begun':
+      return withStream(standings, event.peer, event.partition, 'begun');
+    case 'stream.ended':
+      return withStream(standings, event.peer, event.partition, 'ended');
+    default:
+      return standings;
+  }
+};

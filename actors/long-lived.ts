@@ -44,8 +44,9 @@ export type LongLivedActor = keyof typeof LONG_LIVED;
 export type ActorInputs = { readonly [A in LongLivedActor]: InputFrom<(typeof LONG_LIVED)[A]> };
 
 type ActorEvents = { readonly [A in LongLivedActor]: EventFromLogic<(typeof LONG_LIVED)[A]> } & {
-  /** The child of anti-entropy. */
+  /** The children of anti-entropy. */
   readonly exchange: ExchangeEvent;
+  readonly catchUp: ExchangeEvent;
 };
 
 /** Sends an event to an actor. It is lost if the actor is restarting: every protocol survives that. */

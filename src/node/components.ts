@@ -12,6 +12,7 @@ import type { Announcement, MembershipEvent } from '../core/ring/members.ts';
 import type { Random } from '../ports/random.ts';
 import type { Storage } from '../ports/storage.ts';
 import type { PeerMessage } from '../wire/peer-messages.ts';
+import { CatchUp } from './anti-entropy/catch-up.ts';
 import { AdmissionDesk } from './background/admission-desk.ts';
 import { Overload } from './background/overload.ts';
 import type { MessageHandler, NodeBasics } from './capability/capability.ts';
@@ -99,6 +100,7 @@ export type Components = NodeBasics &
     readonly gate: PrefetchGate;
     readonly completeness: Completeness;
     readonly behind: BehindOwners;
+    readonly catchUp: CatchUp;
     readonly rebuild: Rebuild;
     readonly pulls: Pulls;
     readonly segmentFetches: SegmentFetches;
@@ -299,6 +301,7 @@ export const composeComponents = (
       site: parts.place?.site,
       strongProposals: strongKeys.prefixes.proposals || undefined,
       readiness: phases.own,
+      catchesUp: true,
     }),
     featureRefusal: (hello) => {
       announced.record(hello);
@@ -404,6 +407,15 @@ export const composeComponents = (
     map,
     movePause,
     behind,
+    catchUp: new CatchUp({
+      ...shared,
+      behind,
+      digest,
+      nextNumber,
+      phases,
+      rebuild,
+      tell: (event) => tell('antiEntropy', event),
+    }),
     rebuild,
     gate: new PrefetchGate({
       ...shared,

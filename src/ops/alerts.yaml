@@ -254,6 +254,15 @@ groups:
         annotations:
           summary: '{{ $labels.node }} was last found equal with {{ $labels.peer }} an hour ago'
           description: 'coterie repair status says what differs.'
+      - alert: CoterieNodeBehind
+        # The owner itself reports this, and so does each node that had no room for its hints.
+        expr: max by (owner) (coterie_owner_behind_seconds) > 900
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $labels.owner }} has been behind its co-owners for a quarter of an hour'
+          description: 'Stop no other node. coterie status --wait says what it waits for. Check that the node is up, and that its disk has room.'
       - alert: CoterieSiteBehind
         # Each node tells of its own partitions, and says +Inf until it has compared them since its start.
         expr: max by (from, to) (coterie_site_behind_seconds) > 300

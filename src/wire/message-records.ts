@@ -88,6 +88,8 @@ const FINDERS: { readonly [Type in PeerMessage['type']]: Finder<Variant<PeerMess
   'branches.ask': none,
   'budget.freed': none,
   'budget.used': none,
+  'catch-up.ask': none,
+  'catch-up.done': none,
   compare: none,
   compared: none,
   delivered: none,

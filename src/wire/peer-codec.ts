@@ -154,6 +154,7 @@ const message = variants<PeerMessage>({
     strongProposals: optional(uint),
     readiness: optional(announced),
     serial: optional(uint),
+    catchesUp: optional(flag),
   },
   ping: { sentAtMs: optional(finite), askedAtMs: optional(finite) },
   pong: {
@@ -186,14 +187,19 @@ const message = variants<PeerMessage>({
   'gossip.digest': { digest: text },
   'gossip.known': { known: mapOf(uint), announcements: list(announcement), answer: flag },
   'gossip.events': { events: list(event) },
-  deliver: { batch: uint, round: uint, entries: list(record) },
+  deliver: { batch: uint, round: uint, entries: list(record), hasMore: optional(flag) },
   delivered: { batch: uint },
   'roots.ask': { request: uint, digest: optional(bytes) },
   'branches.ask': { request: uint, partition: uint },
   'leaves.ask': { request: uint, partition: uint, branch: uint },
   'records.ask': { request: uint, partition: uint, leaves: list(uint) },
   fetch: { request: uint, keys: list(key) },
-  roots: { request: uint, roots: optional(bytes), views: optional(bytes) },
+  roots: {
+    request: uint,
+    roots: optional(bytes),
+    views: optional(bytes),
+    goesFirst: optional(flag),
+  },
   hashes: { request: uint, hashes: bytes },
   records: {
     request: uint,
@@ -309,6 +315,8 @@ const message = variants<PeerMessage>({
   'expiry.answer': { request: uint, confirmed: list(key), objected: list(key) },
   ...SEGMENT_SHAPES,
   ...PUBSUB_SHAPES,
+  'catch-up.ask': { request: uint, sources: list(node), hasMissedWrites: flag },
+  'catch-up.done': { request: uint },
 });
 
 /**

@@ -17,7 +17,10 @@ import type { SortRange } from '../core/base/sort-range.ts';
 import type { ExpiryMessage } from './expiry-messages.ts';
 import type { PubsubMessage } from './pubsub-messages.ts';
 import type { SegmentMessage } from './segment-messages.ts';
+import type { CatchUpMessage, TreeAnswer, TreeQuestion } from './tree-messages.ts';
 import type { Watching } from './watch-messages.ts';
+
+export type { CatchUpMessage, TreeAnswer, TreeQuestion };
 
 /** The number of a request, unique in the life of the asking node. */
 export type RequestId = number;
@@ -53,6 +56,8 @@ export type Hello = {
   readonly readiness?: Announced | undefined;
   /** Counts the sender's connections since its start (RULES D1). An older node tells none. */
   readonly serial?: number | undefined;
+  /** Whether it answers `catch-up.ask` (RULES C11). An older node does not say. */
+  readonly catchesUp?: boolean;
 };
 
 /** The recorded request a message belongs to, `node.number`; only while the inspector is watched. */
@@ -183,88 +188,12 @@ export type Handoff =
       readonly batch: number;
       readonly round: Round;
       readonly entries: readonly KeyedRecord[];
+      /** Whether more hints will follow. Absent for a repair, and from an older node. */
+      readonly hasMore?: boolean;
     }
   /** The whole batch is durable at the receiver. */
   | { readonly type: 'delivered'; readonly batch: number };
 
-/** Anti-entropy (paper § 4.7): one side asks, the other answers from what it holds. */
-export type TreeQuestion =
-  | {
-      readonly type: 'roots.ask';
-      readonly request: RequestId;
-      /** Of the asker's roots of all common partitions; absent if it wants all roots, as of now. */
-      readonly digest?: Uint8Array;
-    }
-  | { readonly type: 'branches.ask'; readonly request: RequestId; readonly partition: number }
-  | {
-      readonly type: 'leaves.ask';
-      readonly request: RequestId;
-      readonly partition: number;
-      readonly branch: number;
-    }
-  | {
-      readonly type: 'records.ask';
-      readonly request: RequestId;
-      readonly partition: number;
-      readonly leaves: readonly number[];
-    }
-  /** About a part of a large leaf (large-leaves.ts); needs the feature `groups`. */
-  | {
-      readonly type: 'span.ask';
-      readonly request: RequestId;
-      readonly partition: number;
-      readonly leaf: number;
-      /** Names of rows in storage; `until` is included. */
-      readonly after?: Uint8Array | undefined;
-      readonly until?: Uint8Array | undefined;
-      /** The asker's hashes of the span, and of the entire leaf. */
-      readonly hash: bigint;
-      readonly whole: bigint;
-    }
-  | { readonly type: 'fetch'; readonly request: RequestId; readonly keys: readonly Key[] };
-
-export type TreeAnswer =
-  | {
-      readonly type: 'roots';
-      readonly request: RequestId;
-      /** Partition, `complete` and root of each common partition; absent if all roots are equal. */
-      readonly roots?: Uint8Array;
-      /**
-       * For a node that refills itself: 8 bytes for each that stand for register and history as
-       * seen here.
-       */
-      readonly views?: Uint8Array;
-    }
-  | { readonly type: 'hashes'; readonly request: RequestId; readonly hashes: Uint8Array }
-  | {
-      readonly type: 'records';
-      readonly request: RequestId;
-      /** How many of the requested leaves the answer covers; the others did not fit. */
-      readonly looked: number;
-      readonly entries: readonly KeyedHash[];
-      /** Whether this side holds all that it ever acknowledged (C7). */
-      readonly complete: boolean;
-      /** The leaf after those that it covers holds a large group, and has to be asked for in spans. */
-      readonly isNextLarge?: boolean;
-    }
-  | {
-      readonly type: 'span';
-      readonly request: RequestId;
-      readonly found: 'same leaf' | 'same span' | 'other rows';
-      readonly complete: boolean;
-      /** Empty unless it found other rows. */
-      readonly entries: readonly KeyedHash[];
-      /** The name up to which it has compared; absent at the end of the leaf. */
-      readonly last?: Uint8Array | undefined;
-    }
-  | {
-      readonly type: 'fetched';
-      readonly request: RequestId;
-      readonly round: Round;
-      /** How many of the requested keys the answer covers; the others did not fit. */
-      readonly looked: number;
-      readonly entries: readonly KeyedRecord[];
-    };
 /** The inspector's questions about a node other than the one that serves its page, and the answers. */
 export type Inspection =
   | { readonly type: 'inspect.ask'; readonly viewer: string; readonly ask: unknown }
@@ -520,6 +449,7 @@ export type PeerMessage =
   | Handoff
   | TreeQuestion
   | TreeAnswer
+  | CatchUpMessage
   | Inspection
   | AdminRelaying
   | RegisterGossip

@@ -63,7 +63,7 @@ export type SiteAnswer = {
   readonly quorum?: SiteQuorum | undefined;
 };
 
-/** Tells the owners in the sender's site that it has taken rows of a partition from another. */
+/** Tells an owner in the sender's site to take a stream of this partition from the sender. */
 export type Pulled = { readonly type: 'pulled'; readonly partition: number };
 
 export type SiteMessage = Relay | SiteQuestion | SiteAnswer | Pulled;

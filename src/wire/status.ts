@@ -88,6 +88,10 @@ export type Status = {
   readonly streams: StreamReport;
   /** Anti-entropy with each co-owner since the start. */
   readonly repair: readonly ExchangeReport[];
+  /** The nodes that it knows to be behind, itself included. Earlier releases do not report them. */
+  readonly behind?: readonly BehindReport[];
+  /** Whether it takes only deletes, and so cannot catch up. Earlier releases do not report it. */
+  readonly diskFull?: boolean;
   /** How often its gets and puts found a stored row in memory. */
   readonly rowCache: RowCacheCounts;
   /** What uses its memory. Earlier releases do not report it. */
@@ -186,6 +190,16 @@ export type Awaited = {
   readonly partitions: number;
   /** For so long the answering node has found it down, ms. */
   readonly downForMs: number;
+};
+
+/** A node that may lack writes, and has not finished comparing with its co-owners. */
+export type BehindReport = {
+  readonly node: NodeId;
+  /** It has yet to catch up with these nodes. */
+  readonly sources: readonly NodeId[];
+  /** It is known to lack writes that no hint will bring, so it has to compare with all co-owners. */
+  readonly hasMissedWrites: boolean;
+  readonly forMs: number;
 };
 
 /** What is known of the exchanges with one co-owner since this node started. */

@@ -154,6 +154,16 @@ rule('a node that is down is not reported as one that differs', {
   fires: ['peer="n3"'],
 });
 
+rule('a node that stays behind is told once, and one that catches up in minutes is not', {
+  alert: 'CoterieNodeBehind',
+  series: {
+    'coterie_owner_behind_seconds{node="n1",owner="n3"}': '0+60x120',
+    'coterie_owner_behind_seconds{node="n3",owner="n3"}': '0+60x120',
+    'coterie_owner_behind_seconds{node="n2",owner="n2"}': '0x110 0+60x10',
+  },
+  fires: ['owner="n3"'],
+});
+
 rule('a node that keeps crashing is told, though it is never away for long', {
   alert: 'CoterieRestarts',
   series: {

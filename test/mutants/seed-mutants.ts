@@ -522,6 +522,13 @@ const MOVES_AND_SITES: readonly SeedMutant[] = [
     needs: (it) => withSites(it) && it.strikes.some(({ kind }) => kind === 'site-cut'),
   },
   {
+    name: 'a catch-up that takes no differing record (C11)',
+    changes: [['src/node/anti-entropy/catch-up-exchanger', 'theirs !== undefined', 'false']],
+    invariant: 'safe means caught up',
+    options: { faults: ['kill'], nodes: 3, n: 3 },
+    needs: ({ config }) => config.replica.hintsMax === 0,
+  },
+  {
     name: 'reaping that asks its own site alone (E8)',
     changes: [['src/node/reap/reap-service', '...ring.nodes()', '...ring.nodesOfSite()']],
     invariant: 'progress',

@@ -10,6 +10,12 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/repair-stories', 'writes in flight are not repaired'],
   },
+  // The other owners mostly have the rows before the last link between the sites is back.
+  {
+    name: 'a site that has caught up once its first owners have (C11)',
+    changes: [['src/node/anti-entropy/demands', '!hasCaughtUp ||', 'true ||']],
+    story: ['test/sim/catch-up-stories', 'a site that was cut off'],
+  },
   // The copy that has missed the renewal must have several siblings.
   {
     name: 'a DEL that looks for expired content only in the merged state (T2)',

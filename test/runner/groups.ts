@@ -17,6 +17,7 @@ const LONG: readonly string[] = [
   'live/address-space',
   'live/always-writable',
   'live/backup',
+  'live/catch-up',
   'live/clocks',
   'live/cluster',
   'live/cluster-command',

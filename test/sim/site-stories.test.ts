@@ -337,6 +337,9 @@ stories('a large group that both sites write all the time is not compared all th
       { key: rowKey(keyOfText('g'), `${sort}`), mode: 'last-write-wins' },
       25,
     );
+  until(world, 'all have caught up', () =>
+    world.hosts.every(({ node }) => node!.status().behind!.length === 0),
+  );
   for (let sort = 0; sort < 100; sort++) putRow(sort);
   const crossed = crossings(world);
   for (let i = 0; i < 1200; i++) putRow(i % 100);

@@ -1,8 +1,8 @@
 /** Judges from the statuses of all nodes whether one more node may be stopped. */
 import { majorityOf } from '../../core/strong/ballots.ts';
 import type { Status } from '../../index.ts';
+import { obstaclesAmong } from '../../node/admin/safety.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
-import { counted } from '../shared/counted.ts';
 import { answered, nodesIn } from './operator.ts';
 import type { OfNode } from './operator.ts';
 
@@ -25,45 +25,20 @@ export const whyNoneToSpare = (status: Status): string | undefined => {
 };
 
 /** What has to pass before a node may be stopped, in words. The list is empty if that is safe now. */
-export const obstaclesIn = (all: readonly OfNode<Status>[]): readonly string[] => {
-  const statuses = answered(all);
-  const obstacles = all.flatMap((each) =>
+export const obstaclesIn = (all: readonly OfNode<Status>[]): readonly string[] => [
+  ...all.flatMap((each) =>
     'unreachable' in each ? [`${each.node} could not be asked: ${each.unreachable}`] : [],
-  );
-  obstacles.push(...statuses.flatMap(obstaclesAt));
-  if (obstacles.length > 0) return [...new Set(obstacles)];
-  // A node that has missed a change finds nothing wrong with itself.
-  const views = statuses.map((status) =>
-    nodesIn(status)
-      .map(({ id }) => id)
-      .toSorted()
-      .join(),
-  );
-  if (new Set(views).size !== 1) return ['the nodes do not agree on the members yet'];
-  const digests = new Set(statuses.flatMap(({ votes }) => votes?.digest ?? []));
-  return digests.size > 1 ? ['the nodes do not agree on the acceptors of strong keys yet'] : [];
-};
-
-const obstaclesAt = (status: Status): readonly string[] => {
-  const { node, nodes, incomplete, transfers, votes, tlsRefusals = [] } = status;
-  const { state = 'no member', hints = 0 } = nodes.find(({ id }) => id === node) ?? {};
-  const { missing = 0, moving = 0 } = votes ?? {};
-  const down = nodesIn(status).filter(({ health }) => health === 'down');
-  const refused = (id: string): string | false => {
-    const refusal = tlsRefusals.find((each) => each.node === id);
-    return refusal !== undefined && `TLS refuses connections to ${id} (${refusal.reason})`;
-  };
-  return [
-    state !== 'serving' && `${node} is ${state}`,
-    refused(node),
-    ...down.map(({ id }) => refused(id) || `${id} is down for some nodes`),
-    incomplete > 0 && `${node} is rebuilding ${counted(incomplete, 'partition')}`,
-    missing > 0 && `${node} has no vote on the strong keys of ${counted(missing, 'partition')}`,
-    transfers.moving + transfers.departing + moving > 0 && 'partitions are moving',
-    hints > 0 && `${node} has ${counted(hints, 'hint')} to deliver`,
-  ].filter((obstacle) => obstacle !== false);
-};
+  ),
+  ...obstaclesAmong(answered(all)),
+];
 
 /** The nodes of an earlier release, which have strong keys but do not report their votes. */
 export const withUnknownVotes = (statuses: readonly Status[]): readonly string[] =>
   statuses.flatMap(({ node, strong = [], votes }) => (strong.length > 0 && !votes ? [node] : []));
+
+/** The nodes of an earlier release, which do not know whether they are behind. */
+export const withUnknownCatchUp = (statuses: readonly Status[]): readonly string[] =>
+  statuses.flatMap(({ node, behind }) => (behind === undefined ? [node] : []));
+
+export const withFullDisks = (statuses: readonly Status[]): readonly string[] =>
+  statuses.flatMap(({ node, diskFull }) => (diskFull === true ? [node] : []));

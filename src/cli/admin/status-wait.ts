@@ -8,7 +8,13 @@ import { printable } from '../shared/terminal.ts';
 import { answered, askEveryNode, statusOf } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { hasSites } from './site-status.ts';
-import { obstaclesIn, whyNoneToSpare, withUnknownVotes } from './status-safety.ts';
+import {
+  obstaclesIn,
+  whyNoneToSpare,
+  withFullDisks,
+  withUnknownCatchUp,
+  withUnknownVotes,
+} from './status-safety.ts';
 
 type Verdict = {
   readonly verdict: 'safe' | 'not yet' | 'never';
@@ -16,6 +22,9 @@ type Verdict = {
   readonly site?: string;
   readonly reasons: readonly string[];
   readonly votesUnknown?: readonly string[];
+  /** These nodes were not waited for, and may be behind. */
+  readonly catchUpUnknown?: readonly string[];
+  readonly fullDisks?: readonly string[];
 };
 
 const POLL_MS = 500;
@@ -40,7 +49,9 @@ export const waitUntilSafe = (flags: OperatorFlags, limitMs: number): Promise<vo
     const dueMs = performance.now() + limitMs;
     let toldMs = -Infinity;
     for (;;) {
-      const found = await judge(client, flags);
+      const first = await judge(client, flags);
+      // Nodes are asked at different moments, and one may pass a report on to another in between.
+      const found = first.verdict === 'safe' ? await judge(client, flags) : first;
       const nowMs = performance.now();
       if (found.verdict !== 'not yet' || nowMs >= dueMs) return conclude(found, flags);
       if (flags.json !== true && nowMs - toldMs >= PROGRESS_MS) {
@@ -59,8 +70,15 @@ const judge = async (client: Client, flags: OperatorFlags): Promise<Verdict> => 
     if (never !== undefined) return { verdict: 'never', ...site, reasons: [never] };
     const all = await askEveryNode(client, flags, statusOf);
     const reasons = obstaclesIn([{ node: status.node, answer: status }, ...all]);
-    const votesUnknown = withUnknownVotes(answered(all));
-    return { verdict: reasons.length === 0 ? 'safe' : 'not yet', ...site, reasons, votesUnknown };
+    const statuses = answered(all);
+    return {
+      verdict: reasons.length === 0 ? 'safe' : 'not yet',
+      ...site,
+      reasons,
+      votesUnknown: withUnknownVotes(statuses),
+      catchUpUnknown: withUnknownCatchUp(statuses),
+      fullDisks: withFullDisks(statuses),
+    };
   } catch (error) {
     if (!isPassing(error)) throw error;
     return { verdict: 'not yet', reasons: [error.message] };
@@ -68,7 +86,7 @@ const judge = async (client: Client, flags: OperatorFlags): Promise<Verdict> => 
 };
 
 const conclude = (found: Verdict, { json }: OperatorFlags): void => {
-  const { verdict, site, votesUnknown = [] } = found;
+  const { verdict, site } = found;
   const node = site === undefined ? 'node' : `node of the site ${site}`;
   if (json === true) print(found);
   if (verdict !== 'safe') {
@@ -80,12 +98,18 @@ const conclude = (found: Verdict, { json }: OperatorFlags): void => {
     );
   }
   if (json === true) return;
-  const note =
-    votesUnknown.length === 0
-      ? ''
-      : `note: the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them\n`;
-  process.stdout.write(printable(`it is safe to stop one ${node}\n${note}`));
+  const notes = notesOn(found).map((note) => `note: ${note}\n`);
+  process.stdout.write(printable(`it is safe to stop one ${node}\n${notes.join('')}`));
 };
+
+const notesOn = ({ votesUnknown = [], catchUpUnknown = [], fullDisks = [] }: Verdict): string[] =>
+  [
+    votesUnknown.length > 0 &&
+      `the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them`,
+    catchUpUnknown.length > 0 &&
+      `${catchUpUnknown.join(', ')} may be behind: an earlier release does not report that`,
+    fullDisks.length > 0 && `${fullDisks.join(', ')} may be behind: a full disk cannot catch up`,
+  ].filter((note) => note !== false);
 
 const reasonsText = ({ reasons }: Verdict): string => {
   const more = reasons.length - REASONS_SHOWN;

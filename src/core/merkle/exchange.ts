@@ -50,6 +50,36 @@ export const KEYS_PER_ANSWER: Knob = knob('exchange.answerKeys', 256, [1, 3]);
 /** Keys in one repair. */
 const KEYS_PER_REPAIR = knob('exchange.repairKeys', 128, [1, 3]);
 
+/** From so many differing branches or keys on, a stream of the partition is cheaper than the walk. */
+const BRANCHES_MANY = knob('exchange.manyBranches', 12, [1, 2]);
+const KEYS_MANY = knob('exchange.manyKeys', 512, [1, 3]);
+
+/** How much of a partition has turned out to differ. */
+export type Found = {
+  readonly partition: PartitionId;
+  readonly branches: number;
+  readonly keys: number;
+};
+
+/** What the answer to the last step of `before` has shown, which led to `after`. */
+export const foundBetween = (before: Walk, after: Walk): Found => {
+  const added = after.slice(before.length - 1);
+  return {
+    partition: before.at(-1)!.partition,
+    branches: added.filter(({ type }) => type === 'leaves').length,
+    keys: added.reduce((sum, it) => sum + (it.type === 'repair' ? it.differences.length : 0), 0),
+  };
+};
+
+/** The sum begins anew with each partition. */
+export const withFound = (sum: Found | undefined, more: Found): Found =>
+  sum?.partition === more.partition
+    ? { ...sum, branches: sum.branches + more.branches, keys: sum.keys + more.keys }
+    : more;
+
+export const areMany = ({ branches, keys }: Found): boolean =>
+  branches >= BRANCHES_MANY.value || keys >= KEYS_MANY.value;
+
 /** What one side says of a partition when roots are compared. */
 export type Root = {
   readonly partition: PartitionId;

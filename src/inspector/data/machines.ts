@@ -36,6 +36,7 @@ export const MACHINES = {
   node: nodeMachine,
   ...LONG_LIVED,
   exchange: exchangeMachine,
+  catchUp: exchangeMachine,
   declaration: declarationMachine,
   shardChange: shardChangeMachine,
 } as const;

@@ -1,16 +1,28 @@
 /** Compares Merkle trees with the other owners of each partition, and repairs what differs (paper § 4.7). */
+import type { AntiEntropyEvent } from '../../../actors/anti-entropy.ts';
+import type { NodeId } from '../../core/base/ids.ts';
 import type { Metric } from '../../ports/metric.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { handling } from '../capability/capability.ts';
 import type { Capability, NodeBasics } from '../capability/capability.ts';
+import type { BehindOwners } from '../replica/behind-owners.ts';
+import type { Pulls } from '../streaming/pulls.ts';
 import type { Rebuild } from '../streaming/rebuild.ts';
 import { counter, gauge } from '../telemetry/metric-kinds.ts';
-import type { ExchangeReport } from '../telemetry/status.ts';
+import type { BehindReport, ExchangeReport } from '../telemetry/status.ts';
+import { behindMetric, behindNotes, behindReports } from './behind-reports.ts';
+import { CatchUpExchanger } from './catch-up-exchanger.ts';
+import type { CatchUp } from './catch-up.ts';
 import { ExchangeDesk } from './exchange-desk.ts';
+import { ExchangeLog } from './exchange-log.ts';
 import { repairCommands } from './repair-commands.ts';
+import { answerTreeQuestion, makesSense } from './tree-answers.ts';
 
 type Dependencies = DeskParts &
   Pick<NodeBasics, 'random' | 'meters' | 'send' | 'tell' | 'events' | 'takesPart' | 'status'> & {
+    readonly behind: BehindOwners;
+    readonly catchUp: CatchUp;
+    readonly pulls: Pulls;
     readonly rebuild: Rebuild;
   };
 
@@ -25,35 +37,83 @@ const QUESTIONS = [
 const ANSWERS = ['roots', 'hashes', 'records', 'span', 'fetched'] as const;
 
 export const antiEntropy = (dependencies: Dependencies): Capability => {
-  const { config, meters, ring, tell, events, takesPart } = dependencies;
-  const exchanges = new ExchangeDesk({
+  const { self, catchUp, clock, meters, ring, tell, events, takesPart } = dependencies;
+  const parts = {
     ...dependencies,
+    log: new ExchangeLog(clock),
     suspect: events.leavesSuspected,
-    tell: (event) => tell('antiEntropy', event),
+    tell: (event: AntiEntropyEvent) => tell('antiEntropy', event),
+  };
+  const exchanges = new ExchangeDesk({
+    ...parts,
     tellExchange: (event) => tell('exchange', event),
   });
-  const exchange = { ports: exchanges, answerTimeoutMs: config.exchangeAnswerTimeoutMs };
+  const catchUpExchanger = new CatchUpExchanger({
+    ...parts,
+    tellExchange: (event) => tell('catchUp', event),
+  });
+  const ports = { tracking: catchUp, routine: exchanges, catchUp: catchUpExchanger };
+  const behind = (): readonly BehindReport[] => behindReports(dependencies, catchUp.standings);
+  const up = new Set<NodeId>();
   return {
-    actors: { antiEntropy: { ports: exchanges, exchange } },
+    actors: { antiEntropy: { ports } },
     messages: {
       ...handling(QUESTIONS, (from, message, reply) => {
-        if (takesPart() && !exchanges.asked(from, message, reply)) meters.ignored('tree');
+        if (!takesPart()) return;
+        if (!makesSense(dependencies, message)) return meters.ignored('tree');
+        answerTreeQuestion(dependencies, from, message, (answer) =>
+          reply(
+            answer.type === 'roots' && catchUp.goesFirst ? { ...answer, goesFirst: true } : answer,
+          ),
+        );
       }),
-      ...handling(ANSWERS, (from, message) => exchanges.answered(from, message)),
+      ...handling(ANSWERS, (from, message) => {
+        exchanges.answered(from, message);
+        catchUpExchanger.answered(from, message);
+      }),
+      ...handling(['catch-up.ask', 'catch-up.done'], (from, message) => {
+        if (takesPart()) catchUp.demands.hear(from, message);
+      }),
+      deliver: (from, { hasMore }) => {
+        if (hasMore !== undefined) catchUp.hintsCame(from, hasMore && !catchUp.isDiskFull);
+      },
       delivered: (from, { batch }) => exchanges.delivered(from, batch),
     },
     on: {
-      ringChanged: () => {
-        if (!dependencies.rebuild.sparesExchanges) tell('antiEntropy', { type: 'exchange.wanted' });
+      housekeeping: () => {
+        catchUp.demands.repeat();
+        const isBehind = catchUp.comparable(catchUp.standings).length > 0;
+        if (isBehind) parts.tell({ type: 'catch-up.wanted' });
       },
-      peerLost: (node) => exchanges.lost(node),
+      ringChanged: () => {
+        parts.tell({ type: 'ring.changed' });
+        if (!dependencies.rebuild.sparesExchanges) parts.tell({ type: 'exchange.wanted' });
+      },
+      recordsLost: () => parts.tell({ type: 'peers.apart', peers: [...catchUp.standings.keys()] }),
+      peerLost: (peer) => {
+        tell('exchange', { type: 'peer.lost', peer });
+        tell('catchUp', { type: 'peer.lost', peer });
+      },
+      // A peer that is far away or slow may return as a suspect, and never count as recovered.
+      healthChanged: () => {
+        for (const node of ring.nodes()) {
+          const health = ring.healthOf(node);
+          if (health === 'down') up.delete(node);
+          else if (!up.has(node)) {
+            up.add(node);
+            if (health === 'suspect') catchUp.demands.parted(node);
+          }
+        }
+      },
       peerRecovered: (node) => {
+        catchUp.demands.parted(node);
         if (ring.otherSiteOf(node) === undefined) exchanges.want([node]);
       },
     },
-    commands: repairCommands({ ...dependencies, exchanges }),
-    status: () => ({ repair: exchanges.reports() }),
-    metrics: () => metricsOf(exchanges.reports()),
+    commands: repairCommands({ ...dependencies, exchanges, catchUpExchanger }),
+    status: () => ({ repair: exchanges.reports(), behind: behind(), diskFull: catchUp.isDiskFull }),
+    notes: () => behindNotes(behind()),
+    metrics: () => [...metricsOf(exchanges.reports()), behindMetric(self, behind())],
   };
 };
 

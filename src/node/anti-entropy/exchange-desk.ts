@@ -1,6 +1,6 @@
 /**
- * The ports of the two anti-entropy actors (paper § 4.7): chooses a peer, asks it about its Merkle
- * trees, and repairs what differs.
+ * The ports of routine anti-entropy (paper § 4.7): chooses a peer, compares all partitions with it,
+ * and repairs in both directions what a second look finds unchanged.
  *
  *   exchange-turns.ts: with whom, and when     exchange-walk.ts: what is asked and answered
  *   exchange-looks.ts: which differences count exchange-repairs.ts: how they are mended
@@ -9,43 +9,27 @@
  * An exchange may also take a snapshot for a node that is being filled. Whether it does, and
  * whether the snapshot counts, is decided in ../streaming.
  */
-import type { AntiEntropyEvent, AntiEntropyPorts } from '../../../actors/anti-entropy.ts';
-import type { ExchangeEvent, ExchangePorts } from '../../../actors/exchange.ts';
-import { NOTHING_CARRIED, travelMs } from '../../core/load/admission.ts';
-import { stepDone } from '../../core/merkle/exchange.ts';
+import type { AntiEntropyEvent, RoutinePorts } from '../../../actors/anti-entropy.ts';
+import type { Difference } from '../../core/merkle/exchange.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 import type { Random } from '../../ports/random.ts';
-import type { Handoff, TreeAnswer, TreeQuestion } from '../../wire/peer-messages.ts';
-import { ExchangeLog } from './exchange-log.ts';
+import type { CatchUp } from './catch-up.ts';
+import type { ExchangeLog } from './exchange-log.ts';
 import type { ExchangeReport } from '../telemetry/status.ts';
 import { keepAllLooks, keepOtherLooks, stableDifferences } from './exchange-looks.ts';
-import { ExchangeRepairs } from './exchange-repairs.ts';
 import { ExchangeTurns } from './exchange-turns.ts';
-import {
-  compareRecords,
-  forgetComplete,
-  goDown,
-  isLeftToStreams,
-  layOut,
-  questionOf,
-} from './exchange-walk.ts';
-import type { Exchange, Numberless, WalkParts } from './exchange-walk.ts';
+import { layOut, newExchange } from './exchange-walk.ts';
+import type { Exchange, RepairStep } from './exchange-walk.ts';
+import { Exchanger } from './exchanger.ts';
+import type { ExchangerParts, RootsAnswer } from './exchanger.ts';
 import { RepairRun } from './repair-run.ts';
 import type { ExchangeEnd, RepairProgress, RepairState } from './repair-run.ts';
-import {
-  answerTreeQuestion,
-  commonRoots,
-  decodeRoots,
-  digestOfRoots,
-  makesSense,
-} from './tree-answers.ts';
-import { SPAN_WORK, compareSpan, spanQuestion } from './large-leaves.ts';
+import { commonRoots, decodeRoots, digestOfRoots } from './tree-answers.ts';
 
-export type ExchangeDeskParts = WalkParts & {
+export type ExchangeDeskParts = ExchangerParts & {
+  readonly catchUp: Pick<CatchUp, 'demands' | 'partitionsToCompare'>;
   readonly random: Random;
-  readonly send: (to: NodeId, message: TreeQuestion | Handoff) => void;
   readonly tell: (event: AntiEntropyEvent) => void;
-  readonly tellExchange: (event: ExchangeEvent) => void;
 };
 
 export type ExchangeProgress = {
@@ -55,28 +39,19 @@ export type ExchangeProgress = {
   readonly left: number;
 };
 
-export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
+export class ExchangeDesk extends Exchanger implements RoutinePorts {
   readonly #parts: ExchangeDeskParts;
   readonly #log: ExchangeLog;
   readonly #turns: ExchangeTurns;
-  readonly #repairs: ExchangeRepairs;
-  #exchange: Exchange | undefined;
   /** The newest repair that an operator asked for (`coterie repair`). */
   #run: RepairRun | undefined;
   #runs = 0;
 
   constructor(parts: ExchangeDeskParts) {
+    super(parts);
     this.#parts = parts;
-    this.#log = new ExchangeLog(parts.clock);
+    this.#log = parts.log;
     this.#turns = new ExchangeTurns(parts, this.#log);
-    this.#repairs = new ExchangeRepairs(
-      {
-        ...parts,
-        ask: (exchange, message) => this.#ask(exchange, message),
-        isUnderWay: (exchange) => this.#exchange === exchange,
-      },
-      this.#log,
-    );
   }
 
   /** Compare with these peers soon. */
@@ -118,45 +93,24 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     return this.#log.reports().filter(({ peer }) => peers.includes(peer));
   }
 
-  /** How far the exchange under way has come. */
-  get underWay(): ExchangeProgress | undefined {
-    const exchange = this.#exchange;
-    if (exchange === undefined) return undefined;
-    const left = exchange.walk.filter(({ type }) => type === 'settled').length;
-    return { peer: exchange.peer, differing: exchange.differing, left };
-  }
-
   restMs(): number {
     return this.#turns.restMs();
   }
 
   choosePeer(): void {
-    const { tell, clock } = this.#parts;
     const peer = this.#turns.next();
-    if (peer === undefined) return tell({ type: 'peer.none' });
+    this.#parts.tell(peer === undefined ? { type: 'peer.none' } : { type: 'peer.chosen', peer });
+  }
+
+  begin(peer: NodeId): void {
     const tally = this.#log.of(peer);
-    tally.begunAtMs = clock.monotonicMs();
-    this.#exchange = {
-      peer,
-      run: this.#run?.concerns(peer) === true ? this.#run : undefined,
-      begunAtMs: tally.begunAtMs,
-      moved: { pulled: tally.pulled, pushed: tally.pushed },
-      awaited: 0,
-      snapshot: undefined,
-      theirRoots: new Map(),
-      differing: 0,
-      leftToPeer: 0,
-      leftOut: 0,
-      isPartial: false,
-      walk: [],
-      carried: NOTHING_CARRIED,
-      looksBefore: new Map(),
-    };
-    tell({ type: 'peer.chosen' });
+    tally.begunAtMs = this.#parts.clock.monotonicMs();
+    const run = this.#run?.concerns(peer) === true ? this.#run : undefined;
+    this.exchange = { ...newExchange(peer, tally.begunAtMs), run };
   }
 
   askRoots(): void {
-    const exchange = this.#exchange;
+    const exchange = this.exchange;
     if (exchange === undefined) return;
     const { rebuild, digest } = this.#parts;
     const tally = this.#log.of(exchange.peer);
@@ -165,54 +119,22 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
     tally.looks = new Map();
     if (rebuild.wants(exchange.peer)) {
       exchange.snapshot = rebuild.beginSnapshot(exchange.peer);
-      this.#ask(exchange, { type: 'roots.ask' });
+      this.ask(exchange, { type: 'roots.ask' });
       return;
     }
     const roots = commonRoots(this.#parts, exchange.peer);
-    this.#ask(exchange, { type: 'roots.ask', digest: digestOfRoots(digest, roots) });
-  }
-
-  takeStep(): void {
-    const exchange = this.#exchange;
-    if (exchange === undefined) return;
-    for (;;) {
-      const step = exchange.walk.at(-1);
-      if (step === undefined) return this.#parts.tellExchange({ type: 'steps.done' });
-      if (isLeftToStreams(this.#parts, exchange, step.partition)) {
-        // Streams were enabled, or this node learned of it, after the walk was laid out.
-        exchange.walk = exchange.walk.filter(({ partition }) => partition !== step.partition);
-        exchange.leftToPeer += 1;
-      } else if (step.type === 'settled') {
-        exchange.snapshot?.received([step.partition]);
-        exchange.walk = stepDone(exchange.walk);
-      } else if (step.type === 'repair') {
-        const tally = this.#log.of(exchange.peer);
-        const stable = stableDifferences(this.#parts, exchange, step, tally);
-        exchange.walk = stepDone(exchange.walk);
-        if (stable.length > 0) {
-          return this.#repairs.begin(exchange, { ...step, differences: stable });
-        }
-      } else if (step.type === 'span') {
-        // There may be thousands, so they are paced and timed as repairs are.
-        this.#parts.admission.begin('anti-entropy');
-        exchange.carried = SPAN_WORK;
-        this.#ask(exchange, spanQuestion(this.#parts, step));
-        return this.#parts.tellExchange({ type: 'step.repairs' });
-      } else {
-        this.#ask(exchange, questionOf(step));
-        return this.#parts.tellExchange({ type: 'step.asked' });
-      }
-    }
+    this.ask(exchange, { type: 'roots.ask', digest: digestOfRoots(digest, roots) });
   }
 
   finish(): void {
-    const exchange = this.#exchange;
+    const exchange = this.exchange;
     if (exchange === undefined) return;
     const { clock } = this.#parts;
     const tally = this.#log.of(exchange.peer);
     const pending = tally.looks.size + exchange.leftToPeer;
     if (pending === 0 && !exchange.isPartial && exchange.run?.partition === undefined)
       tally.equalAtMs = clock.monotonicMs();
+    if (exchange.leftOut === 0) tally.hasOverflowed = false;
     keepOtherLooks(exchange, tally);
     // Its ring may not show us as co-owners yet: try others first.
     if (this.#parts.rebuild.wants(exchange.peer)) this.#turns.passOver(exchange.peer);
@@ -220,7 +142,7 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
   }
 
   abandon(): void {
-    const exchange = this.#exchange;
+    const exchange = this.exchange;
     if (exchange === undefined) return;
     const { peer } = exchange;
     const tally = this.#log.of(peer);
@@ -231,98 +153,51 @@ export class ExchangeDesk implements AntiEntropyPorts, ExchangePorts {
   }
 
   /** For a snapshot the peer first makes durable all that it holds. */
-  rootsTimeoutMs(): number {
+  override rootsTimeoutMs(): number {
     const { rebuild, config } = this.#parts;
-    const peer = this.#exchange?.peer;
+    const peer = this.exchange?.peer;
     return peer !== undefined && rebuild.wants(peer)
       ? config.exchangeRepairTimeoutMs
       : config.exchangeAnswerTimeoutMs;
   }
 
-  /** Nobody knows beforehand how large the peer's records are. */
-  repairTimeoutMs(): number {
-    const { exchangeRepairTimeoutMs, hintBatchBytesMax } = this.#parts.config;
-    return exchangeRepairTimeoutMs + travelMs(hintBatchBytesMax);
+  protected layOut(exchange: Exchange, answer: RootsAnswer): number {
+    const roots = answer.roots === undefined ? [] : decodeRoots(answer.roots);
+    exchange.snapshot?.offered(roots, answer.views);
+    const open = this.#parts.catchUp.partitionsToCompare(exchange.peer);
+    layOut(this.#parts, exchange, roots, new Set(open));
+    return exchange.theirRoots.size - exchange.differing;
   }
 
-  paceMs(): number {
-    const { admission, config } = this.#parts;
-    const carried = this.#exchange?.carried ?? NOTHING_CARRIED;
-    return Math.max(config.repairPaceMs, admission.grant('anti-entropy', carried));
+  /**
+   * More differences than there is room to remember show that one side is far behind (C11). That is
+   * concluded once while they last, since a peer whose disk is full will go on differing.
+   */
+  protected toRepair(exchange: Exchange, step: RepairStep): readonly Difference[] {
+    const { catchUp, rebuild } = this.#parts;
+    const tally = this.#log.of(exchange.peer);
+    const { leftOut } = exchange;
+    const stable = stableDifferences(this.#parts, exchange, step, tally);
+    if (exchange.leftOut === leftOut || tally.hasOverflowed || !rebuild.usesStreams) return stable;
+    tally.hasOverflowed = true;
+    exchange.walk = [];
+    catchUp.demands.parted(exchange.peer);
+    return stable;
   }
 
-  backoffMs(): number {
-    return this.#parts.config.lookAgainMs;
+  protected walked({ snapshot }: Exchange, partition: PartitionId): void {
+    snapshot?.received([partition]);
   }
 
-  /** Answers a peer, perhaps later; false if its question makes no sense. */
-  asked(from: NodeId, question: TreeQuestion, reply: (answer: TreeAnswer) => void): boolean {
-    const isSound = makesSense(this.#parts, question);
-    if (isSound) answerTreeQuestion(this.#parts, from, question, reply);
-    return isSound;
-  }
-
-  /** Takes the answer to the question under way and ignores all others. Throws on nonsense. */
-  answered(from: NodeId, answer: TreeAnswer): void {
-    const exchange = this.#exchange;
-    if (exchange?.peer !== from || exchange.awaited !== answer.request) return;
-    // First, since telling the actor may ask the next question at once.
-    exchange.awaited = 0;
-    if (answer.type === 'roots') {
-      const roots = answer.roots === undefined ? [] : decodeRoots(answer.roots);
-      exchange.snapshot?.offered(roots, answer.views);
-      layOut(this.#parts, exchange, roots);
-      this.#parts.tellExchange({ type: 'roots.heard' });
-    } else if (answer.type === 'hashes') {
-      goDown(this.#parts, exchange, answer);
-      this.#parts.tellExchange({ type: 'answer.heard' });
-    } else if (answer.type === 'records') {
-      compareRecords(this.#parts, exchange, answer);
-      this.#parts.tellExchange({ type: 'answer.heard' });
-    } else if (answer.type === 'span') {
-      if (!answer.complete) forgetComplete(exchange, exchange.walk.at(-1)!.partition);
-      compareSpan(this.#parts, exchange, answer);
-      this.#parts.tellExchange({ type: 'repair.done' });
-    } else this.#repairs.fetched(exchange, answer);
-  }
-
-  /** The peer has made a batch of records durable. */
-  delivered(from: NodeId, batch: number): void {
-    const exchange = this.#exchange;
-    if (exchange?.peer !== from || exchange.awaited !== batch) return;
-    exchange.awaited = 0;
-    this.#parts.tellExchange({ type: 'repair.done' });
-  }
-
-  /** Tells the exchange that the link to `peer` broke. Also while it rests: its next question would be lost. */
-  lost(peer: NodeId): void {
-    if (this.#exchange?.peer === peer) this.#parts.tellExchange({ type: 'peer.lost' });
-  }
-
-  #end(
-    { run, peer, begunAtMs, moved, leftOut }: Exchange,
-    how: ExchangeEnd['how'],
-    pending: number,
-  ): void {
-    this.#exchange = undefined;
-    const { pulled, pushed } = this.#log.of(peer);
-    const next = run?.ended(peer, {
-      how,
-      pending,
-      leftOut,
-      begunAtMs,
-      endedAtMs: this.#parts.clock.monotonicMs(),
-      pulled: pulled - moved.pulled,
-      pushed: pushed - moved.pushed,
-    });
+  #end(exchange: Exchange, how: ExchangeEnd['how'], pending: number): void {
+    const { run, peer, begunAtMs, leftOut, pulled, pushed } = exchange;
+    this.exchange = undefined;
+    const endedAtMs = this.#parts.clock.monotonicMs();
+    const next = run?.ended(peer, { how, pending, leftOut, begunAtMs, endedAtMs, pulled, pushed });
     if (next === 'again') this.#turns.want([peer]);
-  }
-
-  #ask(exchange: Exchange, message: Numberless): void {
-    const { nextNumber, send } = this.#parts;
-    const number = nextNumber();
-    exchange.awaited = number;
-    if (message.type === 'deliver') send(exchange.peer, { batch: number, ...message });
-    else send(exchange.peer, { request: number, ...message });
+    else if (leftOut > 0 && run?.concerns(peer) === true) {
+      this.#turns.want([peer]);
+      this.#turns.passOver(peer);
+    }
   }
 }

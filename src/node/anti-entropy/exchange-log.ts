@@ -25,6 +25,8 @@ export type Tally = {
   begunAtMs: number;
   equalAtMs: number | undefined;
   looks: Map<Key, Look>;
+  /** Whether `looks` had too little room, and no exchange has covered everything since. */
+  hasOverflowed: boolean;
 };
 
 export class ExchangeLog {
@@ -46,6 +48,7 @@ export class ExchangeLog {
       begunAtMs: -Infinity,
       equalAtMs: undefined,
       looks: new Map(),
+      hasOverflowed: false,
     };
     this.#tallies.set(peer, tally);
     return tally;

@@ -46,8 +46,6 @@ export class ExchangeRepairs {
     // The time the peer takes counts as rest of this node.
     this.#parts.admission.begin('anti-entropy');
     exchange.carried = { looked: step.differences.length, records: 0, bytes: 0 };
-    // Told first: a repair that finds nothing to send any more is over at once.
-    this.#parts.tellExchange({ type: 'step.repairs' });
     if (keys.length === 0) this.#push(exchange, step, new Map());
     else this.#parts.ask(exchange, { type: 'fetch', keys });
   }
@@ -87,7 +85,7 @@ export class ExchangeRepairs {
 
   #push(exchange: Exchange, step: RepairStep, theirs: ReadonlyMap<Key, bigint>): void {
     const { digest, rounds } = this.#parts;
-    if (exchange.isPartial) {
+    if (exchange.isPartial || exchange.onlyTakes) {
       exchange.walk = stepDone(exchange.walk);
       return this.#parts.tellExchange({ type: 'repair.done' });
     }
@@ -122,6 +120,7 @@ export class ExchangeRepairs {
       bytes: carried.bytes + bytes,
     };
     const tally = this.#log.of(exchange.peer);
+    exchange[way] += records;
     tally[way] += records;
     tally[`${way}Bytes`] += bytes;
   }

@@ -2,6 +2,7 @@
  * The walk of an exchange (paper § 4.7): lays out the partitions that differ, asks the peer about
  * each step, and compares its answers with our own data.
  */
+import { NOTHING_CARRIED } from '../../core/load/admission.ts';
 import type { Carried } from '../../core/load/admission.ts';
 import {
   KEYS_PER_ANSWER,
@@ -27,8 +28,11 @@ export type Exchange = {
   /** The repair it belongs to, if an operator asked for it and waits for all of it. */
   readonly run: RepairRun | undefined;
   readonly begunAtMs: number;
-  /** Records moved in earlier exchanges with this peer. */
-  readonly moved: { readonly pulled: number; readonly pushed: number };
+  /** Whether it gives the peer nothing. */
+  readonly onlyTakes: boolean;
+  /** Records taken from the peer, and given to it. */
+  pulled: number;
+  pushed: number;
   /** The number of the question or batch under way. */
   awaited: RequestId;
   /** The snapshot that this exchange takes, if this node is filling partitions from the peer. */
@@ -36,9 +40,9 @@ export type Exchange = {
   theirRoots: Map<PartitionId, Root>;
   /** Partitions whose roots differed. */
   differing: number;
-  /** Those of them that the peer is filling by itself, or that streams are filling. */
+  /** Those of them that the peer is filling by itself, or that streams or a catch-up will bring. */
   leftToPeer: number;
-  /** Differences that there was no room to remember for a second look. */
+  /** Differences that there was no room to remember for a second look, or that a catch-up will bring. */
   leftOut: number;
   /** Whether it passed over differences because this node's disk is full (A14). */
   isPartial: boolean;
@@ -47,6 +51,25 @@ export type Exchange = {
   carried: Carried;
   looksBefore: ReadonlyMap<Key, Look>;
 };
+
+export const newExchange = (peer: NodeId, begunAtMs: number): Exchange => ({
+  peer,
+  run: undefined,
+  begunAtMs,
+  onlyTakes: false,
+  pulled: 0,
+  pushed: 0,
+  awaited: 0,
+  snapshot: undefined,
+  theirRoots: new Map(),
+  differing: 0,
+  leftToPeer: 0,
+  leftOut: 0,
+  isPartial: false,
+  walk: [],
+  carried: NOTHING_CARRIED,
+  looksBefore: new Map(),
+});
 
 export type RepairStep = Extract<Step, { type: 'repair' }>;
 
@@ -61,11 +84,15 @@ export type WalkParts = DeskParts & {
   readonly suspect: (partition: PartitionId, leaves: readonly number[]) => void;
 };
 
-/** Lays out the walk over the partitions that differ. A snapshot has the others already. */
+/**
+ * Lays out a routine walk over the partitions that differ. A snapshot has the others already. Those
+ * that are `open` are left to the exchange that catches up (C11).
+ */
 export const layOut = (
   { ring, self, store, rebuild }: WalkParts,
   exchange: Exchange,
   roots: readonly Root[],
+  open: ReadonlySet<PartitionId>,
 ): void => {
   const { peer, run } = exchange;
   const only = run?.partition;
@@ -79,7 +106,11 @@ export const layOut = (
   exchange.theirRoots = new Map(known.map((root) => [root.partition, root]));
   const differing = known.filter(({ partition, root }) => root !== rootOf(partition));
   exchange.differing = differing.length;
+  const isLeftToCatchUp = ({ partition, complete }: Root): boolean =>
+    complete && open.has(partition);
+  exchange.leftOut = differing.filter(isLeftToCatchUp).length;
   const ours = differing
+    .filter((root) => !isLeftToCatchUp(root))
     .filter((root) => run !== undefined || !rebuild.isLeftToPeer(root))
     .filter(({ partition }) => !isLeftToStreams({ rebuild }, exchange, partition));
   exchange.leftToPeer = differing.length - ours.length;
@@ -88,15 +119,18 @@ export const layOut = (
   const [later, first] = [false, true].map((isLacking) =>
     ours.filter(({ partition }) => rebuild.lacks(partition, peer) === isLacking),
   );
-  exchange.walk = walkOver(
-    [...later!, ...first!].map(({ partition, root }) => ({
-      partition,
-      oneSideEmpty: root === NO_HASH || rootOf(partition) === NO_HASH,
-    })),
-  );
+  exchange.walk = walkOverRoots({ store }, [...later!, ...first!]);
   const same = known.filter(({ partition, root }) => root === rootOf(partition));
   exchange.snapshot?.received(same.map(({ partition }) => partition));
 };
+
+export const walkOverRoots = ({ store }: Pick<WalkParts, 'store'>, theirs: readonly Root[]): Walk =>
+  walkOver(
+    theirs.map(({ partition, root }) => ({
+      partition,
+      oneSideEmpty: root === NO_HASH || store.forest.tree(partition).root === NO_HASH,
+    })),
+  );
 
 /** Whether streams are filling a partition. A repair that an operator asked for covers it even so. */
 export const isLeftToStreams = (

@@ -14,6 +14,7 @@ type RepairParts = {
   readonly self: NodeId;
   readonly ring: RingView;
   readonly exchanges: ExchangeDesk;
+  readonly catchUpExchanger: Pick<ExchangeDesk, 'underWay'>;
   readonly status: () => Status;
 };
 
@@ -35,9 +36,10 @@ export type RepairStatus = {
   readonly run?: RepairProgress;
 };
 
-const repairStatusOf = ({ self, ring, exchanges, status }: RepairParts): RepairStatus => {
+const repairStatusOf = (parts: RepairParts): RepairStatus => {
+  const { self, ring, exchanges, catchUpExchanger, status } = parts;
   const { incomplete, damaged, repair, scrub, readRepairs } = status();
-  const { underWay } = exchanges;
+  const underWay = catchUpExchanger.underWay ?? exchanges.underWay;
   const run = exchanges.repairProgress();
   return {
     node: self,

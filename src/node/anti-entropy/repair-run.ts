@@ -33,7 +33,7 @@ export type ExchangeEnd = {
   readonly endedAtMs: number;
   /** Differences that wait for a second look. */
   readonly pending: number;
-  /** Differences beyond those: there was no room to remember them. */
+  /** Differences beyond those: there was no room to remember them, or a catch-up has yet to end. */
   readonly leftOut: number;
   readonly pulled: number;
   readonly pushed: number;
@@ -89,7 +89,7 @@ export class RepairRun {
     }
     const { lookedAtMs } = entry;
     const looked = lookedAtMs !== undefined && end.begunAtMs >= lookedAtMs + this.#lookAgainMs;
-    entry.state = end.pending === 0 || looked ? 'equal' : 'looking again';
+    entry.state = end.pending === 0 || (looked && end.leftOut === 0) ? 'equal' : 'looking again';
     // Only an exchange that left nothing out counts as the first look.
     if (end.leftOut === 0) entry.lookedAtMs ??= end.endedAtMs;
     return 'nothing more';

@@ -310,7 +310,7 @@ export const LIMITS = {
   looksMax: count(
     10_000,
     [1, 1_000_000],
-    'Most differences per peer that wait for `lookAgainMs` to pass. A later exchange finds the rest again.',
+    'Most differences per peer that wait for `lookAgainMs` to pass. With more, the two nodes catch up by streams.',
   ),
   reap: {
     scanIntervalMs: ms(

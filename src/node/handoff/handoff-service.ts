@@ -44,7 +44,9 @@ export class HandoffService implements HandoffPorts {
       const entries = records.map(({ hint, record }) => ({ key: hint.key, record }));
       const hints = records.map(({ hint }) => hint);
       tell({ type: 'batch.sent', number, target, hints, carried: carriedOf(entries) });
-      return send(target, { type: 'deliver', batch: number, round: rounds.current, entries });
+      const hasMore = store.hints.countOf(target) > hints.length;
+      const round = rounds.current;
+      return send(target, { type: 'deliver', batch: number, round, entries, hasMore });
     }
     tell({ type: 'batch.none' });
   }

@@ -9,6 +9,7 @@ export class Phases {
   /** Nodes of an older release are missing here. */
   readonly #announced = new Map<NodeId, Announced>();
   readonly #starts = new Map<NodeId, StartId>();
+  readonly #catchingUp = new Set<NodeId>();
   #unready: ReadonlyMap<NodeId, Announced> = new Map();
 
   constructor(self: NodeId, phase: Phase, unreadyChanged: (nodes: ReadonlySet<NodeId>) => void) {
@@ -36,7 +37,14 @@ export class Phases {
     return this.#announced.has(node);
   }
 
-  greeted({ node, start, readiness }: Hello): void {
+  /** False for a node of a release that does not know whether it is behind (C11). */
+  catchesUp(node: NodeId): boolean {
+    return this.#catchingUp.has(node);
+  }
+
+  greeted({ node, start, readiness, catchesUp }: Hello): void {
+    if (catchesUp === true) this.#catchingUp.add(node);
+    else this.#catchingUp.delete(node);
     if (this.#starts.get(node) !== start && this.#announced.delete(node)) this.#changed();
     this.#starts.set(node, start);
     if (readiness !== undefined) this.heard(node, readiness);

@@ -17,9 +17,11 @@ import type { SiteRing } from '../ring/rings.ts';
 import type { Pull, Pulls } from '../streaming/pulls.ts';
 import type { Rebuild } from '../streaming/rebuild.ts';
 import type { Snapshot } from '../streaming/snapshot.ts';
+import type { CatchUp } from '../anti-entropy/catch-up.ts';
 import { commonRoots, decodeRoots, digestOfRoots } from '../anti-entropy/tree-answers.ts';
 
 export type SiteExchangeDependencies = DeskParts & {
+  readonly catchUp: Pick<CatchUp, 'partitionsToCompare' | 'settle'>;
   readonly rebuild: Rebuild;
   readonly pulls: Pulls;
   readonly send: (to: NodeId, message: TreeQuestion | Pulled) => void;
@@ -67,7 +69,7 @@ export class SiteExchange {
     const peers = [...new Set([...followed, ...sources])]
       .filter((peer) => ring.healthOf(peer) !== 'down' && waitedMs(peer) >= config.lookAgainMs)
       .toSorted((a, b) => (waitedMs(a) === waitedMs(b) ? 0 : waitedMs(b) - waitedMs(a)));
-    const urgent = peers.filter((peer) => sources.includes(peer) || !this.#heard.has(peer));
+    const urgent = peers.filter((peer) => sources.includes(peer) || this.#isBehind(peer));
     for (const peer of urgent.slice(0, URGENT_MAX.value)) this.#ask(peer, nowMs);
     const inTurn = peers.find((peer) => !urgent.includes(peer));
     if (inTurn === undefined || nowMs - this.#turnAtMs < config.siteExchangeIntervalMs) return;
@@ -95,10 +97,10 @@ export class SiteExchange {
     const equal = held.filter(isEqual).map(({ partition }) => partition);
     snapshot?.offered(roots, answer.views);
     snapshot?.received(equal);
-    for (const partition of equal) this.#caughtUp(partition, from, atMs);
+    this.#caughtUp(equal, from, atMs);
     const differing = held.filter((each) => !isEqual(each)).map(({ partition }) => partition);
     pulls.add(
-      differing.filter((each) => this.#mayPull(each)).map((each) => this.#pullOf(each, from)),
+      differing.filter((each) => this.#mayPull(each, from)).map((each) => this.#pullOf(each, from)),
     );
   }
 
@@ -144,9 +146,20 @@ export class SiteExchange {
     else send(peer, { type: 'roots.ask', request, digest: digestOfRoots(digest, ours) });
   }
 
-  #mayPull(partition: PartitionId): boolean {
+  #isBehind(peer: NodeId): boolean {
+    return !this.#heard.has(peer) || this.#openWith(peer).length > 0;
+  }
+
+  #openWith(peer: NodeId): readonly PartitionId[] {
+    return this.#dependencies.catchUp.partitionsToCompare(peer);
+  }
+
+  /** An open partition does not rest, or the pulls from other owners could keep it open for ever. */
+  #mayPull(partition: PartitionId, source: NodeId): boolean {
     const { clock, completeness } = this.#dependencies;
-    const isResting = clock.monotonicMs() < (this.#restsUntilMs.get(partition) ?? -Infinity);
+    const isResting =
+      clock.monotonicMs() < (this.#restsUntilMs.get(partition) ?? -Infinity) &&
+      !this.#openWith(source).includes(partition);
     return !isResting && this.#leads(partition) && completeness.isComplete(partition);
   }
 
@@ -154,18 +167,23 @@ export class SiteExchange {
     const { clock, ring, self, send } = this.#dependencies;
     const done: Pull['done'] = ({ begunAtMs, rows, emptyPages }) => {
       this.#restsUntilMs.set(partition, clock.monotonicMs() + emptyPages * EMPTY_PAGE_REST_MS);
-      this.#caughtUp(partition, source, begunAtMs);
+      this.#caughtUp([partition], source, begunAtMs);
       if (rows === 0) return;
       for (const owner of ring.ownersIn(partition)) {
         if (owner !== self) send(owner, { type: 'pulled', partition });
       }
     };
-    return { partition, source, isWanted: () => this.#mayPull(partition), done };
+    return { partition, source, isWanted: () => this.#mayPull(partition, source), done };
   }
 
-  #caughtUp(partition: PartitionId, peer: NodeId, atMs: number): void {
-    const times = this.#caughtUpAtMs.get(partition) ?? new Map<NodeId, number>();
-    this.#caughtUpAtMs.set(partition, times.set(peer, Math.max(atMs, times.get(peer) ?? atMs)));
+  #caughtUp(partitions: readonly PartitionId[], peer: NodeId, atMs: number): void {
+    for (const partition of partitions) {
+      const times = this.#caughtUpAtMs.get(partition) ?? new Map<NodeId, number>();
+      this.#caughtUpAtMs.set(partition, times.set(peer, Math.max(atMs, times.get(peer) ?? atMs)));
+    }
+    const open = new Set(this.#openWith(peer));
+    const settled = partitions.filter((partition) => open.has(partition));
+    this.#dependencies.catchUp.settle({ peer, partitions: settled, begunAtMs: atMs });
   }
 
   #led(): readonly PartitionId[] {

@@ -1,6 +1,6 @@
 /**
- * Streams that bring a complete partition up to date with another site (RULES E4). Unlike those of a
- * rebuild they keep no cursor and are tried once: whoever asked for one that fails asks again.
+ * Streams that bring a complete partition up to date with a co-owner (RULES C11, E4). Unlike those of
+ * a rebuild they keep no cursor and are tried once: whoever asked for one that fails asks again.
  */
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
 
@@ -11,6 +11,8 @@ export type Pull = {
   readonly isWanted?: () => boolean;
   /** All that the source held when the stream began is durable here. */
   readonly done?: (tally: StreamTally) => void;
+  /** Called last, also if the pull has failed or was dropped. */
+  readonly ended?: () => void;
 };
 
 export type StreamTally = {
@@ -31,7 +33,11 @@ export class Pulls {
   }
 
   add(pulls: readonly Pull[]): void {
-    for (const pull of pulls) this.#waiting.set(`${pull.partition} ${pull.source}`, pull);
+    for (const pull of pulls) {
+      const name = `${pull.partition} ${pull.source}`;
+      // A pull whose end somebody awaits is not replaced by one that nobody does.
+      if (pull.done !== undefined || !this.#waiting.has(name)) this.#waiting.set(name, pull);
+    }
     if (pulls.length > 0) this.#wanted();
   }
 
@@ -44,7 +50,14 @@ export class Pulls {
       if (isOpen(pull.partition)) continue;
       this.#waiting.delete(name);
       if (!isFutile(pull) && pull.isWanted?.() !== false) return pull;
+      pull.ended?.();
     }
     return undefined;
+  }
+
+  dropAll(): void {
+    const dropped = [...this.#waiting.values()];
+    this.#waiting.clear();
+    for (const pull of dropped) pull.ended?.();
   }
 }

@@ -126,13 +126,13 @@ export class Streams implements StreamsPorts {
     );
     if (open === undefined || !('request' in open.phase)) return;
     const { stream, phase } = open;
-    // Closed unless the answer turns out to be of use.
-    this.#open.delete(stream.partition);
+    // If the answer is nonsense this throws, and the stream is closed when it is overdue.
     if (this.#mayGoOn(open) && this.#take(open, phase, answer)) {
       open.phase = { name: stream.isAtEnd ? 'finishing' : 'ready' };
+      this.#open.delete(stream.partition);
       this.#open.set(stream.partition, open);
       if (stream.isAtEnd) stream.finish(() => this.#finished(open));
-    }
+    } else this.#close(open);
     this.#parts.tell({ type: 'answer.heard' });
   }
 
@@ -141,7 +141,7 @@ export class Streams implements StreamsPorts {
     const broken = [...this.#open.values()].filter(
       ({ stream, phase }) => stream.source === peer && phase.name !== 'finishing',
     );
-    for (const { stream } of broken) this.#open.delete(stream.partition);
+    for (const open of broken) this.#close(open);
     this.#links.delete(peer);
     if (broken.length > 0) this.#parts.tell({ type: 'streams.wanted' });
   }
@@ -192,15 +192,20 @@ export class Streams implements StreamsPorts {
     return true;
   }
 
-  /** A pull brings what this site has no copy of. */
+  /** A pull brings copies that are missing. */
   #isShortOfCopy({ stream, pull }: Open): boolean {
     return pull !== undefined || this.#parts.rebuild.isShortOfCopy(stream.partition);
   }
 
-  #finished({ stream: { partition }, pull, tally }: Open): void {
-    this.#open.delete(partition);
-    this.#queue.continueWith(partition);
-    pull?.done?.(tally);
+  #close({ stream, pull }: Open): void {
+    this.#open.delete(stream.partition);
+    pull?.ended?.();
+  }
+
+  #finished(open: Open): void {
+    this.#queue.continueWith(open.stream.partition);
+    open.pull?.done?.(open.tally);
+    this.#close(open);
     this.#parts.tell({ type: 'page.stored' });
   }
 
@@ -217,15 +222,13 @@ export class Streams implements StreamsPorts {
       const { stream, phase } = open;
       const isOverdue = 'dueAtMs' in phase && phase.dueAtMs <= nowMs;
       if (isOverdue) this.#linkTo(stream.source).silent(nowMs + this.#parts.config.lookAgainMs);
-      if (isOverdue || (phase.name === 'ready' && !this.#mayGoOn(open))) {
-        this.#open.delete(stream.partition);
-      }
+      if (isOverdue || (phase.name === 'ready' && !this.#mayGoOn(open))) this.#close(open);
     }
   }
 
   #openMore(nowMs: number): void {
     const { config, nextNumber, pulls, rebuild, ring, send, takesPart } = this.#parts;
-    if (!rebuild.usesStreams || !takesPart()) return;
+    if (!rebuild.usesStreams || !takesPart()) return pulls.dropAll();
     const isOpen = (partition: PartitionId): boolean => this.#open.has(partition);
     const isAvoided = (source: NodeId): boolean => this.#linkTo(source).isAvoided(nowMs);
     // A source that is no owner any more may delete its rows during the stream (C6).

@@ -11,6 +11,7 @@ import { listed, sameSeen, seenPuts } from '../../core/record/seen-puts.ts';
 import { CHECKSUM_BYTES, decodeStored } from '../../node/storage/stored.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { HandledReply } from '../../wire/client-messages.ts';
+import { CaughtUpChecks } from './caught-up.ts';
 import { Conditions } from './conditions.ts';
 import { DegradedReads } from './degraded-reads.ts';
 import type { SimEvent } from '../world/events.ts';
@@ -49,6 +50,7 @@ export class OnlineJudge {
   readonly #rings: RingsSeen;
   readonly #surrenders: Surrenders;
   readonly #conditions: Conditions;
+  readonly #caughtUp: CaughtUpChecks;
   /** Whether every node always knows the true time. */
   readonly #clocksAgree: boolean;
   readonly #putOfDot = new Map<string, PutId>();
@@ -77,11 +79,13 @@ export class OnlineJudge {
     const degraded = new DegradedReads(scenario.config.defaultR);
     const streams = new StreamChecks({ world, keys: scenario.keys, history, holdings, digest });
     const links = new KeptLinks(world);
+    this.#caughtUp = new CaughtUpChecks({ world, keys: scenario.keys, history, holdings });
     world.observe((event, atMs) => {
       this.#hear(event);
       this.#try(() => links.hear(event));
       this.#try(() => degraded.hear(event, atMs));
       this.#try(() => streams.hear(event));
+      this.#caughtUp.hear(event);
     });
   }
 
@@ -187,6 +191,15 @@ export class OnlineJudge {
   /** Checks that no write is lost, and that no strict read could miss one. */
   lookAtHoldings(): void {
     this.#try(() => this.#holdings.check());
+  }
+
+  /** Checks that no node is behind, if the statuses say so. */
+  lookAtSafety(): void {
+    this.#try(() => this.#caughtUp.check());
+  }
+
+  get safeVerdicts(): number {
+    return this.#caughtUp.verdicts;
   }
 
   /** How often nodes have seen the ring change: after each change the holdings are worth a look. */

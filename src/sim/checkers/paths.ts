@@ -92,6 +92,8 @@ export const PATHS = [
   'stream of many pages',
   'stream resumed',
   'leaves compared',
+  'missed writes reported',
+  'safe after a return',
   'records offered',
   'change watched',
   'watch reset',
@@ -194,6 +196,9 @@ export class Paths {
         return this.add('leaf compared in spans');
       case 'compared':
         if (message.leaves !== undefined) this.add('leaves compared');
+        return;
+      case 'catch-up.ask':
+        if (message.hasMissedWrites) this.add('missed writes reported');
         return;
       case 'offer':
         return this.add('records offered');

@@ -4,7 +4,7 @@
  */
 import { keyOfText, showKey } from '../../core/base/ids.ts';
 import type { NodeId, PartitionId } from '../../core/base/ids.ts';
-import type { Status } from '../../node/telemetry/status.ts';
+import type { BehindReport, Status } from '../../node/telemetry/status.ts';
 import { decodeStored } from '../../node/storage/stored.ts';
 import type { Digest } from '../../ports/digest.ts';
 import type { StorageOp } from '../../ports/storage.ts';
@@ -96,6 +96,11 @@ export const settle = (
   if (scenario.hintsOnly) checkConvergence(world, scenario.keys);
   // Still without reads, anti-entropy must repair whatever else was lost.
   stepper.advanceUntil('owners become equal', () => rootsAreEqual(world));
+  stepper.advanceUntil(
+    'no node is behind',
+    () => behindIn(world).length === 0,
+    () => JSON.stringify(behindIn(world)),
+  );
   giveUpRemoved(stepper);
   if (scenario.forgets) {
     forgetSome(stepper, workload, scenario);
@@ -112,6 +117,12 @@ export const settle = (
   scanAll(stepper, scenario, history, { values, readFromMs });
   checkAtRest(stepper, scenario, digest);
 };
+
+/** A node that is dead for good stays behind until it is removed. */
+const behindIn = (world: World): readonly BehindReport[] =>
+  servingHosts(world)
+    .flatMap(({ node }) => node!.status().behind ?? [])
+    .filter(({ node }) => !world.hostOf(node).gone);
 
 /** Nothing stays unwritten, and no record changes any more, even if all keys are read again. */
 const checkAtRest = (stepper: Stepper, scenario: Scenario, digest: Digest): void => {

@@ -158,6 +158,7 @@ const run = (options: RunOptions): RunResult => {
   const broken = judge.broken ?? thrown;
   for (const [name, count] of workload.counters) paths.add(name, count);
   paths.add('record at its limits', judge.atLimits);
+  paths.add('safe after a return', judge.safeVerdicts);
   paths.add('expired value read', judge.expiredReads);
   if (baskets !== undefined) {
     paths.add('items put in', baskets.items);

@@ -8,7 +8,7 @@ const PATIENCE_MS = 90_000;
 const STEP_MS = 20;
 /** How often an awaited state is checked, ms; each check asks every node for all it has. */
 const LOOK_MS = 100;
-/** In steps, how often the caps are checked, and what all nodes hold together. */
+/** In steps, how often the caps and the statuses are checked, and what all nodes hold together. */
 const CAPS_EVERY = 10;
 const HOLDINGS_EVERY = 50;
 
@@ -44,7 +44,10 @@ export class Stepper {
   #step(ms: number): void {
     this.world.clock.advance(ms);
     this.#steps += 1;
-    if (this.#steps % CAPS_EVERY === 0) this.judge.lookAtCaps();
+    if (this.#steps % CAPS_EVERY === 0) {
+      this.judge.lookAtCaps();
+      this.judge.lookAtSafety();
+    }
     // A new owner that was not ready is soon filled, so only a check at once can tell.
     const isMoving = this.judge.ringChanges !== this.#ringChanges;
     this.#ringChanges = this.judge.ringChanges;

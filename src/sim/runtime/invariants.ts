@@ -78,6 +78,8 @@ export const INVARIANTS = {
     'fewer than R complete owners ever lack a strict write, so every strict read sees it',
   'streams are whole':
     'all that a source held is on disk up to the cursor of its stream, and when its snapshot counts',
+  'safe means caught up':
+    'when the statuses are safe, each node has what its co-owners held when it started or returned',
   'former owners hold on': 'a former owner deletes a record only when every owner has it on disk',
   bounded: 'coordinators and hints stay below their caps',
   'the nursery empties': 'no coordinator outlives its request',

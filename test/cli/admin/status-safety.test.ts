@@ -3,6 +3,8 @@ import * as assert from 'node:assert/strict';
 import {
   obstaclesIn,
   whyNoneToSpare,
+  withFullDisks,
+  withUnknownCatchUp,
   withUnknownVotes,
 } from '../../../src/cli/admin/status-safety.ts';
 import { clusterOf, until } from '../../sim/cluster.ts';
@@ -13,6 +15,12 @@ const strong = [{ prefix: 'k', home: 'default' }];
 const statusesIn = ({ hosts }) => hosts.map(({ node }) => node.status());
 const obstaclesOf = (statuses) =>
   obstaclesIn(statuses.map((answer) => ({ node: answer.node, answer })));
+
+const safeStatuses = (options) => {
+  const { world } = clusterOf({ seed: 1, nodes: 3, ...options });
+  until(world, 'safety', () => obstaclesOf(statusesIn(world)).length === 0);
+  return statusesIn(world);
+};
 
 safety('none can be spared where some request needs every copy', () => {
   const config = { defaultR: 1 };
@@ -41,11 +49,23 @@ safety('each disk can be wiped at the first moment without an obstacle', () => {
 });
 
 safety('a node with outdated epochs is waited for, and one of an earlier release is named', () => {
-  const [first, ...others] = statusesIn(clusterOf({ seed: 1, nodes: 3, strong }).world);
+  const [first, ...others] = safeStatuses({ strong });
   const outdated = { ...first, votes: { ...first.votes, digest: 0 } };
   assert.match(obstaclesOf([outdated, ...others]).join(), /do not agree on the acceptors/);
   const mixed = [{ ...first, votes: undefined }, ...others];
   assert.deepEqual([obstaclesOf(mixed), withUnknownVotes(mixed)], [[], ['n1']]);
+});
+
+safety('a node that is behind is waited for, unless its disk is full or it cannot tell', () => {
+  const [first, second, third] = safeStatuses();
+  const behind = [{ node: 'n3', sources: ['n1'], hasMissedWrites: false, forMs: 1 }];
+  const reporting = { ...first, behind };
+  assert.deepEqual(obstaclesOf([reporting, second, third]), ['n3 has yet to catch up with n1']);
+  const mixed = [reporting, { ...second, behind: undefined }, { ...third, diskFull: true }];
+  assert.deepEqual(
+    [obstaclesOf(mixed), withUnknownCatchUp(mixed), withFullDisks(mixed)],
+    [[], ['n2'], ['n3']],
+  );
 });
 
 safety.run();

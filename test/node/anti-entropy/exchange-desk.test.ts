@@ -6,6 +6,7 @@ import { encodeHashes } from '../../../src/core/merkle/merkle.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { ExchangeDesk } from '../../../src/node/anti-entropy/exchange-desk.ts';
 import type { ExchangeDeskParts } from '../../../src/node/anti-entropy/exchange-desk.ts';
+import { ExchangeLog } from '../../../src/node/anti-entropy/exchange-log.ts';
 import type { Tally } from '../../../src/node/anti-entropy/exchange-log.ts';
 import { stableDifferences } from '../../../src/node/anti-entropy/exchange-looks.ts';
 import type { Exchange, WalkParts } from '../../../src/node/anti-entropy/exchange-walk.ts';
@@ -46,11 +47,13 @@ const asking = (isComplete: boolean, only?: PartitionId) => {
       ...{ healthOf: () => 'healthy' },
     },
     store,
+    log: new ExchangeLog({ monotonicMs: () => 0 }),
+    catchUp: { partitionsToCompare: () => [] },
     ...{ tell: () => undefined, tellExchange: () => undefined },
     send: (_: unknown, message: TreeQuestion) => sent.push(message),
   } as unknown as ExchangeDeskParts);
   if (only !== undefined) desk.repair(only, undefined);
-  desk.choosePeer();
+  desk.begin(peer);
   desk.askRoots();
   const hears = (root: bigint, complete: boolean, seenAs = 7n): void => {
     const roots = encodeRoots([{ partition: P, root, complete }]);
@@ -141,7 +144,7 @@ exchanges(
     hears(5n, true);
     desk.finish();
     assert.equal(desk.repairProgress()?.state, 'running');
-    desk.choosePeer();
+    desk.begin(peer);
     desk.finish();
     assert.equal(desk.repairProgress()?.state, 'done');
   },

@@ -80,7 +80,7 @@ exchanges('says nothing of a repair to the exchange that came after its own', ()
   assert.deepEqual(afterFetch(true, [entry], { isUnderWay: false }).then, []);
 });
 
-exchanges('ends a repair that finds nothing to send any more, after it has begun', () => {
+exchanges('ends a repair that finds nothing to send any more at once', () => {
   const told: string[] = [];
   const parts = {
     ...{ replica: { read: () => undefined }, admission: { begin: () => undefined } },
@@ -95,7 +95,7 @@ exchanges('ends a repair that finds nothing to send any more, after it has begun
     ...step,
     differences,
   });
-  assert.deepEqual(told, ['step.repairs', 'repair.done']);
+  assert.deepEqual(told, ['repair.done']);
 });
 
 exchanges('a peer that has lost what it had listed is no complete source', () => {

@@ -8,6 +8,7 @@ import { NO_HASH, encodeHashes } from '../../../src/core/merkle/merkle.ts';
 import { encodeRecord } from '../../../src/core/record/record-bytes.ts';
 import { xstateClock } from '../../../src/host/xstate-clock.ts';
 import { ExchangeDesk } from '../../../src/node/anti-entropy/exchange-desk.ts';
+import { ExchangeLog } from '../../../src/node/anti-entropy/exchange-log.ts';
 import { encodeRoots } from '../../../src/node/anti-entropy/tree-answers.ts';
 import { DEFAULT_CONFIG } from '../../../src/node/config/config.ts';
 import { RingView } from '../../../src/node/ring/ring-view.ts';
@@ -81,6 +82,8 @@ const filling = (refusal) => {
     replica: { takeAll: () => store.refusal === undefined, read: () => recordOf(1) },
     admission: { begin: () => undefined, grant: () => 0 },
     suspect: () => undefined,
+    log: new ExchangeLog(clock),
+    catchUp: { partitionsToCompare: () => [] },
     send: (_to, question) => {
       if (question.type === 'roots.ask') seen.exchanges += 1;
       if (question.type === 'fetch') seen.fetches += 1;
@@ -91,7 +94,12 @@ const filling = (refusal) => {
   });
   const actor = createActor(antiEntropyMachine, {
     clock: xstateClock(clock),
-    input: { ports: desk, exchange: { ports: desk, answerTimeoutMs: 2000 } },
+    input: {
+      ports: {
+        routine: desk,
+        tracking: { monotonicMs: () => 0, sharedPartitions: () => [], publish: () => undefined },
+      },
+    },
   });
   actor.start();
   return { world, desk, store, seen };
