@@ -300,9 +300,11 @@ const repairedBy = (c: ReturnType<typeof cluster>, at: number, args = {}): Repai
   return status;
 };
 
+/** Nobody compares, and no coordinator gives up on an owner, so lost writes stay unnoticed. */
+const UNNOTICED = { exchangeIntervalMs: 86_400_000, lingerMs: 86_400_000 };
+
 repair('an operator makes one partition equal, then all, without waiting for a turn', () => {
-  const hintless = { ...DEFAULT_CONFIG.replica, hintsMax: 0 };
-  const c = cluster(3, 1, { exchangeIntervalMs: 86_400_000, replica: hintless });
+  const c = cluster(3, 1, UNNOTICED);
   const [, , stale] = c.world.hosts as [Host, Host, Host];
   // Mail is lost here and there, nobody is doubted for it, and nobody keeps a hint.
   c.world.network.faults.loss = 0.1;
@@ -414,8 +416,7 @@ repair('an operator who names a partition this node has no part in is told whom 
 
 /** A cluster in which mail was lost while nobody kept hints or compares: reads alone can mend it. */
 const onlyReads = (config: Partial<Config> = {}) => {
-  const replica = { ...DEFAULT_CONFIG.replica, hintsMax: 0 };
-  const c = cluster(3, 1, { exchangeIntervalMs: 86_400_000, replica, ...config });
+  const c = cluster(3, 1, { ...UNNOTICED, ...config });
   c.world.network.faults.loss = 0.1;
   for (const key of KEYS) {
     c.world.ask(c.world.hosts[0]!, c.putOf(0, key, { key: keyOfText(key) }), () => undefined);
