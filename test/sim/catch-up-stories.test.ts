@@ -200,6 +200,24 @@ stories('a node that was frozen, and noticed no loss, catches up before it is sa
   assert.equal(c.heldAt(2, keys), keys.length);
 });
 
+stories(
+  'many writes that were lost unnoticed go by stream once a routine exchange meets them',
+  () => {
+    const config = { exchangeIntervalMs: 30_000, lingerMs: 600_000, looksMax: 5 };
+    const { world, putOf, streamedTo } = started({ config, partitions: 1 });
+    world.network.faults.loss = 0.1;
+    for (const key of keysOf(400)) {
+      world.ask(world.hosts[0], putOf(0, 'value', { key }), () => undefined);
+      world.clock.advance(10);
+    }
+    world.network.faults.loss = 0;
+    world.clock.advance(3000);
+    assert.ok(!rootsAreEqual(world));
+    until(world, 'equal roots', () => rootsAreEqual(world));
+    assert.ok(streamedTo(1) + streamedTo(2) > 20);
+  },
+);
+
 const SITES = { nodes: 6, sites: ['eu', 'eu', 'eu', 'us', 'us', 'us'], siteDelayMs: 80 };
 
 stories('a site that was cut off is safe only once all its owners hold everything', () => {

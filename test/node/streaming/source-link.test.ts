@@ -18,14 +18,17 @@ link('the time allowed grows with each silence, until a page with rows comes qui
   assert.equal(source.timeoutFactor, 1);
 });
 
-link('pages grow although most of their rows are equal, but only to a multiple of what came', () => {
-  const source = new SourceLink();
-  const first = source.pageBytes;
-  source.compared(1);
-  source.paged(2, first / 100, first, true);
-  assert.equal(source.pageBytes, first);
-  source.paged(2, first / 4, first, true);
-  assert.equal(source.pageBytes, 2 * first);
-});
+link(
+  'pages grow although most of their rows are equal, but only to a multiple of what came',
+  () => {
+    const source = new SourceLink();
+    const first = source.pageBytes;
+    source.compared(1);
+    source.paged(2, first / 100, first, true);
+    assert.equal(source.pageBytes, first);
+    source.paged(2, first / 4, first, true);
+    assert.equal(source.pageBytes, 2 * first);
+  },
+);
 
 link.run();
