@@ -5,6 +5,7 @@
  */
 import type { NodeId } from '../../core/base/ids.ts';
 import { obstaclesAmong } from '../../node/admin/safety.ts';
+import type { Status } from '../../node/telemetry/status.ts';
 import { demand } from '../runtime/invariants.ts';
 import type { SimEvent } from '../world/events.ts';
 import type { History } from '../world/history.ts';
@@ -63,13 +64,17 @@ export class CaughtUpChecks {
       if (writes.size === 0) this.#debts.delete(name);
     }
     if (this.#debts.size === 0) return;
-    const full = this.#fullIfSafe();
-    if (full === undefined) return;
+    const statuses = this.#statusesIfSafe();
+    if (statuses === undefined) return;
+    const members = new Set(statuses.map(({ node }) => node));
+    const full = statuses.filter(({ diskFull }) => diskFull);
     this.verdicts += 1;
     for (const [name, debt] of this.#debts) {
+      // A removed node that returns still takes itself for an owner.
+      if (!members.has(debt.owner.id) || !members.has(debt.source.id)) continue;
       // Between sites a write passes through a first owner, whose disk may be the full one.
-      const isExcused = ({ id, site }: Host): boolean =>
-        id === debt.owner.id || (site === debt.owner.site && site !== debt.source.site);
+      const isExcused = ({ node, site }: Status): boolean =>
+        node === debt.owner.id || (site === debt.owner.site && site !== debt.source.site);
       if (full.some(isExcused)) continue;
       this.#demandPaid(debt);
       this.#debts.delete(name);
@@ -95,8 +100,8 @@ export class CaughtUpChecks {
     });
   }
 
-  /** Asks all nodes as the command does. Returns those with full disks, or undefined if it is not safe. */
-  #fullIfSafe(): readonly Host[] | undefined {
+  /** Asks all nodes as the command does. */
+  #statusesIfSafe(): readonly Status[] | undefined {
     const { world } = this.#parts;
     const asked = servingHosts(world)[0]?.node?.status();
     if (asked === undefined) return undefined;
@@ -107,8 +112,7 @@ export class CaughtUpChecks {
       return undefined;
     }
     const statuses = hosts.map(({ node }) => node!.status());
-    if (obstaclesAmong([asked, ...statuses]).length > 0) return undefined;
-    return hosts.filter((_, at) => statuses[at]!.diskFull);
+    return obstaclesAmong([asked, ...statuses]).length === 0 ? statuses : undefined;
   }
 
   #demandPaid({ owner, source, writes }: Debt): void {
