@@ -1,15 +1,7 @@
 /** Reads the files of a backup entry by entry: a partition may be larger than memory. */
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  ENTRY_BYTES_MAX,
-  FILE_HEAD,
-  LENGTH_BYTES,
-  MANIFEST,
-  decodeEntry,
-  lengthOfEntry,
-  parseManifest,
-} from '../../core/backup/backup.ts';
+import { FILE_HEAD, MANIFEST, decodeEntries, parseManifest } from '../../core/backup/backup.ts';
 import type { BackupManifest, BackupRow } from '../../core/backup/backup.ts';
 import { parseList } from '../../core/input/words.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
@@ -19,50 +11,63 @@ import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
 
-/** The entries of a file in order; `heard` gets every byte. A failure locates the damage. */
-export async function* readRecordsFile(
+/**
+ * The entries of a file in order, about a megabyte at a time; `heard` gets every byte. At the first
+ * damaged entry it yields those before, and then throws a failure that locates it.
+ */
+export async function* readRecordBatches(
   path: string,
   heard: (bytes: Uint8Array) => void = () => undefined,
-): AsyncGenerator<BackupRow> {
-  const handle = await open(path, 'r').catch((error: Error) => {
+): AsyncGenerator<readonly BackupRow[]> {
+  const refuse = (error: Error): never => {
     throw new CommandFailure(error.message, EXIT.refused);
-  });
+  };
+  const handle = await open(path, 'r').catch(refuse);
   let held: Buffer = Buffer.alloc(0);
   let offset = 0;
-  /** The next `bytes` bytes; fewer only at the end of the file. */
-  const take = async (bytes: number): Promise<Buffer> => {
+  /** Whether `held` has that many bytes now; if not, the file has ended. */
+  const fill = async (bytes: number): Promise<boolean> => {
     while (held.length < bytes) {
-      const chunk = Buffer.alloc(Math.max(CHUNK_BYTES, bytes - held.length));
-      const { bytesRead } = await handle.read(chunk, 0, chunk.length);
-      if (bytesRead === 0) break;
-      held = Buffer.concat([held, chunk.subarray(0, bytesRead)]);
+      const chunk = Buffer.allocUnsafe(Math.max(held.length + CHUNK_BYTES, bytes));
+      const from = held.copy(chunk);
+      const { bytesRead } = await handle.read(chunk, from, chunk.length - from).catch(refuse);
+      if (bytesRead === 0) return false;
+      heard(chunk.subarray(from, from + bytesRead));
+      held = chunk.subarray(0, from + bytesRead);
     }
-    const taken = held.subarray(0, bytes);
-    held = held.subarray(taken.length);
-    heard(taken);
-    return taken;
+    return true;
+  };
+  const skip = (bytes: number): void => {
+    held = held.subarray(bytes);
+    offset += bytes;
   };
   const damaged = (what: string): CommandFailure =>
     new CommandFailure(`${path} is damaged at byte ${offset}: ${what}`, EXIT.refused);
   try {
-    const head = await take(FILE_HEAD.length);
+    await fill(FILE_HEAD.length);
+    const head = held.subarray(0, FILE_HEAD.length);
     if (compareBytes(head, FILE_HEAD) !== 0) throw damaged('not a file of records');
-    offset = head.length;
+    skip(head.length);
     for (;;) {
-      const ahead = await take(LENGTH_BYTES);
-      if (ahead.length === 0) return;
-      const length = ahead.length < LENGTH_BYTES ? 0 : lengthOfEntry(ahead);
-      if (length === 0 || length > ENTRY_BYTES_MAX) throw damaged(`an entry of ${length} bytes`);
-      const rest = await take(length);
-      if (rest.length < length) throw damaged('the file is cut short');
-      const row = decodeEntry(rest, nodeDigest.crc32);
-      if (typeof row === 'string') throw damaged(row);
-      yield row;
-      offset += LENGTH_BYTES + length;
+      const { rows, bytes, damage, nextBytes } = decodeEntries(held, nodeDigest.crc32);
+      skip(bytes);
+      if (rows.length > 0) yield rows;
+      if (damage !== undefined) throw damaged(damage);
+      if (await fill(nextBytes)) continue;
+      if (held.length > 0) throw damaged('the file is cut short');
+      return;
     }
   } finally {
     await handle.close();
   }
+}
+
+/** The same, entry by entry. */
+export async function* readRecordsFile(
+  path: string,
+  heard?: (bytes: Uint8Array) => void,
+): AsyncGenerator<BackupRow> {
+  for await (const rows of readRecordBatches(path, heard)) yield* rows;
 }
 
 /** Throws a failure if a backup was begun in `dir` and never finished. */

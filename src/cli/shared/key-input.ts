@@ -28,7 +28,7 @@ export const withGroup = (command: Command): Command =>
 export const withDatabase = (command: Command, what = 'the database, as in a Redis URL'): Command =>
   command.option('--db <n>', `${what}: 0 to ${DATABASE_COUNT - 1} (default: 0)`, databaseFrom);
 
-const databaseFrom = (text: string): number => {
+export const databaseFrom = (text: string): number => {
   if (/^\d+$/.test(text) && Number(text) < DATABASE_COUNT) return Number(text);
   throw new InvalidArgumentError(`expected 0 to ${DATABASE_COUNT - 1}, found ${text}`);
 };

@@ -14,6 +14,7 @@ export class Progress {
   #isOnTerminal = false;
   #done = 0;
   #bytes = 0;
+  #records = 0;
   #toldMs = performance.now();
 
   constructor(unit: string, total: number, isShown: boolean) {
@@ -26,13 +27,16 @@ export class Progress {
     return this.#done;
   }
 
+  /** `by` may be a fraction, so that a large unit has a time left before it ends. */
   step(by = 1): void {
     this.#done += by;
     this.#tell('now and then');
   }
 
-  moved(bytes: number): void {
+  /** Counts for the rates, and not for the time left. */
+  moved(bytes: number, records = 0): void {
     this.#bytes += bytes;
+    this.#records += records;
     this.#tell('now and then');
   }
 
@@ -52,13 +56,18 @@ export class Progress {
     if (!this.#isShown || (when !== 'now' && nowMs - this.#toldMs < this.#pauseMs)) return;
     this.#toldMs = nowMs;
     const tookMs = Math.max(1, nowMs - this.#beganMs);
-    const leftMs =
-      this.#done === 0 ? undefined : (tookMs / this.#done) * (this.#total - this.#done);
-    const rate = `${bytesText((this.#bytes * 1000) / tookMs)}/s`;
-    const left = when === 'now' ? `in ${ageText(tookMs)}` : `${ageText(leftMs)} left`;
-    const moved = this.#bytes === 0 ? '' : `${bytesText(this.#bytes)}, ${rate}, `;
+    const perSecond = (amount: number): number => Math.round((amount * 1000) / tookMs);
+    // Fractions may add up to a little less than a whole.
+    const parts = [`${Math.floor(this.#done + 1e-6)} of ${this.#total} ${this.#unit}`];
+    if (this.#bytes > 0)
+      parts.push(bytesText(this.#bytes), `${bytesText(perSecond(this.#bytes))}/s`);
+    if (this.#records > 0) parts.push(`${perSecond(this.#records)} records/s`);
+    if (when === 'now') parts.push(`in ${ageText(tookMs)}`);
+    else if (this.#done > 0) {
+      parts.push(`${ageText((tookMs / this.#done) * Math.max(0, this.#total - this.#done))} left`);
+    }
+    const line = parts.join(', ');
     this.#isOnTerminal = process.stderr.isTTY;
-    const line = `${this.#done} of ${this.#total} ${this.#unit}, ${moved}${left}`;
     process.stderr.write(process.stderr.isTTY ? `\r\x1b[K${line}` : `${line}\n`);
   }
 }

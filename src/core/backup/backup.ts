@@ -92,8 +92,6 @@ const CHECKSUM_BYTES = 4;
 /** No entry is longer; a larger length is damage. */
 export const ENTRY_BYTES_MAX = 256 * 1024 * 1024;
 
-export const lengthOfEntry = (bytes: Uint8Array): number => uint32At(bytes, 0);
-
 /** Decodes what follows the length; if it is damaged, returns the reason in words. */
 export const decodeEntry = (
   bytes: Uint8Array,
@@ -112,6 +110,38 @@ export const decodeEntry = (
     key: isPacked ? unpackedKey(byteString(name)) : keyOfBytes(name),
     record: body.slice(keyEnd),
   };
+};
+
+export type DecodedEntries = {
+  readonly rows: readonly BackupRow[];
+  /** How many bytes those take. */
+  readonly bytes: number;
+  /** How many bytes must follow them before another entry can be decoded. */
+  readonly nextBytes: number;
+  /** What is wrong with the entry that follows them, in words. */
+  readonly damage?: string;
+};
+
+/** Decodes entries until one is damaged or cut off. Of a Buffer the records are views. */
+export const decodeEntries = (
+  entries: Uint8Array,
+  crc32: (bytes: Uint8Array) => number,
+): DecodedEntries => {
+  const rows: BackupRow[] = [];
+  let bytes = 0;
+  while (bytes + LENGTH_BYTES <= entries.length) {
+    const length = uint32At(entries, bytes);
+    const nextBytes = LENGTH_BYTES + length;
+    if (length === 0 || length > ENTRY_BYTES_MAX) {
+      return { rows, bytes, nextBytes, damage: `an entry of ${length} bytes` };
+    }
+    if (bytes + nextBytes > entries.length) return { rows, bytes, nextBytes };
+    const row = decodeEntry(entries.subarray(bytes + LENGTH_BYTES, bytes + nextBytes), crc32);
+    if (typeof row === 'string') return { rows, bytes, nextBytes, damage: row };
+    rows.push(row);
+    bytes += nextBytes;
+  }
+  return { rows, bytes, nextBytes: LENGTH_BYTES };
 };
 
 /** Parses a manifest. Throws RangeError that names what is wrong. */

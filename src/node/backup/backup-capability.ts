@@ -2,7 +2,9 @@
 import type { Capability } from '../capability/capability.ts';
 import { backupCommands } from './backup-commands.ts';
 import type { BackupParts } from './backup-commands.ts';
+import { restoreCommands } from './restore-commands.ts';
+import type { RestoreParts } from './restore-commands.ts';
 
-export const backup = (dependencies: BackupParts): Capability => ({
-  commands: backupCommands(dependencies),
+export const backup = (dependencies: BackupParts & RestoreParts): Capability => ({
+  commands: { ...backupCommands(dependencies), ...restoreCommands(dependencies) },
 });
