@@ -189,6 +189,8 @@ export class HeldRows {
     const first = from === undefined ? 0 : groupIn(from, 0, from.length);
     const last = to === undefined ? Infinity : groupIn(to, 0, to.length);
     if (first === last) return this.#groups.has(first) ? [first] : [];
+    // The range of a whole partition ends in the next group.
+    if (first + 1 === last) return [first, last];
     return this.groups().filter((prefix) => prefix >= first && prefix <= last);
   }
 }
