@@ -6,12 +6,13 @@ import { CommandFailure, EXIT } from './shared/exit.ts';
 import { programFor } from './program.ts';
 import { note } from './shared/terminal.ts';
 
-/** Ends with `exitCode`, even if the message cannot be written. */
 const fail = (message: string, exitCode: number): void => {
-  process.stderr.on('error', () => undefined);
   note(message);
   process.exitCode = exitCode;
 };
+
+// A job goes on, and keeps its exit code, when nobody reads its progress or its messages any more.
+process.stderr.on('error', () => undefined);
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   // On EPIPE the reader, `head` say, has seen enough. Otherwise the work may have been done.

@@ -44,11 +44,13 @@ export const showing = <T>(
   isOver: (found: T) => boolean = () => false,
 ): Promise<void> =>
   withClient(flags, async (client) => {
+    // In a pipe or a file, an empty line separates the looks.
+    const [before, after] =
+      flags.watch === undefined ? ['', ''] : process.stdout.isTTY ? [CLEAR, ''] : ['', '\n'];
     for (;;) {
       const found = await look(client);
       if (flags.json === true) print(found);
-      else
-        process.stdout.write((flags.watch === undefined ? '' : CLEAR) + printable(textOf(found)));
+      else process.stdout.write(before + printable(textOf(found)) + after);
       if (flags.watch === undefined || isOver(found)) return;
       await sleep(1000 * (flags.watch === true ? WATCH_SECONDS : Math.max(1, flags.watch)));
     }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
-import { byteString, showBytes } from '../../core/base/ids.ts';
+import { KEY_BYTES_MAX, byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import { DEFAULT_CONFIG } from '../../node/config/config.ts';
@@ -114,7 +114,7 @@ const copyKeys = async (
       report.bytes += outcome.bytes;
       progress.moved(outcome.bytes);
     } else if (outcome.type === 'gone') report.gone += 1;
-    else report.skipped.push({ key: showBytes(key), reason: outcome.reason });
+    else report.skipped.push({ key: nameOf(key), reason: outcome.reason });
   };
   // The pattern is applied here, not by SCAN, so that the progress counts all keys.
   const glob = new Glob(byteString(Buffer.from(match)));
@@ -129,7 +129,14 @@ const copyKeys = async (
   const workers = await Promise.allSettled(Array.from({ length: KEYS_AT_ONCE }, work));
   progress.end();
   for (const worker of workers) if (worker.status === 'rejected') throw worker.reason;
+  if (total > 0 && report.copied + report.gone + report.skipped.length === 0) {
+    report.notes.push(`no key matches "${match}": a pattern covers the whole name, as in 'sess:*'`);
+  }
 };
+
+/** The name of a key in Redis may have 512 MiB. */
+const nameOf = (key: Uint8Array): string =>
+  showBytes(key.subarray(0, KEY_BYTES_MAX)) + (key.length > KEY_BYTES_MAX ? '…' : '');
 
 /** Once some keys are written, a failure is no longer a refusal. */
 const interrupted = (error: unknown, copied: number): unknown => {
