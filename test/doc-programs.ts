@@ -100,6 +100,7 @@ const start = (file, cwd, name) => {
   const env = { ...process.env, FORCE_COLOR: '0', NAME: name };
   const options = { cwd, env, timeout: DEADLINE_MS, killSignal: 'SIGKILL' };
   const child = spawn(process.execPath, [file], options);
+  child.stdin.end();
   const run = { child, stdout: '', stderr: '', closed: once(child, 'close') };
   child.stdout.on('data', (text) => (run.stdout += text));
   child.stderr.on('data', (text) => (run.stderr += text));

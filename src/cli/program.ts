@@ -1,7 +1,7 @@
 /** Every command of `coterie` and its file. Only the file of the command that runs is loaded. */
 import { Command } from 'commander';
 import { VERSION } from '../core/base/version.ts';
-import { path } from './shared/flag-values.ts';
+import { folder, path } from './shared/flag-values.ts';
 import { printable, withoutPasswords } from './shared/terminal.ts';
 
 type Home = {
@@ -72,6 +72,7 @@ const HOMES: Readonly<Record<string, readonly Home[]>> = {
       names: ['restore'],
       load: async () => (await import('./backup/restore.ts')).addRestoreCommand,
     },
+    { names: ['export'], load: async () => (await import('./backup/export.ts')).addExportCommand },
     { names: ['import'], load: async () => (await import('./import/import.ts')).addImportCommand },
     {
       names: ['verify', 'compact'],
@@ -120,7 +121,8 @@ const everywhere = (command: Command, typed: string): void => {
     if (/[<[](file|dir)[>\]]/.test(option.flags)) option.argParser(path);
   }
   for (const argument of command.registeredArguments) {
-    if (['file', 'dir'].includes(argument.name())) argument.argParser(path);
+    if (argument.name() === 'file') argument.argParser(path);
+    if (argument.name() === 'dir') argument.argParser(folder);
   }
   command
     .exitOverride()

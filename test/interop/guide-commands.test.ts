@@ -6,6 +6,7 @@
  * - A block that begins with `# Machine 3 is lost.` first kills the nodes of that machine.
  * - An `export` line also holds for the later blocks that start no node.
  * - A comment at the end of a command is a line of the block's output.
+ * - The guide's programs lie in the folder, under the names in their first lines.
  * - Steps that change the system, such as installing a service, are `console` blocks and do not run.
  */
 import * as assert from 'node:assert/strict';
@@ -15,6 +16,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { PROGRAMS } from '../doc-programs.ts';
 import { eventually } from '../eventually.ts';
 import { MAIN } from '../launch.ts';
 import { suite } from '../suite.ts';
@@ -74,6 +76,9 @@ const follow = async (guide: string, givenPorts = {}): Promise<string> => {
   const dir = mkdtempSync(join(tmpdir(), 'coterie-guide-'));
   const command = `#!/bin/sh\nexec "${process.execPath}" "${MAIN}" "$@"\n`;
   writeFileSync(join(dir, 'coterie'), command, { mode: 0o755 });
+  for (const { document, file, code } of PROGRAMS) {
+    if (document.endsWith(guide)) writeFileSync(join(dir, file), code);
+  }
   const shells = [];
   const run = async (script: string, folder: string, awaited?: RegExp) => {
     const shell = startShell(script, join(dir, folder), dir);

@@ -6,7 +6,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { PROGRAMS } from '../doc-programs.ts';
 import { MAIN } from '../launch.ts';
 import { CA, N1_CERT, N1_KEY } from '../live/certificates.ts';
 import { startNodes } from '../redis/nodes.ts';
@@ -23,7 +25,7 @@ const dir = mkdtempSync(join(tmpdir(), 'coterie-import-'));
 let cluster, redis, source, target;
 
 importing.before(async () => {
-  redis = await startRedis();
+  redis = await startRedis(['--enable-debug-command', 'local']);
   cluster = await startNodes(3, { config: { valueBytesMax: VALUE_BYTES_MAX } });
   [source, target] = [respClient(redis.url), cluster.connect(1)];
 });
@@ -107,6 +109,38 @@ importing('copies strings, hashes and sets, byte for byte and with their expirie
   );
 });
 
+importing("an export, loaded by the guide's program, gives Redis its keys back", async () => {
+  const bytes = String.fromCharCode(...numbers(256));
+  const large = numbers(12_000).map(String);
+  await source.pipeline([
+    ['SET', bytes, bytes],
+    ['SET', 'lines', 'a\r\n\xe2\x80\xa8b'],
+    ['SET', 'empty', ''],
+    ['HSET', 'hash', bytes, '1', 'f', bytes],
+    ['RPUSH', 'list', ...large, ...large],
+    'HSET text __proto__ 1',
+    'SADD set a b',
+    'ZADD ranks -inf a inf b 0.1 c 1e300 d',
+    'SET visits 41',
+  ]);
+  await reportOf(redis.url);
+  for (const store of [source, target]) {
+    await store.pipeline(['INCR visits', 'PEXPIREAT set 4102444800000']);
+    await store.pipeline(['SELECT 5', 'SET visits other', 'SELECT 0']);
+  }
+  const digest = await source.call('DEBUG DIGEST');
+  assert.match(digest, /[\da-f]{40}/);
+  await source.pipeline(['FLUSHALL', 'RPUSH list stale', 'SET set stale']);
+  const { code } = PROGRAMS.find(({ file }) => file === 'to-redis.mjs');
+  writeFileSync(join(dir, 'to-redis.mjs'), code);
+  const script = `"$0" "$1" backup b --timeout 60s --url "$2" &&
+    "$0" "$1" export b | "$0" to-redis.mjs | redis-cli -u "$3" --pipe`;
+  const args = ['-c', script, process.execPath, MAIN, cluster.nodes[0].url, redis.url];
+  assert.match((await promisify(execFile)('sh', args, { cwd: dir })).stdout, /errors: 0/);
+  assert.deepEqual(await source.call('DEBUG DIGEST'), digest);
+  assert.equal(await source.call('PEXPIRETIME set'), ':4102444800000');
+});
+
 importing('a second run replaces each key whole, and leaves other keys alone', async () => {
   await source.pipeline(['SET n 5', 'SADD s a b', 'EXPIRE s 9999', 'HSET h f 1 g 2', 'SET t x']);
   await reportOf(redis.url);
@@ -172,6 +206,13 @@ importing('lists what it skips, and keeps what the cluster has under those names
     'skipped "ranks": one of its members has over 65536 bytes',
   ]);
   assert.deepEqual(await target.pipeline(['GET heavy', 'DBSIZE']), ['$kept', ':3']);
+});
+
+importing('shortens a huge name, and says when its pattern matches nothing', async () => {
+  await source.pipeline([['SET', 'k'.repeat(3_000_000), 'v'], 'SET sess:1 v']);
+  const { copied, skipped } = await reportOf(redis.url);
+  assert.deepEqual([copied, skipped[0].key], [1, `${'k'.repeat(1024)}…`]);
+  assert.match((await reportOf(redis.url, ['--match', 'sess:'])).notes.join(), /no key matches/);
 });
 
 importing('takes one database and a pattern, and names the other databases', async () => {

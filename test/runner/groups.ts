@@ -25,6 +25,7 @@ const LONG: readonly string[] = [
   'live/coordination',
   'live/doc-programs',
   'live/everyday-commands',
+  'live/export',
   'live/keys-and-values',
   'live/membership',
   'live/one-link',

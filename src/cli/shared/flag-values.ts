@@ -1,4 +1,5 @@
 /** The shared parsers as commander takes them; it adds the name of the flag to an error. */
+import { existsSync } from 'node:fs';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { userPath } from '../../adapters/user-path.ts';
@@ -56,4 +57,11 @@ export const path = (text: string): string => {
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }
+};
+
+/** A folder is no pipe, and an empty name is mostly a shell's variable that was not set. */
+export const folder = (text: string): string => {
+  if (text === '') throw new InvalidArgumentError('expected the name of a folder');
+  if (text !== '-' || existsSync(text)) return path(text);
+  throw new InvalidArgumentError('expected a folder, not stdin or stdout; one named - is ./-');
 };

@@ -1,4 +1,5 @@
 /** Keeps users' text from acting on a terminal: escape codes are shown, never obeyed. */
+import { isUtf8 } from 'node:buffer';
 import { showBytes } from '../../core/base/ids.ts';
 
 /** Control characters but tabs and line ends, and the characters that reorder a line. */
@@ -8,14 +9,11 @@ const ACTIVE = /(?![\t\n]|\r\n)[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu;
 export const printable = (text: string): string =>
   text.replace(ACTIVE, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
+const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+
 /** Undefined if `bytes` are not UTF-8. */
-export const utf8Of = (bytes: Uint8Array): string | undefined => {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
-};
+export const utf8Of = (bytes: Uint8Array): string | undefined =>
+  isUtf8(bytes) ? utf8.decode(bytes) : undefined;
 
 /** Writes a value to stdout: unchanged to a file or a pipe, escaped to a terminal. */
 export const writeValue = (value: Uint8Array): void => {
