@@ -1,23 +1,30 @@
 /** Backups where something is amiss: a node that dies meanwhile, a file that lost its end. */
 import * as assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createConnection, createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
+import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { startNode } from '../../src/index.ts';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
-import { FILE_HEAD, LENGTH_BYTES, encodeEntry, fileNameOf } from '../../src/core/backup/backup.ts';
+import {
+  FILE_HEAD,
+  LENGTH_BYTES,
+  encodeEntries,
+  fileNameOf,
+} from '../../src/core/backup/backup.ts';
 import type { BackupFile, BackupManifest } from '../../src/core/backup/backup.ts';
 import { bytesOfKey, keyOfText } from '../../src/core/base/ids.ts';
 import { encodeRecord } from '../../src/core/record/record-bytes.ts';
 import { EMPTY_RECORD } from '../../src/core/record/record.ts';
 import { partitionOf } from '../../src/core/ring/ring.ts';
 import { suite } from '../suite.ts';
-import { cli } from './harness.ts';
+import { LiveCluster, cli, startCli } from './harness.ts';
 
 const backups = suite('backups');
 const dir = mkdtempSync(join(tmpdir(), 'coterie-backup-'));
@@ -30,6 +37,8 @@ const ANSWERED = 3;
 /** Only a page of a backup says how its node stands to the partition, only a restore what was taken. */
 const PAGE = 'standing';
 const TAKEN = 'taken';
+/** Partitions that a backup of three nodes copies at once. */
+const AT_ONCE = 9;
 
 /** A way to the node at `port` on which its later answers with this `word` are lost; how many were. */
 const lossyWayTo = async (
@@ -40,7 +49,9 @@ const lossyWayTo = async (
   const server = createServer((client) => {
     const node = createConnection(port, '127.0.0.1');
     node.on('data', (data) => {
-      if (data.includes(word) && ++answers > ANSWERED) way.lost += 1;
+      const count = data.toString('latin1').split(word).length - 1;
+      answers += count;
+      if (count > 0 && answers > ANSWERED) way.lost += count;
       else client.write(data);
     });
     client.on('data', (data) => node.write(data));
@@ -103,12 +114,13 @@ backups('waits once for a node that falls silent, as long as the others are enou
     const { code, stdout, stderr } = await cli(['backup', folder], url);
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^40 records/);
-    assert.equal(way.lost, 1);
+    assert.ok(way.lost >= 1 && way.lost <= AT_ONCE, `${way.lost} answers were awaited in vain`);
     const text = readFileSync(join(folder, 'manifest.json'), 'utf8');
     const { files, format, features } = JSON.parse(text) as BackupManifest;
     assert.deepEqual([format, features], [1, undefined], 'streams change no record');
     const withAll = files.filter(({ sources }) => sources.length === 3);
-    assert.deepEqual([files.length, withAll.length], [PARTITIONS, ANSWERED]);
+    assert.equal(files.length, PARTITIONS);
+    assert.ok(withAll.length <= ANSWERED);
   }),
 );
 
@@ -203,15 +215,110 @@ backups('a backup that was interrupted, or holds a part only, is called that', a
     const { code, stderr } = await cli(['restore', part, '--partition', '3,9'], node.url);
     assert.equal(code, 2, stderr);
     assert.match(stderr, /--partition: the backup does not hold 9/);
-    for (const command of ['verify', 'backup', 'restore']) {
-      const url = command === 'verify' ? undefined : node.url;
+    for (const command of ['verify', 'export', 'restore']) {
+      const url = command === 'restore' ? node.url : undefined;
       const refused = await cli([command, begun], url);
       assert.equal(refused.code, 3, command);
-      assert.match(refused.stderr, /begun is an unfinished backup: empty the folder/, command);
+      assert.match(refused.stderr, /begun is an unfinished backup: back up again/, command);
     }
+    assert.equal((await cli(['backup', begun, '--partition', '2,1-2'], node.url)).code, 0);
+    assert.match((await cli(['verify', begun])).stdout, /in 2 of 16 partitions/);
   } finally {
     await node.stop();
   }
+});
+
+backups(
+  'has every earlier write, though clients write, a node joins and another dies',
+  async () => {
+    const busy = join(dir, 'busy');
+    const cluster = await LiveCluster.start(3, ['--partitions', '32']);
+    try {
+      await cluster.startStranger('n4');
+      await using db = connect(cluster.urls.slice(0, 3), { timeoutMs: 60_000 });
+      const keys = Array.from({ length: 1500 }, (_, i) => (i % 3 ? `k:${i}` : ['k:group', `${i}`]));
+      for (let at = 0; at < keys.length; at += 100) {
+        await Promise.all(keys.slice(at, at + 100).map((key) => db.put(key, 'v'.repeat(100))));
+      }
+      const members = Array.from({ length: 3000 }, (_, i) => `${i}`.padStart(40, '0'));
+      await db.operate('k:large', [['sadd', ...members]]);
+      const run = async (...args) => {
+        const { code, stdout, stderr } = await cli([...args, '--timeout', '15s'], cluster.urls[0]);
+        assert.equal(code, 0, stderr);
+        return stdout;
+      };
+      // With so small pages, the backup lasts while the others act.
+      await run('config', 'set', 'streams.pageBytes', '2000', '--every-node');
+      let isWriting = true;
+      const writing = (async () => {
+        for (let i = 0; isWriting; i++) {
+          const writes = [db.put(`later:${i}`, 'v'), db.operate('k:large', [['sadd', `${i}`]])];
+          await Promise.allSettled(writes);
+        }
+      })();
+      const backingUp = run('backup', busy).finally(() => (isWriting = false));
+      await run('node', 'join', 'n4', '--yes');
+      assert.ok(isWriting, 'the backup still runs');
+      await cluster.kill('n2');
+      await Promise.all([backingUp, writing]);
+      assert.equal((await cli(['verify', busy])).code, 0);
+      const { stdout } = await cli(['export', busy, '--prefix', 'k:']);
+      const lines = stdout.trimEnd().split('\n').map(JSON.parse);
+      assert.equal(lines.length, keys.length + 1);
+      const held = new Set(lines.find(({ key }) => key === 'k:large').members);
+      assert.ok(members.every((member) => held.has(member)));
+    } finally {
+      await cluster.end();
+    }
+  },
+);
+
+backups('comes through a link on which a few whole pages would take too long', async () => {
+  const [port] = await freePorts(1);
+  const bytesPerMs = 400;
+  let carried = 0;
+  await using way = createServer((client) => {
+    const node = createConnection(port, '127.0.0.1');
+    client.pipe(node);
+    node.on('data', (data) => {
+      carried += data.length;
+      client.write(data);
+      node.pause();
+      setTimeout(() => node.resume(), data.length / bytesPerMs);
+    });
+    for (const each of [client, node]) each.on('error', () => undefined);
+    client.on('close', () => node.destroy());
+  }).listen(0, '127.0.0.1');
+  await once(way, 'listening');
+  const url = `ws://127.0.0.1:${way.address().port}`;
+  await using node = await startNode({
+    dataDir: join(dir, 'narrow'),
+    logLevel: 'silent',
+    partitions: 4,
+    listen: `127.0.0.1:${port}`,
+    advertise: url,
+    // Among clients, pages are a quarter of this.
+    config: { streams: { pageBytes: 4 * 2 ** 20 } },
+  });
+  for (let i = 0; i < 200; i++) await node.client().put(`k${i}`, new Uint8Array(20_000));
+  const { code, stdout, stderr } = await cli(['backup', join(dir, 'slowly')], url);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^200 records/);
+  assert.ok(carried < 4_500_000, `no page timed out and came again: ${carried} bytes`);
+});
+
+backups('a folder is no pipe, and a pipe gets no codes of a terminal', async () => {
+  await using node = await startNode({ dataDir: join(dir, 'piped'), logLevel: 'silent' });
+  for (const name of ['-', '']) {
+    const { code, stderr } = await cli(['backup', name], node.url);
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, /expected (a|the name of a) folder/);
+  }
+  const { stdout } = await cli(['transfers', '--watch'], node.url);
+  assert.match(stdout, /^no partitions are moving\n/);
+  const unread = startCli(['backup', join(dir, 'unread')], node.url);
+  unread.stderr.destroy();
+  assert.deepEqual(await once(unread, 'exit'), [0, null], 'nobody reads its progress');
 });
 
 backups('verify says of each file of a backup what is wrong with it', async () => {
@@ -230,7 +337,7 @@ backups('verify says of each file of a backup what is wrong with it', async () =
     { keys = keysOf(partition), form = record, ...said }: FileWish = {},
   ): BackupFile => {
     const rows = keys.map((key) =>
-      encodeEntry({ key: keyOfText(key), record: form }, nodeDigest.crc32),
+      encodeEntries([{ key: keyOfText(key), record: form }], nodeDigest.crc32),
     );
     const bytes = Buffer.concat([FILE_HEAD, ...rows]);
     const file = fileNameOf(partition);

@@ -94,7 +94,10 @@ operator(
       await source.kill('n2');
       const few = await cli(['backup', join(dir, 'few')], source.urls[0]);
       assert.deepEqual([few.code, /too few owners/.test(few.stderr)], [3, true]);
-      assert.equal(readdirSync(join(dir, 'few')).length, 1, 'it does not copy the rest in vain');
+      const begun = readdirSync(join(dir, 'few'), { recursive: true });
+      assert.ok(begun.length < 10, 'it does not copy the rest in vain');
+      const advised = await json(['backup', join(dir, 'few'), '--partial'], source.urls[0]);
+      assert.deepEqual([advised.records, advised.incomplete.length], [43, 256]);
     } finally {
       await source.end();
     }

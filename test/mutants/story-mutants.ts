@@ -124,6 +124,33 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     changes: [['src/node/replica/completeness', 'written === storage.birthmark()', 'true']],
     story: ['test/sim/backup-stories', 'a directory that was copied knows it'],
   },
+  // Seeds take no backups.
+  {
+    name: 'a backup that trusts the leaves of a disk that lost rows (C12)',
+    changes: [['src/node/backup/entry-pages', 'sums[leaf] !== tree.leafAt(leaf)', 'false']],
+    story: ['test/sim/backup-page-stories', 'a row that the primary has lost'],
+  },
+  {
+    name: 'a backup that ignores the leaves that did not add up (C12)',
+    changes: [['src/cli/backup/partition-copy', '|| unaccounted.has(leaf)', '']],
+    story: ['test/sim/backup-page-stories', 'since it is written to'],
+  },
+  {
+    name: 'a backup that compares leaves before they are durable (C12)',
+    changes: [
+      [
+        'src/node/backup/backup-commands',
+        'store.whenAllDurable(() => answer(told))',
+        'answer(told)',
+      ],
+    ],
+    story: ['test/sim/backup-page-stories', 'only buffered outlasts its crash'],
+  },
+  {
+    name: 'a backup that counts on a primary that died (C12)',
+    changes: [['src/cli/backup/partition-copy', 'primary?.isComplete !== true', '!primary']],
+    story: ['test/sim/backup-page-stories', 'if the primary dies'],
+  },
   // A writer must go on beside the delete.
   {
     name: 'a delete that forgets the runs that it saw (T3)',

@@ -45,6 +45,7 @@ const LONG: readonly string[] = [
   'live/trouble',
   'live/unread-log',
   'sim/admission-stories',
+  'sim/backup-page-stories',
   'sim/backup-stories',
   'sim/group-stories',
   'sim/heavy-requests',

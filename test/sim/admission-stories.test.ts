@@ -431,6 +431,31 @@ stories('a backup gets small pages with rests among clients, and whole ones with
   assert.deepEqual(pages, [7, 7, 20]);
 });
 
+stories('a backup keeps the floor of joins, unless requests wait a fifth of their timeout', () => {
+  const { world, serve, setTimeoutMs } = withFloors();
+  const read = { type: 'admin', command: 'backup.page', args: { partition: 0 }, timeoutMs: 3000 };
+  /** The share of the floor at which two readers get pages, if they rest as they are told. */
+  const paceOf = () => {
+    let [bytes, isReading] = [0, true];
+    const readPage = () =>
+      world.ask(world.hosts[1], read, ({ result }) => {
+        bytes += result.entries.length;
+        if (isReading) world.hosts[1].clock.setTimeout(readPage, result.restMs + 1);
+      });
+    serve(3000);
+    readPage();
+    readPage();
+    serve(2000);
+    isReading = false;
+    return bytes / (2 * FLOOR);
+  };
+  const atFloor = paceOf();
+  assert.ok(atFloor > 0.9 && atFloor < 1.2, `${atFloor}`);
+  setTimeoutMs(45);
+  const yielding = paceOf();
+  assert.ok(yielding > 0 && yielding < 0.6, `${yielding}`);
+});
+
 stories('hints are delivered in small batches among clients', () => {
   const { world, serve, fill, sent } = withSlowClients();
   world.crash(world.hosts[2]);

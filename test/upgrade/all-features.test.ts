@@ -1,5 +1,7 @@
 /** A rolling upgrade from each release that has sites, groups, watches, typed and strong keys. */
 import * as assert from 'node:assert/strict';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
 import { eventually } from '../eventually.ts';
 import { RELEASES } from '../release/build.ts';
 import { checkCollections, writeCollections } from '../release/sample-collections.ts';
@@ -95,10 +97,45 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
   assert.equal((await run('status', '--every-node')).code, 0);
 };
 
+/** The commands of both builds back up old, mixed and new nodes. The release reads each backup. */
+const backUpMeanwhile = async (release, { dir, urls, start, settled, running }) => {
+  const old = await release.load('./client');
+  await using db = old.connect(urls.slice(0, 3), PATIENT);
+  await settled(({ features }) => features.pending.length === 0);
+  await writeSample(db, old);
+  await writeRows(db, old);
+  await writeKeys(db);
+  if ((await db.status()).features.enabled.includes('collections')) await writeCollections(db);
+  let first;
+  for (const upgraded of [[], [0], [1, 2]]) {
+    for (const at of upgraded) {
+      assert.equal(await running.get(at).end(), 0);
+      await start(at, today);
+      await settled();
+    }
+    for (const build of [release, today]) {
+      const backup = mkdtempSync(join(dir, 'backup-'));
+      const { code, stderr } = await build.cli(['backup', backup, '--url', urls[0]]);
+      assert.equal(code, 0, stderr);
+      assert.equal((await release.cli(['verify', backup])).code, 0);
+      const { stdout } = await today.cli(['export', backup]);
+      assert.equal(stdout, (first ??= stdout));
+    }
+  }
+  assert.match(first, /"key":"room","sort":"alice"/);
+  assert.match(first, /"key":"founded:value"/);
+};
+
 for (const commit of RELEASES.slice(1)) {
+  let release;
   upgrade(`${commit}: no request is refused, and no write is lost or applied twice`, () => {
-    const release = buildRelease(commit);
+    release ??= buildRelease(commit);
     return withCluster(release, (cluster) => upgradeUnderLoad(release, cluster), TWO_SITES);
+  });
+
+  upgrade(`${commit}: backups have the same keys, whichever build sends or takes them`, () => {
+    release ??= buildRelease(commit);
+    return withCluster(release, (cluster) => backUpMeanwhile(release, cluster), TWO_SITES);
   });
 }
 

@@ -195,6 +195,12 @@ upgrade(`${commit}: today's node joins beside it without streams, and its backup
     assert.deepEqual([features.enabled, streams.records], [[], 0]);
     assert.match(await run(today, joiner.url, 'features'), /streams is not .*: upgrade n2, n3/);
 
+    for (const [at, build] of [today, release].entries()) {
+      await run(build, urls[0], 'backup', join(dir, `mixed-${at}`));
+      const { stdout } = await today.cli(['export', join(dir, `mixed-${at}`), '--prefix=plain:']);
+      assert.equal(stdout.match(/"value of plain:/g).length, 40);
+    }
+
     // Before any read, which would repair what is missing.
     const copies = new Map();
     for (const url of [...urls, joiner.url]) {

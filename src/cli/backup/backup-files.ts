@@ -1,5 +1,5 @@
 /** Reads the files of a backup entry by entry: a partition may be larger than memory. */
-import { open, readdir } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FILE_HEAD, MANIFEST, decodeEntries, parseManifest } from '../../core/backup/backup.ts';
 import type { BackupManifest, BackupRow } from '../../core/backup/backup.ts';
@@ -7,6 +7,7 @@ import { parseList } from '../../core/input/words.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import { nodeDigest } from '../../adapters/node-digest.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
+import { refuseUnfinished } from './backup-folder.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -70,14 +71,6 @@ export async function* readRecordsFile(
   for await (const rows of readRecordBatches(path, heard)) yield* rows;
 }
 
-/** Throws a failure if a backup was begun in `dir` and never finished. */
-export const refuseUnfinished = async (dir: string): Promise<void> => {
-  const names = await readdir(dir).catch((): string[] => []);
-  if (names.includes(MANIFEST) || !names.some((name) => /^p\d+\.records/.test(name))) return;
-  const what = 'an unfinished backup: empty the folder and back up again';
-  throw new CommandFailure(`${dir} is ${what}`, EXIT.refused);
-};
-
 /** The manifest of the backup in `dir`. Throws a failure that says why there is none. */
 export const manifestOf = async (dir: string): Promise<BackupManifest> => {
   await refuseUnfinished(dir);
@@ -95,7 +88,7 @@ export const partitionsIn = (list: string | undefined, partitions: number): read
   if (list === undefined) return Array.from({ length: partitions }, (_, index) => index);
   const parts = parseList(list)!;
   if (parts.length === 0) throw usage('--partition: expected a list such as 3,7,10-12, found none');
-  return parts.flatMap((part) => {
+  const named = parts.flatMap((part) => {
     const [, from, to = from] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part) ?? [];
     const [first, last] = [Number(from), Number(to)];
     if (from === undefined || first > last || last >= partitions) {
@@ -103,4 +96,5 @@ export const partitionsIn = (list: string | undefined, partitions: number): read
     }
     return Array.from({ length: last - first + 1 }, (_, i) => first + i);
   });
+  return [...new Set(named)];
 };

@@ -10,7 +10,6 @@
  *
  * A key that is not plain is packed, and the top bit of its length is set (row-keys.ts).
  */
-import { ByteWriter } from '../base/byte-writer.ts';
 import { uint32At } from '../base/bytes.ts';
 import { FEATURES, isFeatureName, unsupported } from '../ring/features.ts';
 import { byteString, keyOfBytes } from '../base/ids.ts';
@@ -72,18 +71,28 @@ export type BackupManifest = {
 export const fileNameOf = (partition: number): string =>
   `p${String(partition).padStart(5, '0')}.records`;
 
-export const encodeEntry = (
-  { key, record }: BackupRow,
+/** The entries of `rows`, one after another. */
+export const encodeEntries = (
+  rows: readonly BackupRow[],
   crc32: (bytes: Uint8Array) => number,
 ): Uint8Array => {
-  const name = packedKey(key);
-  const writer = new ByteWriter();
-  writer.uint32(2 + name.length + record.length + CHECKSUM_BYTES);
-  writer.uint16(taggedLength(key));
-  writer.byteString(name);
-  writer.raw(record);
-  writer.uint32(crc32(writer.view().subarray(LENGTH_BYTES)));
-  return writer.take();
+  const bytesOf = ({ key, record }: BackupRow): number =>
+    2 + untagged(taggedLength(key)).length + record.length + CHECKSUM_BYTES;
+  const entries = new Uint8Array(rows.reduce((sum, row) => sum + LENGTH_BYTES + bytesOf(row), 0));
+  const numbers = new DataView(entries.buffer);
+  let at = 0;
+  for (const row of rows) {
+    const name = packedKey(row.key);
+    const from = at + LENGTH_BYTES;
+    const end = from + 2 + name.length + row.record.length;
+    numbers.setUint32(at, end + CHECKSUM_BYTES - from);
+    numbers.setUint16(from, taggedLength(row.key));
+    for (let i = 0; i < name.length; i++) entries[from + 2 + i] = name.charCodeAt(i);
+    entries.set(row.record, from + 2 + name.length);
+    numbers.setUint32(end, crc32(entries.subarray(from, end)));
+    at = end + CHECKSUM_BYTES;
+  }
+  return entries;
 };
 
 /** Each entry begins with its length, in this many bytes. */
@@ -203,6 +212,34 @@ export type Standing = {
   readonly owners: number;
   /** Whether the node owns the partition and holds all of it. */
   readonly isComplete: boolean;
+};
+
+/** The answer to `backup.tree`. */
+export type BackupTree = {
+  readonly node: string;
+  readonly standing: Standing;
+  /** The leaves of the partition's Merkle tree; absent if it is empty. */
+  readonly leaves?: Uint8Array;
+};
+
+/** The answer to `backup.page`. */
+export type BackupPage = {
+  readonly node: string;
+  readonly standing: Standing;
+  /** As in a file, except that large collections lack their segments. */
+  readonly entries: Uint8Array;
+  readonly records: number;
+  readonly lacksSegments: boolean;
+  /** The cluster features that the entries may need. */
+  readonly features: readonly string[];
+  /** The leaves that end in this page, and whose rows did not add up to their hashes. */
+  readonly unaccounted: readonly number[];
+  /** How far into the partition the page ends, 0 to 1. */
+  readonly reach: number;
+  /** How long to wait before asking for another page. */
+  readonly restMs: number;
+  /** The argument `after` of the next page; absent on the last. */
+  readonly next?: Uint8Array;
 };
 
 /** How reading a partition from one node ended; `changed`: its standing differed at the end. */

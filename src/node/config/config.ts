@@ -378,7 +378,7 @@ export const LIMITS = {
     moveBytesPerSecondMin: live.bytes(
       8 * MiB,
       [0, 64 * GiB],
-      'The same for the partitions that this node takes over in a join or a leave, which have all their copies. It gives way while requests fail, or take over a fifth of `requestTimeoutMs`.',
+      'The same for the partitions that this node takes over in a join or a leave, which have all their copies, and for the backups that it sends. It gives way while requests fail, or take over a fifth of `requestTimeoutMs`.',
     ),
     bytesPerSecondMax: live.bytes(
       0,

@@ -2,7 +2,7 @@
 import * as assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import { nodeDigest } from '../../../src/adapters/node-digest.ts';
-import { decodeEntry, encodeEntry } from '../../../src/core/backup/backup.ts';
+import { decodeEntry, encodeEntries } from '../../../src/core/backup/backup.ts';
 import { ByteReader } from '../../../src/core/base/byte-reader.ts';
 import { ByteWriter } from '../../../src/core/base/byte-writer.ts';
 import { databaseKey } from '../../../src/core/base/databases.ts';
@@ -65,7 +65,7 @@ rows('every form gives back the key, also a plain key that spells a packed one',
       const writer = new ByteWriter();
       keyForm.write(writer, key);
       assert.equal(keyForm.read(new ByteReader(writer.take())), key);
-      const entry = encodeEntry({ key, record: Uint8Array.of(1) }, crc32);
+      const entry = encodeEntries([{ key, record: Uint8Array.of(1) }], crc32);
       assert.equal(decodeEntry(entry.subarray(4), crc32).key, key);
     }),
   );

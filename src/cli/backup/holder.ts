@@ -1,0 +1,164 @@
+/** One node's part in the backup of one partition: what it sends, and how it stood meanwhile. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { nodeDigest } from '../../adapters/node-digest.ts';
+import { keyOfItem } from '../../client/calls/inputs.ts';
+import type { KeyItem } from '../../client/calls/inputs.ts';
+import { CoterieError } from '../../client/index.ts';
+import { decodeEntries, encodeEntries } from '../../core/backup/backup.ts';
+import type { BackupPage, BackupRow, BackupTree, Reading } from '../../core/backup/backup.ts';
+import { encodeBundle } from '../../core/backup/bundle.ts';
+import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
+import { LEAVES, NO_HASH, encodeHashes } from '../../core/merkle/merkle.ts';
+import { isSegmentedForm } from '../../core/record/record-bytes.ts';
+import type { SegmentId } from '../../core/record/segment-list.ts';
+import { FEATURES } from '../../core/ring/features.ts';
+import { ask } from '../admin/operator.ts';
+import { readSegments } from './page-segments.ts';
+import type { Source } from './sources.ts';
+
+/** A page whose large collections have their segments. */
+export type Page = Pick<BackupPage, 'entries' | 'records' | 'unaccounted' | 'next'> & {
+  /** Undefined from a release without `backup.page`. */
+  readonly reach?: number;
+};
+
+type SentPage = Page & Pick<BackupPage, 'lacksSegments' | 'restMs'>;
+type Arguments = Readonly<Record<string, unknown>>;
+
+/** The answer to `backup.read`, which every release gives. */
+type RowsPage = Pick<BackupPage, 'node' | 'standing' | 'next'> & {
+  readonly rows: readonly (readonly [KeyItem, Uint8Array])[];
+  /** The first release does not say. */
+  readonly features?: readonly string[];
+};
+
+/** How often to reread a page whose large collections change while their segments are read. */
+const REREADS_MAX = 16;
+
+/** The sizes of pages that are asked for, and the time that one should take at most. */
+const PAGE_BYTES = { min: 64 * 1024, max: 1024 * 1024, aimMs: 1000 };
+
+const NO_LEAVES = encodeHashes(Array.from({ length: LEAVES }, () => NO_HASH));
+
+export const rowsIn = ({ entries }: Pick<Page, 'entries'>): readonly BackupRow[] => {
+  const { rows, bytes, damage = 'it is cut short' } = decodeEntries(entries, nodeDigest.crc32);
+  if (bytes < entries.length) throw new CoterieError('INTERNAL', `a damaged page: ${damage}`);
+  return rows;
+};
+
+export class Holder {
+  readonly source: Source;
+  /** The cluster features that its pages may need. */
+  readonly features: Set<string> = new Set();
+  readonly #partition: number;
+  #reading: Reading | undefined;
+  #leaves: Uint8Array | undefined;
+
+  constructor(source: Source, partition: number) {
+    this.source = source;
+    this.#partition = partition;
+  }
+
+  get reading(): Reading {
+    return this.#reading ?? 'silent';
+  }
+
+  get isSilent(): boolean {
+    return this.#reading === 'silent';
+  }
+
+  /** Whether it has been a complete owner, under one register, in all its answers. */
+  get isComplete(): boolean {
+    return typeof this.#reading === 'object' && this.#reading.isComplete;
+  }
+
+  /** The leaves of its Merkle tree; undefined if it has not told them. */
+  get leaves(): Uint8Array | undefined {
+    return this.#leaves;
+  }
+
+  async askForLeaves(): Promise<void> {
+    if (this.source.plan.hasPages !== true) return;
+    const tree = await this.#unlessSilent(() => this.#ask<BackupTree>('backup.tree'));
+    this.#leaves = tree && (tree.leaves ?? NO_LEAVES);
+  }
+
+  /** Its rows in `runs`, or all of an older release. They end early if the node falls silent. */
+  async *pages(runs: readonly LeafRun[]): AsyncGenerator<Page> {
+    let after: Uint8Array | undefined;
+    do {
+      const args = { runs, features: FEATURES, ...(after && { after }) };
+      const page = await this.#unlessSilent(() => this.#page(args));
+      if (page === undefined) return;
+      yield page;
+      after = page.next;
+    } while (after !== undefined);
+  }
+
+  async #page(args: Arguments): Promise<Page> {
+    const { client, plan } = this.source;
+    // Each further try needs only the segments that have changed.
+    const segments = new Map<SegmentId, Uint8Array>();
+    for (let rereads = 0; rereads <= REREADS_MAX; rereads++) {
+      const page = await (plan.hasPages === true ? this.#askPage(args) : this.#askRows(args));
+      const rows = page.lacksSegments ? rowsIn(page) : [];
+      const isWhole = await readSegments(client, rows, segments);
+      if (page.restMs > 0) await sleep(page.restMs);
+      if (!page.lacksSegments) return page;
+      if (!isWhole) continue;
+      const bundles = rows.map(({ key, record }) => ({
+        key,
+        record: encodeBundle({ record, segments }),
+      }));
+      return { ...page, entries: encodeEntries(bundles, nodeDigest.crc32) };
+    }
+    throw new CoterieError('TIMEOUT', 'a large collection changes faster than it is read');
+  }
+
+  /** Pages grow while they come quickly, so that none runs into the timeout on a slow link. */
+  async #askPage(args: Arguments): Promise<SentPage> {
+    const { min, max, aimMs } = PAGE_BYTES;
+    const bytesMax = this.source.pageBytes ?? min;
+    const askedAtMs = performance.now();
+    const page = await this.#ask<BackupPage>('backup.page', { ...args, bytesMax });
+    const growth = Math.min(2, aimMs / (performance.now() - askedAtMs));
+    this.source.pageBytes = Math.min(max, Math.max(min, Math.ceil(bytesMax * growth)));
+    return page;
+  }
+
+  /** An older release rests before it answers, and does not check its leaves. */
+  async #askRows(args: Arguments): Promise<SentPage> {
+    const { rows: items, next } = await this.#ask<RowsPage>('backup.read', args);
+    const rows = items.map(([key, record]) => ({ key: keyOfItem(key), record }));
+    return {
+      entries: encodeEntries(rows, nodeDigest.crc32),
+      records: rows.length,
+      lacksSegments: rows.some(({ record }) => isSegmentedForm(record)),
+      unaccounted: [],
+      restMs: 0,
+      ...(next && { next }),
+    };
+  }
+
+  async #ask<Answer extends Omit<RowsPage, 'rows'>>(command: string, args = {}): Promise<Answer> {
+    const { client, plan } = this.source;
+    const answer = await ask<Answer>(client, command, { partition: this.#partition, ...args });
+    const { node, standing, features = [] } = answer;
+    // An address that several nodes share may lead to another one after a reconnect.
+    if (node !== plan.node) throw new CoterieError('UNREACHABLE', `${node} answered in its place`);
+    const isSame = JSON.stringify(this.#reading ?? standing) === JSON.stringify(standing);
+    this.#reading = isSame ? standing : 'changed';
+    for (const feature of features) this.features.add(feature);
+    return answer;
+  }
+
+  async #unlessSilent<T>(task: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await task();
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+      this.#reading = 'silent';
+      return undefined;
+    }
+  }
+}

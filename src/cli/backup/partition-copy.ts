@@ -1,0 +1,125 @@
+/**
+ * Copies one partition into its file (RULES C12). One complete owner, the primary, sends all its
+ * rows. The other holders send only what those may lack, which is merged in a second pass.
+ */
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { nodeDigest } from '../../adapters/node-digest.ts';
+import { encodeEntries, fileNameOf, meetsEveryWrite } from '../../core/backup/backup.ts';
+import type { BackupFile } from '../../core/backup/backup.ts';
+import { ALL_LEAVES, runsOf } from '../../core/merkle/leaf-runs.ts';
+import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
+import { decodeLeaves } from '../../core/merkle/merkle.ts';
+import { readRecordBatches } from './backup-files.ts';
+import { Holder, rowsIn } from './holder.ts';
+import type { Page } from './holder.ts';
+import { mergedRows } from './merged-rows.ts';
+import type { RowBatches } from './merged-rows.ts';
+import { writeRecordsFile } from './records-writer.ts';
+import type { Entries } from './records-writer.ts';
+import type { Source } from './sources.ts';
+
+export type PartitionCopy = {
+  readonly file: BackupFile;
+  /** Whether the plans of the sources are out of date, or the owners disagree on who they are. */
+  readonly hasMoved: boolean;
+  /** The cluster features that any of its pages may need. */
+  readonly features: readonly string[];
+  /** Nodes that did not answer to the end. */
+  readonly silent: readonly Source[];
+};
+
+/** Hears of the pages that make up the bulk of the file. */
+export type PageCopied = (page: Entries & Pick<Page, 'reach'>) => void;
+
+/** Writes the partition's file into `dir`, in place of an earlier one. */
+export const copyPartition = async (
+  dir: string,
+  partition: number,
+  sources: readonly Source[],
+  copied: PageCopied,
+): Promise<PartitionCopy> => {
+  const holders = sources
+    .filter(({ plan }) => plan.held.includes(partition) || plan.owned.includes(partition))
+    .map((source) => new Holder(source, partition));
+  await Promise.all(holders.map((holder) => holder.askForLeaves()));
+  const complete = holders.filter(({ isComplete }) => isComplete);
+  const primary = complete[partition % complete.length];
+
+  const unaccounted = new Set<number>();
+  async function* primaryPages(): AsyncGenerator<Entries> {
+    for await (const page of primary?.pages(ALL_LEAVES) ?? []) {
+      for (const leaf of page.unaccounted) unaccounted.add(leaf);
+      copied(page);
+      yield page;
+    }
+  }
+  const otherRows = (): RowBatches[] =>
+    holders.flatMap((holder) => {
+      if (holder === primary || holder.isSilent) return [];
+      const runs = runsLacking(primary, holder, unaccounted);
+      return runs.length === 0 ? [] : [rowsOf(holder, runs)];
+    });
+
+  const file = fileNameOf(partition);
+  const path = join(dir, file);
+  let written = await writeRecordsFile(path, primaryPages(), () => otherRows().length === 0);
+  const others = otherRows();
+  if (others.length > 0) {
+    const first = `${path}.part`;
+    await rename(path, first);
+    const rows = mergedRows([readRecordBatches(first), ...others]);
+    written = await writeRecordsFile(path, entriesOf(rows, primary ? undefined : copied));
+    await rm(first);
+  }
+
+  const readings = holders.map(({ reading }) => reading);
+  const answering = holders.filter(({ isSilent }) => !isSilent);
+  return {
+    file: {
+      partition,
+      file,
+      ...written,
+      sources: answering.map(({ source }) => source.plan.node),
+      complete: meetsEveryWrite(readings, sources[0]!.plan),
+    },
+    hasMoved: hasMoved(holders, partition),
+    features: holders.flatMap(({ features }) => [...features]),
+    silent: holders.filter(({ isSilent }) => isSilent).map(({ source }) => source),
+  };
+};
+
+/** The leaves in which `holder` may have something that the pages of `primary` lacked. */
+const runsLacking = (
+  primary: Holder | undefined,
+  { leaves }: Holder,
+  unaccounted: ReadonlySet<number>,
+): readonly LeafRun[] => {
+  // A primary that fell silent, gave the partition away or lost a row vouches for no leaf.
+  if (primary?.isComplete !== true || leaves === undefined) return ALL_LEAVES;
+  if (unaccounted.size === 0 && Buffer.compare(leaves, primary.leaves!) === 0) return [];
+  const [sent, held] = [decodeLeaves(primary.leaves!), decodeLeaves(leaves)];
+  return runsOf(held, (leaf) => held[leaf] !== sent[leaf] || unaccounted.has(leaf));
+};
+
+async function* rowsOf(holder: Holder, runs: readonly LeafRun[]): RowBatches {
+  for await (const page of holder.pages(runs)) yield rowsIn(page);
+}
+
+async function* entriesOf(batches: RowBatches, copied?: PageCopied): AsyncGenerator<Entries> {
+  for await (const rows of batches) {
+    const page = { entries: encodeEntries(rows, nodeDigest.crc32), records: rows.length };
+    copied?.(page);
+    yield page;
+  }
+}
+
+const hasMoved = (holders: readonly Holder[], partition: number): boolean => {
+  const registers = new Set<number>();
+  for (const { reading, source } of holders) {
+    if (typeof reading === 'string') return true;
+    if (reading.isComplete !== source.plan.complete.includes(partition)) return true;
+    if (reading.isComplete) registers.add(reading.register);
+  }
+  return registers.size > 1;
+};
