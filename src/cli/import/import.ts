@@ -4,9 +4,6 @@ import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import { KEY_BYTES_MAX, byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
-import { COLLECTIONS } from '../../core/ring/features.ts';
-import { DEFAULT_CONFIG } from '../../node/config/config.ts';
-import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { statusOf } from '../admin/operator.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
@@ -15,6 +12,7 @@ import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { withDatabase } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';
 import { note, printable } from '../shared/terminal.ts';
+import { keyLimitsOf } from './key-limits.ts';
 import { sourceAddressOf } from './source-address.ts';
 import { SourceConnection } from './source-connection.ts';
 import { keysOf, notesOn, readKey } from './source-keys.ts';
@@ -99,15 +97,12 @@ const copyKeys = async (
 ): Promise<void> => {
   const total = Number(await source.call(['DBSIZE']));
   const status = await statusOf(client);
-  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax, collections, features } = status;
-  const hasCollections = collections !== undefined && features.enabled.includes(COLLECTIONS);
   const { strong = [] } = await client.ring();
-  const small = { valueBytesMax, membersMax: MEMBERS_MAX, bytesMax: valueBytesMax, hasCollections };
   const progress = new Progress('keys', total, json !== true);
-  const writer = new KeyWriter(client, valueBytesMax);
+  const writer = new KeyWriter(client, keyLimitsOf(status, false).valueBytesMax);
   const copy = async (key: Uint8Array): Promise<void> => {
     const isStrong = strong.some((prefix) => byteString(key).startsWith(prefix));
-    const found = await readKey(source, key, isStrong ? small : { ...small, ...collections });
+    const found = await readKey(source, key, keyLimitsOf(status, isStrong));
     const outcome = 'entries' in found ? await writer.write({ database, name: key }, found) : found;
     if (outcome.type === 'copied') {
       report.copied += 1;

@@ -1,9 +1,10 @@
 /** Lists and reads the keys of a Redis server, with commands that change nothing there. */
 import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
-import { entryBytesMax } from '../../core/datatypes/limits.ts';
 import { TOO_LARGE, isError } from '../../core/datatypes/results.ts';
 import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
 import { counted } from '../shared/counted.ts';
+import { excessOf, lackOf } from './key-limits.ts';
+import type { KeyLimits } from './key-limits.ts';
 import type { SourceConnection } from './source-connection.ts';
 
 /** For each supported type, the commands that measure and read it, and the unit of its size. */
@@ -23,12 +24,6 @@ export type SourceValue = {
   readonly entries: readonly Entry[];
   /** When it expires, by `performance.now()`, so that the servers' clocks need not agree. */
   readonly dueMs: number | undefined;
-};
-
-/** What the cluster takes under a key: of one string or entry, and of a collection. */
-export type KeyLimits = Readonly<Record<'valueBytesMax' | 'membersMax' | 'bytesMax', number>> & {
-  /** Whether the cluster has enabled the feature `collections`. */
-  readonly hasCollections: boolean;
 };
 
 export type Skipped = { readonly type: 'skipped'; readonly reason: string };
@@ -69,7 +64,7 @@ export const readKey = async (
   key: Uint8Array,
   limits: KeyLimits,
 ): Promise<SourceValue | Skipped | Gone> => {
-  const { valueBytesMax, membersMax, bytesMax, hasCollections } = limits;
+  const { valueBytesMax, membersMax, bytesMax } = limits;
   if (key.length === 0 || key.length > KEY_BYTES_MAX) {
     return skipped(`a key has 1 to ${KEY_BYTES_MAX} bytes, found ${key.length}`);
   }
@@ -78,9 +73,8 @@ export const readKey = async (
   const { text: type } = named as { readonly text: string };
   if (type === 'none') return { type: 'gone' };
   if (!isSupported(type)) return skipped(`the type ${type} is not supported`);
-  if ((type === 'zset' || type === 'list') && !hasCollections) {
-    return skipped(`the type ${type} needs the cluster feature 'collections'`);
-  }
+  const lack = lackOf(type, limits);
+  if (lack !== undefined) return skipped(lack);
 
   const { measure, read, unit } = TYPES[type];
   const size = await source.send([measure, key]);
@@ -99,7 +93,9 @@ export const readKey = async (
   const items = stringsOf(value);
   if (items.length === 0 || ttlMs === NO_KEY) return { type: 'gone' };
   const dueMs = ttlMs === NO_EXPIRY ? undefined : performance.now() + Number(ttlMs);
-  return withinLimits({ type, entries: entriesOf(type, items), dueMs }, limits);
+  const found = { type, entries: entriesOf(type, items), dueMs };
+  const excess = excessOf(found, limits);
+  return excess === undefined ? found : skipped(excess);
 };
 
 const entriesOf = (type: SourceValue['type'], items: readonly Uint8Array[]): readonly Entry[] => {
@@ -108,21 +104,6 @@ const entriesOf = (type: SourceValue['type'], items: readonly Uint8Array[]): rea
     items.slice(2 * at, 2 * at + 2),
   );
   return type === 'hash' ? pairs : pairs.map((pair) => pair.toReversed());
-};
-
-/** The cluster would refuse a value only after it has deleted the old key. Scores do not count. */
-const withinLimits = (
-  value: SourceValue,
-  { valueBytesMax, bytesMax }: KeyLimits,
-): SourceValue | Skipped => {
-  const isScored = value.type === 'zset';
-  const sizes = value.entries.map((entry) => bytesIn(isScored ? entry.slice(1) : entry));
-  const sizeMax = isScored ? entryBytesMax(valueBytesMax, 'sorted-set') : valueBytesMax;
-  if (sizes.some((size) => size > sizeMax)) {
-    return skipped(`one of its ${TYPES[value.type].unit} has over ${sizeMax} bytes`);
-  }
-  const total = sizes.reduce((sum, size) => sum + size, 0);
-  return total > bytesMax ? skipped(`it has over ${bytesMax} bytes`) : value;
 };
 
 const isSupported = (type: string): type is SourceValue['type'] => Object.hasOwn(TYPES, type);

@@ -1,15 +1,21 @@
 /**
- * Writes imported keys. One operation replaces a key, and further ones add the rest of a large
- * collection. A repeat of either does no harm, except to a list, which could get its elements twice.
+ * Writes typed keys for `import` and `restore --overwrite`. One operation replaces a key, and further
+ * ones add the rest of a large collection. A repeat of either does no harm, except to a list, which
+ * could get its elements twice. The caller checks the limits first (key-limits.ts).
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { succeeded } from '../../client/calls/commands.ts';
+import { expiring, succeeded } from '../../client/calls/commands.ts';
 import type { CommandInput } from '../../client/calls/commands.ts';
 import { CoterieError } from '../../client/index.ts';
 import type { Client, KeyInput } from '../../client/index.ts';
 import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
 import { bytesIn, skipped } from './source-keys.ts';
 import type { Entry, Gone, Skipped, SourceValue } from './source-keys.ts';
+
+/** Without `dueMs` the key gets its prefix's time-to-live, and with Infinity it never expires. */
+export type TypedValue = Omit<SourceValue, 'type'> & {
+  readonly type: SourceValue['type'] | 'counter';
+};
 
 export type Copied = { readonly type: 'copied'; readonly bytes: number };
 
@@ -31,7 +37,7 @@ export class KeyWriter {
   }
 
   /** Rejects with a CoterieError if the cluster does not take a write. */
-  write(key: KeyInput, value: SourceValue): Promise<Outcome> {
+  write(key: KeyInput, value: TypedValue): Promise<Outcome> {
     const pieces = piecesOf(value, this.#pieceBytes);
     if (pieces.length === 1) return writeKey(this.#client, key, value);
     const written = this.#turn.then(() => this.#writePieces(key, pieces));
@@ -39,11 +45,14 @@ export class KeyWriter {
     return written;
   }
 
-  async #writePieces(key: KeyInput, pieces: readonly SourceValue[]): Promise<Outcome> {
+  async #writePieces(key: KeyInput, pieces: readonly TypedValue[]): Promise<Outcome> {
     let bytes = 0;
     for (const [at, piece] of pieces.entries()) {
       const outcome = await writeKey(this.#client, key, piece, at === 0 ? 'replace' : 'add');
-      if (outcome.type === 'skipped' && at > 0) await this.#client.operate(key, [['del']]);
+      if (outcome.type === 'skipped' && at > 0) {
+        await this.#client.operate(key, [['del']]);
+        return skipped(`${outcome.reason}; the key was deleted`);
+      }
       if (outcome.type !== 'copied') return outcome;
       bytes += outcome.bytes;
     }
@@ -51,7 +60,7 @@ export class KeyWriter {
   }
 }
 
-const piecesOf = (value: SourceValue, bytesMax: number): readonly SourceValue[] => {
+const piecesOf = (value: TypedValue, bytesMax: number): readonly TypedValue[] => {
   const pieces: Entry[][] = [];
   let bytes = Infinity;
   for (const entry of value.entries) {
@@ -69,7 +78,7 @@ const piecesOf = (value: SourceValue, bytesMax: number): readonly SourceValue[] 
 export const writeKey = async (
   client: Pick<Client, 'operate'>,
   key: KeyInput,
-  value: SourceValue,
+  value: TypedValue,
   how: 'replace' | 'add' = 'replace',
 ): Promise<Outcome> => {
   for (let attempt = 1; ; attempt++) {
@@ -91,16 +100,25 @@ export const writeKey = async (
 
 /** Redis takes times of 64 bits, which a number does not hold. */
 const ttlMsUntil = (dueMs: number): number =>
-  Math.min(Math.ceil(dueMs - performance.now()), Number.MAX_SAFE_INTEGER);
+  dueMs === Infinity
+    ? dueMs
+    : Math.min(Math.ceil(dueMs - performance.now()), Number.MAX_SAFE_INTEGER);
+
+const expiryOf = (ttlMs: number | undefined): readonly CommandInput[] => {
+  if (ttlMs === undefined) return [];
+  return ttlMs === Infinity ? expiring(ttlMs, true) : [['pexpire', ttlMs]];
+};
 
 const commandsOf = (
-  { type, entries }: SourceValue,
+  { type, entries }: TypedValue,
   ttlMs: number | undefined,
   how: 'replace' | 'add',
 ): CommandInput[] => {
   const items = entries.flat();
-  if (type === 'string') return [['set', ...items, ...(ttlMs === undefined ? [] : ['px', ttlMs])]];
+  const expiry = expiryOf(ttlMs);
+  if (type === 'string') return [['set', ...items], ...expiry];
+  // An increment makes a string a counter.
+  if (type === 'counter') return [['set', ...items], ['incrby', 0], ...expiry];
   const add: CommandInput = [ADDED_BY[type], ...items];
-  const commands: CommandInput[] = how === 'add' ? [add] : [['del'], add];
-  return ttlMs === undefined ? commands : [...commands, ['pexpire', ttlMs]];
+  return how === 'add' ? [add, ...expiry] : [['del'], add, ...expiry];
 };

@@ -1,0 +1,47 @@
+/** What the cluster takes under one key. It would refuse more only after deleting the old value. */
+import { entryBytesMax } from '../../core/datatypes/limits.ts';
+import { COLLECTIONS } from '../../core/ring/features.ts';
+import type { Status } from '../../index.ts';
+import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { MEMBERS_MAX } from '../../node/config/datatype-limits.ts';
+import type { TypedValue } from './write-key.ts';
+
+/** The limits of one string or entry, and of a collection. */
+export type KeyLimits = Readonly<Record<'valueBytesMax' | 'membersMax' | 'bytesMax', number>> & {
+  /** Whether the cluster has enabled the feature `collections`. */
+  readonly hasCollections: boolean;
+};
+
+const UNITS = { hash: 'fields', set: 'members', zset: 'members', list: 'elements' } as const;
+
+export const keyLimitsOf = (status: Status, isStrong: boolean): KeyLimits => {
+  const { valueBytesMax = DEFAULT_CONFIG.valueBytesMax, collections, features } = status;
+  const hasCollections = collections !== undefined && features.enabled.includes(COLLECTIONS);
+  const small = { valueBytesMax, membersMax: MEMBERS_MAX, bytesMax: valueBytesMax, hasCollections };
+  return isStrong ? small : { ...small, ...collections };
+};
+
+/** Why the cluster takes no key of this type, if so. */
+export const lackOf = (type: TypedValue['type'], limits: KeyLimits): string | undefined =>
+  (type === 'zset' || type === 'list') && !limits.hasCollections
+    ? `the type ${type} needs the cluster feature 'collections'`
+    : undefined;
+
+/** Why the cluster would refuse `value`, if so. Scores do not count. */
+export const excessOf = ({ type, entries }: TypedValue, limits: KeyLimits): string | undefined => {
+  const { valueBytesMax, membersMax, bytesMax } = limits;
+  const isScored = type === 'zset';
+  const sizes = entries.map((entry) =>
+    entry.slice(isScored ? 1 : 0).reduce((sum, { length }) => sum + length, 0),
+  );
+  if (type === 'string' || type === 'counter') {
+    return sizes[0]! > valueBytesMax ? `it has over ${valueBytesMax} bytes` : undefined;
+  }
+  if (entries.length > membersMax) return `it has over ${membersMax} ${UNITS[type]}`;
+  const sizeMax = isScored ? entryBytesMax(valueBytesMax, 'sorted-set') : valueBytesMax;
+  if (sizes.some((size) => size > sizeMax)) {
+    return `one of its ${UNITS[type]} has over ${sizeMax} bytes`;
+  }
+  const total = sizes.reduce((sum, size) => sum + size, 0);
+  return total > bytesMax ? `it has over ${bytesMax} bytes` : lackOf(type, limits);
+};
