@@ -30,6 +30,17 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
     ],
     story: ['test/sim/expiry-stories', 'a DEL of an expired copy does not hide'],
   },
+  // Seeds restore no backups.
+  {
+    name: 'a page of a restore that is answered from memory (C13)',
+    changes: [['src/node/backup/restore-pages', 'store.whenAllDurable(', '((now) => now())(']],
+    story: ['test/sim/restore-stories', 'a page is on disk when it is answered'],
+  },
+  {
+    name: 'a restore that counts only the present owners (C13)',
+    changes: [['src/core/backup/restore-quorum', 'among(next) >= nextW', 'true']],
+    story: ['test/sim/restore-stories', 'a leaver and one owner are too few'],
+  },
   // Simulated disks have no commit queue.
   {
     name: 'a wait for a thread that counts against the disk (A25)',

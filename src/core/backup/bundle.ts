@@ -14,7 +14,7 @@ import type { SegmentId, SegmentsById } from '../record/segment-list.ts';
 export type Bundle = { readonly record: Uint8Array; readonly segments: SegmentsById };
 
 /** No record begins with this byte. */
-const BUNDLE_FORMAT = 255;
+export const BUNDLE_FORMAT = 255;
 
 /** The segments that the record names and the bundle does not hold. */
 export const lackingIn = ({ record, segments }: Bundle): readonly SegmentId[] =>

@@ -27,6 +27,8 @@ export type Intake = {
   readonly isTaken: boolean;
   /** Rows that were left out because the source holds them under a damaged name. */
   readonly damaged: number;
+  /** The rows that were merged, and not just written. */
+  readonly merged?: readonly KeyedRecord[];
 };
 
 /**
@@ -61,7 +63,8 @@ export const takeRows = (
     // The source's actor must never assign a dot here (A4).
     store.put({ key, place, held: 'nothing' }, withoutMe(digest, row, name), 'placed');
   }
-  return { isTaken: entries.length === 0 || replica.takeAll({ entries, round }), damaged };
+  const isTaken = entries.length === 0 || replica.takeAll({ entries, round });
+  return { isTaken, damaged, merged: entries };
 };
 
 /** Whether this is the name in storage of a key of the partition. */
