@@ -47,7 +47,7 @@ const ORDER = {
   redis: 'resp requests commands .',
   sim: 'runtime world checkers runner .',
   inspector: 'data recorder queries . page build',
-  cli: 'shared data admin backup import run .',
+  cli: 'shared data admin import backup run .',
 };
 
 const filesIn = (folder) =>

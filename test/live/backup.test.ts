@@ -34,9 +34,9 @@ const PARTITIONS = 16;
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 /** Partitions that the node still answers for. */
 const ANSWERED = 3;
-/** Only a page of a backup says how its node stands to the partition, only a restore what was taken. */
+/** Only a page of a backup says how its node stands to the partition, only that of a restore what was newer. */
 const PAGE = 'standing';
-const TAKEN = 'taken';
+const TAKEN = 'newer';
 /** Partitions that a backup of three nodes copies at once. */
 const AT_ONCE = 9;
 
@@ -129,7 +129,8 @@ backups('restore goes on by way of others where a node falls silent', () =>
     const { code, stdout, stderr } = await cli(['restore', folder], url);
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^40 records merged/);
-    assert.equal(way.lost, 1);
+    assert.match(stdout, /\nn3 missed \d+ records \(TIMEOUT/);
+    assert.ok(way.lost >= 1 && way.lost <= 8, `${way.lost} pages waited for it`);
     for (const key of KEYS) {
       assert.deepEqual((await client.get(key, { r: 3 })).texts(), ['v'], key);
     }

@@ -56,10 +56,10 @@ export class LiveCluster {
   }
 
   /** Resolves when the node listens. `next-minor`: as a later release of both protocols would speak. */
-  async startNode(id: string, speaks: 'this-version' | 'next-minor' = 'this-version') {
+  async startNode(id: string, speaks: 'this-version' | 'next-minor' = 'this-version', flags = []) {
     const url = this.urlOf(id);
     const args = ['start', '--id', id, '--data', this.dataDir(id), '--listen', url.slice(5)];
-    args.push('--log-level', 'error', ...this.#flags);
+    args.push('--log-level', 'error', ...this.#flags, ...flags);
     const isFounder = this.#founders.includes(id) && !args.includes('--bootstrap');
     if (isFounder) args.push('--bootstrap', this.#founders.join(','));
     for (const seed of this.urls) if (seed !== url) args.push('--seed', seed);

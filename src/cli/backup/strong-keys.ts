@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/index.ts';
 import type { BackupOfStrong } from '../../core/backup/backup.ts';
 import { byteString, showBytes, showKey } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
 import { unescapeKey } from '../../core/base/key-text.ts';
 import { answered, ask, askEveryNode } from '../admin/operator.ts';
 import type { ConnectionFlags } from '../data/data.ts';
@@ -17,6 +18,12 @@ const floorOf = async (client: Client, args = {}): Promise<number> =>
 export const backupOfStrong = async (client: Client): Promise<BackupOfStrong | undefined> => {
   const { strong } = await client.ring();
   return strong && { prefixes: strong.map(showKey), versionFloor: await floorOf(client) };
+};
+
+/** A function that tells whether a key is strong in the cluster. */
+export const strongTestOf = async (client: Client): Promise<(key: Key) => boolean> => {
+  const { strong = [] } = await client.ring();
+  return (key) => strong.some((prefix) => key.startsWith(prefix));
 };
 
 /**

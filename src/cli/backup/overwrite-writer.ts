@@ -1,0 +1,120 @@
+/** Writes the value that a backup holds of one key as a new write, after checking the limits. */
+import { expiring, succeeded } from '../../client/calls/commands.ts';
+import { CoterieError } from '../../client/index.ts';
+import type { Client, KeyInput } from '../../client/index.ts';
+import { databaseOf } from '../../core/base/databases.ts';
+import { bytesOfKey, bytesOfString } from '../../core/base/ids.ts';
+import type { Key } from '../../core/base/ids.ts';
+import { groupOf, isRowKey, sortOf } from '../../core/base/row-keys.ts';
+import type { Status } from '../../index.ts';
+import type { RestorePlan } from '../../node/backup/restore-pages.ts';
+import { DEFAULT_CONFIG } from '../../node/config/config.ts';
+import { ask, statusOf } from '../admin/operator.ts';
+import { ownersOf } from '../admin/ring.ts';
+import { excessOf, keyLimitsOf } from '../import/key-limits.ts';
+import { KeyWriter } from '../import/write-key.ts';
+import type { PutValue, ShownValue } from './shown-value.ts';
+
+type Settings = {
+  readonly settings: readonly { readonly name: string; readonly value: unknown }[];
+};
+
+type Terms = {
+  readonly status: Status;
+  readonly siblingsMax: number;
+  readonly recordBytesMax: number;
+  /** The read meets every acknowledged write, and finds enough owners in reach for the write. */
+  readonly r: number;
+  readonly w: number;
+};
+
+export class OverwriteWriter {
+  readonly #client: Client;
+  readonly #terms: Terms;
+  readonly #typed: KeyWriter;
+
+  static async open(client: Client, { n, w }: RestorePlan): Promise<OverwriteWriter> {
+    const { settings } = await ask<Settings>(client, 'config.show');
+    const limit = (name: 'siblingsMax' | 'recordBytesMax'): number => {
+      const setting = settings.find((each) => each.name === `replica.${name}`);
+      return Number(setting?.value ?? DEFAULT_CONFIG.replica[name]);
+    };
+    const ring = await ownersOf(client);
+    const fewest = ring.owners.reduce((least, { owners }) => Math.min(least, owners.length), n);
+    return new OverwriteWriter(client, {
+      status: await statusOf(client),
+      siblingsMax: limit('siblingsMax'),
+      recordBytesMax: limit('recordBytesMax'),
+      r: Math.min(fewest, Math.max(w, fewest - w + 1)),
+      w: Math.min(fewest, w),
+    });
+  }
+
+  private constructor(client: Client, terms: Terms) {
+    this.#client = client;
+    this.#terms = terms;
+    const operate: Client['operate'] = (key, commands) =>
+      client.operate(key, commands, { r: terms.r, w: terms.w, dw: terms.w });
+    this.#typed = new KeyWriter({ operate }, keyLimitsOf(terms.status, false).valueBytesMax);
+  }
+
+  /** Why the cluster would refuse `value`, if so. */
+  excessOf(value: ShownValue, isStrong: boolean): string | undefined {
+    const { status, siblingsMax, recordBytesMax } = this.#terms;
+    const limits = keyLimitsOf(status, isStrong);
+    if (value.type !== 'siblings') return excessOf(value, limits);
+    const sizes = value.siblings.map((sibling) => sibling.value.length);
+    if (sizes.length > siblingsMax) return `it has over ${siblingsMax} siblings`;
+    if (sizes.some((size) => size > limits.valueBytesMax)) {
+      return `it has over ${limits.valueBytesMax} bytes`;
+    }
+    const total = sizes.reduce((sum, size) => sum + size, 0);
+    return total > recordBytesMax ? `its siblings have over ${recordBytesMax} bytes` : undefined;
+  }
+
+  /** Returns why the key was refused after all, if so. Rejects with a CoterieError. */
+  async write(key: Key, value: ShownValue, isStrong: boolean): Promise<string | undefined> {
+    if (value.type === 'siblings') {
+      await this.#putAll(inputOf(key), value.siblings, isStrong);
+      return undefined;
+    }
+    const outcome = await this.#typed.write(inputOf(key), value);
+    return outcome.type === 'skipped' ? outcome.reason : undefined;
+  }
+
+  /** All puts have one context, so they replace what is there and not each other. */
+  async #putAll(key: KeyInput, siblings: readonly PutValue[], isStrong: boolean): Promise<void> {
+    const context = await this.#contextOf(key, siblings.at(-1)!);
+    for (const sibling of siblings) {
+      // With a context, the put of a strong key would fail if its holder renewed it meanwhile.
+      const replacing = isStrong ? {} : { context, lastWriteWins: false };
+      const options = { ...replacing, w: this.#terms.w, strict: true, ttlMs: ttlMsOf(sibling) };
+      await this.#client.put(key, sibling.value, options);
+    }
+  }
+
+  /**
+   * No put replaces a counter or a collection, so a SET does that first. After a delete instead, a
+   * refused put would leave the key with nothing.
+   */
+  async #contextOf(key: KeyInput, newest: PutValue): Promise<Uint8Array> {
+    const { r, w } = this.#terms;
+    const read = () => this.#client.get(key, { r, strict: true });
+    const present = await read().catch((error: unknown) => {
+      if (error instanceof CoterieError && error.code === 'WRONG_TYPE') return undefined;
+      throw error;
+    });
+    if (present !== undefined && present.content === undefined) return present.context;
+    const commands = [['set', newest.value] as const, ...expiring(ttlMsOf(newest), true)];
+    const { results } = await this.#client.operate(key, commands, { r, w, dw: w });
+    results.forEach(succeeded);
+    return (await read()).context;
+  }
+}
+
+const ttlMsOf = ({ dueMs }: PutValue): number => Math.max(1, Math.ceil(dueMs - performance.now()));
+
+const inputOf = (key: Key): KeyInput => {
+  const name = bytesOfKey(groupOf(key));
+  return isRowKey(key) ? [name, bytesOfString(sortOf(key))] : { database: databaseOf(key), name };
+};

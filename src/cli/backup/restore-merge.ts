@@ -1,0 +1,156 @@
+/** `coterie restore` without `--overwrite`: merges records with what the cluster holds. */
+import { CoterieError } from '../../client/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { BackupRow } from '../../core/backup/backup.ts';
+import { ask } from '../admin/operator.ts';
+import { ownersOf } from '../admin/ring.ts';
+import { print } from '../data/data.ts';
+import type { ConnectionFlags } from '../data/data.ts';
+import { counted } from '../shared/counted.ts';
+import { Progress } from '../shared/progress.ts';
+import { printable } from '../shared/terminal.ts';
+import { filledSiteOf } from './asked-site.ts';
+import { BATCH_BYTES, Batches } from './restore-batches.ts';
+import type { Batch } from './restore-batches.ts';
+import { Delivery } from './restore-delivery.ts';
+import { RestoreNodes, restorePlanOf } from './restore-nodes.ts';
+import type { RestoreSource } from './restore-source.ts';
+import { prepareStrongKeys, strongTestOf } from './strong-keys.ts';
+
+const BATCHES_IN_FLIGHT = 8;
+/** The client's default. */
+const TIMEOUT_MS = 5000;
+
+type Missed = { readonly node: string; readonly reason: string; records: number };
+
+export const mergeBackup = async (
+  client: Client,
+  source: RestoreSource,
+  flags: ConnectionFlags,
+): Promise<void> => {
+  const { strong, features } = source.manifest;
+  const site = await filledSiteOf(client);
+  const ring = await ownersOf(client);
+  const hasStrong = await prepareStrongKeys(client, flags, strong);
+  if (features !== undefined) await ask(client, 'features.require', { features });
+  const batches = new Batches(ring.partitions, await strongTestOf(client));
+  const nodes = new RestoreNodes(client, flags, features);
+  const timeoutMs = flags.timeout ?? TIMEOUT_MS;
+  const delivery = new Delivery(nodes, ring, await restorePlanOf(client), timeoutMs);
+  const merge = new Merge(source, delivery, new Progress('records', source.total, !flags.json));
+  try {
+    await nodes.open();
+    await merge.run(batches);
+  } catch (error) {
+    if (!(error instanceof CoterieError)) throw error;
+    const merged = `${merge.records} of ${source.total} records merged; run it again`;
+    const details = { ...error.details, outcome: 'unknown' };
+    throw new CoterieError(error.code, `${merged}: ${error.message}`, details);
+  } finally {
+    await nodes.close();
+  }
+  const { records, newer } = merge;
+  const missed = [...merge.missed.values()];
+  if (flags.json === true) {
+    print({ dir: source.dir, site, records, newer, missed, ...source.report() });
+  } else {
+    const count = source.isShort ? `${records} of ${source.total}` : records;
+    const [where, others] =
+      site === undefined ? ['', ''] : [` into the site ${site}`, ', and other sites follow'];
+    const lines = [
+      `${count} records merged${where}; each is on the disks of a write quorum${others}`,
+      ...missed.map(
+        (each) =>
+          `${each.node} missed ${counted(each.records, 'record')} (${each.reason}): \`coterie status --wait\` ends once it has caught up`,
+      ),
+      newer > 0 &&
+        `${counted(newer, 'key')} had newer writes or deletes, which the merge keeps: to put the backup's values back, use --overwrite with --prefix or --key`,
+      hasStrong &&
+        'strong keys were written only where they had no value: --overwrite replaces the others',
+      ...source.lines(),
+    ];
+    process.stdout.write(printable(`${lines.filter((line) => line !== false).join('\n')}\n`));
+  }
+  source.throwIfFailed();
+};
+
+/** Reads the backup while a few batches are under way, and counts what became of them. */
+class Merge {
+  records = 0;
+  newer = 0;
+  readonly missed = new Map<string, Missed>();
+  readonly #source: RestoreSource;
+  readonly #delivery: Delivery;
+  readonly #progress: Progress;
+  /** None of these rejects: a failure goes to `#failures`. */
+  readonly #inFlight = new Set<Promise<unknown>>();
+  readonly #failures: unknown[] = [];
+
+  constructor(source: RestoreSource, delivery: Delivery, progress: Progress) {
+    this.#source = source;
+    this.#delivery = delivery;
+    this.#progress = progress;
+  }
+
+  async run(batches: Batches): Promise<void> {
+    try {
+      for await (const { rows, read } of this.#source.batches()) {
+        this.#progress.step(read - rows.length);
+        for (const row of rows) {
+          const full = this.#add(batches, row);
+          if (full !== undefined) await this.#send(full);
+        }
+      }
+      for (const batch of batches.rest()) await this.#send(batch);
+    } finally {
+      await Promise.all(this.#inFlight);
+      this.#progress.end();
+    }
+    if (this.#failures.length > 0) throw this.#failures[0];
+  }
+
+  #add(batches: Batches, row: BackupRow): Batch | undefined {
+    try {
+      return batches.add(row);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      this.#source.refuse(row.key, error.message);
+      this.#progress.step();
+      return undefined;
+    }
+  }
+
+  /** Resolves when there is room for the next batch. */
+  async #send(batch: Batch): Promise<void> {
+    if (this.#failures.length > 0) throw this.#failures[0];
+    const sent: Promise<unknown> = this.#deliver(batch)
+      .catch((error: unknown) => this.#failures.push(error))
+      .then(() => this.#inFlight.delete(sent));
+    this.#inFlight.add(sent);
+    // Each strong key is a round of consensus, and one record may have hundreds of megabytes.
+    if (batch.kind === 'strong' || batch.bytes > BATCH_BYTES) await sent;
+    if (this.#inFlight.size >= BATCHES_IN_FLIGHT) await Promise.race(this.#inFlight);
+  }
+
+  async #deliver(batch: Batch): Promise<void> {
+    const { rows, bytes } = batch;
+    const outcome = await this.#delivery.deliver(batch);
+    if (outcome.type === 'refused' && rows.length > 1) {
+      // One key must not keep the others of its batch out.
+      for (const row of rows) {
+        await this.#deliver({ ...batch, rows: [row], bytes: row.record.length });
+      }
+      return;
+    }
+    this.#progress.step(rows.length);
+    if (outcome.type === 'refused') return this.#source.refuse(rows[0]!.key, outcome.reason);
+    this.#progress.moved(bytes, rows.length);
+    this.records += rows.length;
+    this.newer += outcome.newer;
+    for (const { node, reason } of outcome.missed) {
+      const missed = this.missed.get(node) ?? { node, reason, records: 0 };
+      missed.records += rows.length;
+      this.missed.set(node, missed);
+    }
+  }
+}
