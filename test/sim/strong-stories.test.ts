@@ -524,6 +524,8 @@ stories('a proposer that is stopped while it backs off leaves no timer', () => {
   const { world, owners, putOf } = strong();
   const [proposer, ...others] = owners;
   for (const { disk } of others) disk.faults.freeBytes = DEFAULT_CONFIG.replica.freeBytesMin - 1;
+  // A node measures its disk after a commit.
+  world.ask(proposer, putOf(0, 'v', { key: 'other' }), () => undefined);
   world.clock.advance(2000);
   let isStopped = false;
   // Each failed round doubles the pause before the next.

@@ -20,9 +20,11 @@ export const servePage = (
   shards.adopt([{ shard, epoch }]);
   const [{ disk }, votes] = [rows, rows.votes.get(shard)];
   rows.whenAllDurable(() => {
-    // Its rows may be on their way out.
-    if (rows.disk !== disk || rows.votes.get(shard)?.epoch !== votes?.epoch) {
-      return answer({ type: 'not now' });
+    if (rows.disk !== disk) return answer({ type: 'not now' });
+    // Its rows may be on their way out, or its own copy has ended. A refusal would fail the asker's
+    // copy, and pause the shard until the next gossip round.
+    if (rows.votes.get(shard)?.epoch !== votes?.epoch) {
+      return servePage({ rows, shards }, { type: 'page', shard, epoch, after }, answer);
     }
     const stored = votes === undefined ? [] : rows.page(shard, after, PAGE_ROWS.value);
     if (shards.giveUpIfMisnamed(shard, stored)) return answer({ type: 'not now' });
