@@ -6,6 +6,7 @@ import { rowKey } from '../../src/core/base/row-keys.ts';
 import { verdictOf } from '../../src/inspector/data/verdict.ts';
 import { obstaclesAmong } from '../../src/node/admin/safety.ts';
 import { DEFAULT_CONFIG } from '../../src/node/config/config.ts';
+import { Streams } from '../../src/node/streaming/streams.ts';
 import { rootsAreEqual } from '../../src/sim/checkers/checks.ts';
 import { suite } from '../suite.ts';
 import { REAPING, clusterOf, codeOf, until } from './cluster.ts';
@@ -240,6 +241,25 @@ stories('a restart becomes safe while the other site keeps writing a large group
   c.keepWriting(20, (count) => rowKey(keyOfText('g'), keyOfText(`z${count}`)));
   whileAway(c, 4, () => undefined);
   c.untilSafe(15_000);
+});
+
+stories('a catch-up goes on after the actor of streams has crashed', () => {
+  const c = started();
+  const keys = keysOf(300);
+  const { advance } = Streams.prototype;
+  const restore = () => (Streams.prototype.advance = advance);
+  c.putAll(0, keysOf(50, 'old'));
+  whileAway(c, 2, () => c.putAll(0, keys));
+  Streams.prototype.advance = () => {
+    restore();
+    throw new Error('planted');
+  };
+  try {
+    c.untilSafe(20_000);
+    assert.deepEqual([Streams.prototype.advance === advance, c.heldAt(2, keys)], [true, 300]);
+  } finally {
+    restore();
+  }
 });
 
 stories.run();

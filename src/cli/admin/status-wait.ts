@@ -102,14 +102,19 @@ const conclude = (found: Verdict, { json }: OperatorFlags): void => {
   process.stdout.write(printable(`it is safe to stop one ${node}\n${notes.join('')}`));
 };
 
-const notesOn = ({ votesUnknown = [], catchUpUnknown = [], fullDisks = [] }: Verdict): string[] =>
-  [
+const notesOn = (found: Verdict): string[] => {
+  const { site, votesUnknown = [], catchUpUnknown = [], fullDisks = [] } = found;
+  // The writes of other sites reach a site through its first owners (RULES E4).
+  const mayBeBehind = (nodes: readonly string[]): string =>
+    `${nodes.join(', ')} may be behind${site === undefined ? '' : ', with the whole site'}`;
+  return [
     votesUnknown.length > 0 &&
       `the votes of ${votesUnknown.join(', ')} on strong keys were not checked: their release does not report them`,
     catchUpUnknown.length > 0 &&
-      `${catchUpUnknown.join(', ')} may be behind: an earlier release does not report that`,
-    fullDisks.length > 0 && `${fullDisks.join(', ')} may be behind: a full disk cannot catch up`,
+      `${mayBeBehind(catchUpUnknown)}: an earlier release does not report that`,
+    fullDisks.length > 0 && `${mayBeBehind(fullDisks)}: a full disk cannot catch up`,
   ].filter((note) => note !== false);
+};
 
 const reasonsText = ({ reasons }: Verdict): string => {
   const more = reasons.length - REASONS_SHOWN;

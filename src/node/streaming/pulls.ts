@@ -32,6 +32,10 @@ export class Pulls {
     this.#wanted = wanted;
   }
 
+  get areWaiting(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   add(pulls: readonly Pull[]): void {
     for (const pull of pulls) {
       const name = `${pull.partition} ${pull.source}`;

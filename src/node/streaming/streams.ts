@@ -78,7 +78,9 @@ export class Streams implements StreamsPorts {
 
   /** Looks for work, after a change of the ring or at intervals. */
   review(when: 'now' | 'when done'): void {
-    const { cursors, rebuild, tell } = this.#parts;
+    const { cursors, pulls, rebuild, tell } = this.#parts;
+    // An actor that has restarted is idle, and nobody asks twice for a pull that catches up.
+    if (this.#open.size > 0 || pulls.areWaiting) tell({ type: 'streams.wanted' });
     if (!rebuild.usesStreams) return;
     const unfilled = rebuild.unfilled();
     cursors.keepOnly(new Set(unfilled));
