@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nodeDigest } from '../../src/adapters/node-digest.ts';
 import { connect } from '../../src/client/index.ts';
-import { encodeEntry } from '../../src/core/backup/backup.ts';
+import { encodeEntries } from '../../src/core/backup/backup.ts';
 import { keyOfText } from '../../src/core/base/ids.ts';
 import { startNode } from '../../src/index.ts';
 import { eventually } from '../eventually.ts';
@@ -207,7 +207,7 @@ restores('a record that cannot be read is named, and stops no other', () =>
   withNode('of-odd', async ({ url }) => {
     const copy = changedCopy('odd', ({ files: [first] }, path) => {
       const row = { key: keyOfText('odd\x1b[2J'), record: Uint8Array.of(9, 9) };
-      appendFileSync(join(path, first.file), encodeEntry(row, nodeDigest.crc32));
+      appendFileSync(join(path, first.file), encodeEntries([row], nodeDigest.crc32));
       first.records += 1;
     });
     const { code, stdout } = await cli(['restore', copy], url);

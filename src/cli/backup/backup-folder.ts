@@ -6,7 +6,7 @@
  * a run also deletes the subfolders of all others. If one of those still runs, it then fails.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DataDirectoryError, lockDataDirectory } from '../../adapters/data-lock.ts';
 import { syncFolder } from '../../adapters/sync-to-disk.ts';
@@ -38,6 +38,8 @@ export const refuseOccupied = async (dir: string): Promise<void> => {
   if (names.includes(MANIFEST)) throw usage(`${dir} is not empty: it holds a backup`);
   const other = names.find((name) => !UNFINISHED.test(name) && !IGNORED.test(name));
   if (other !== undefined) throw usage(`${dir} is not empty: it holds ${other}`);
+  const lockText = await readFile(join(dir, 'LOCK'), 'utf8').catch(() => '');
+  if (!/^(?:\d+ .*\n)?$/.test(lockText)) throw usage(`${dir} is not empty: it holds LOCK`);
 };
 
 /** `fill` writes the files into the folder that it is given, and returns their manifest. */
@@ -51,13 +53,15 @@ export const writeBackup = async (
   const work = join(dir, own);
   try {
     await mkdir(work);
-    await removeOthers(dir, own).catch(async (error: unknown) => {
+    await removeOtherRuns(dir, own).catch(async (error: unknown) => {
       await rm(work, { recursive: true, force: true });
       throw error;
     });
     const manifest = await fill(work);
     const text = `${JSON.stringify(manifest, null, 1)}\n`;
     await writeFile(join(work, MANIFEST), text, { flush: true });
+    // Records without a manifest may be all that is left of a backup, so they stay until now.
+    await removeAll(dir, (name) => UNFINISHED.test(name) && !isRun(name));
     for (const { file } of manifest.files) await rename(join(work, file), join(dir, file));
     syncFolder(dir);
     await rename(join(work, MANIFEST), join(dir, MANIFEST));
@@ -81,15 +85,15 @@ const lock = (dir: string): (() => void) => {
   }
 };
 
-/** The subfolders go first: until then their runs may finish, and those files must stay. */
-const removeOthers = async (dir: string, own: string): Promise<void> => {
-  const remove = async (isRemoved: (name: string) => boolean): Promise<void> => {
-    for (const name of await namesIn(dir)) {
-      if (name === own || !UNFINISHED.test(name) || !isRemoved(name)) continue;
-      await rm(join(dir, name), { recursive: true, force: true, maxRetries: 3 });
-    }
-  };
-  await remove((name) => name.startsWith('unfinished-'));
+const isRun = (name: string): boolean => UNFINISHED.test(name) && name.startsWith('unfinished-');
+
+/** Until its subfolder is gone, another run may finish, and its files must stay. */
+const removeOtherRuns = async (dir: string, own: string): Promise<void> => {
+  await removeAll(dir, (name) => name !== own && isRun(name));
   await refuseOccupied(dir);
-  await remove(() => true);
+};
+
+const removeAll = async (dir: string, isRemoved: (name: string) => boolean): Promise<void> => {
+  for (const name of (await namesIn(dir)).filter(isRemoved))
+    await rm(join(dir, name), { recursive: true, force: true, maxRetries: 3 });
 };

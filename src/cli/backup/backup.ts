@@ -12,7 +12,7 @@ import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { filledSiteOf } from './asked-site.ts';
 import { copyPartition } from './partition-copy.ts';
 import type { PartitionCopy } from './partition-copy.ts';
-import { closeAll, sourcesOf } from './sources.ts';
+import { closeAll, sourcesOf, statusAmong } from './sources.ts';
 import type { Source } from './sources.ts';
 import { backupOfStrong } from './strong-keys.ts';
 import { bytesText } from '../../core/base/bytes-text.ts';
@@ -47,16 +47,17 @@ const backUp = async (client: Client, dir: string, flags: BackupFlags): Promise<
   const site = await filledSiteOf(client);
   const strong = await backupOfStrong(client);
   const startedAt = new Date().toISOString();
-  let sources = await sourcesOf(client, flags);
+  let sources = await sourcesOf(client, flags, await statusAmong(client, []));
   try {
     const { partitions, cluster, n } = sources[0]!.plan;
     const wanted = partitionsIn(flags.partition, partitions);
     const manifest = await writeBackup(dir, async (work) => {
       const copier = new Copier(work, wanted, flags);
       while (!(await copier.copyFrom(sources))) {
-        await closeAll(sources);
         await sleep(AGAIN_AFTER_MS);
-        sources = await sourcesOf(client, flags);
+        const status = await statusAmong(client, sources);
+        await closeAll(sources);
+        sources = await sourcesOf(client, flags, status);
       }
       const { files, features } = copier;
       // An earlier release must not restore strong keys as plain ones.

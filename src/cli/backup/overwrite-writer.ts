@@ -55,7 +55,9 @@ export class OverwriteWriter {
     this.#terms = terms;
     const operate: Client['operate'] = (key, commands) =>
       client.operate(key, commands, { r: terms.r, w: terms.w, dw: terms.w });
-    this.#typed = new KeyWriter({ operate }, keyLimitsOf(terms.status, false).valueBytesMax);
+    // Clients may have added to the key since its first piece, so it is never deleted.
+    const { valueBytesMax } = keyLimitsOf(terms.status, false);
+    this.#typed = new KeyWriter({ operate }, valueBytesMax, 'keep');
   }
 
   /** Why the cluster would refuse `value`, if so. */

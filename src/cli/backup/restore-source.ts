@@ -81,6 +81,7 @@ export class RestoreSource {
       refusals: this.#refusals,
       incompletePartitions: this.#incomplete,
       absentPartitions: this.#absent,
+      unmatched: this.#selection.unmatched.map(showKey),
     };
   }
 
@@ -94,6 +95,7 @@ export class RestoreSource {
         `the backup holds only ${partitions - absent} of ${partitions} partitions: the keys of the others are not in it`,
       incomplete > 0 &&
         `the backup was taken with --partial: it may lack writes in ${counted(incomplete, 'partition')}`,
+      ...this.#selection.unmatched.map((name) => `nothing in the backup matches ${showKey(name)}`),
       ...this.#refusals.map(({ key, reason }) => `cannot restore ${key}: ${reason}`),
       unnamed > 0 && `cannot restore ${counted(unnamed, 'more key')}`,
       ...this.#findings.map((finding) => `damaged: ${finding}`),

@@ -43,6 +43,7 @@ export class Selection {
   readonly #prefixes: readonly Key[];
   readonly #names: ReadonlySet<Key>;
   readonly #database: number | undefined;
+  readonly #matched = new Set<Key>();
 
   /** Throws a usage failure. */
   constructor(flags: SelectionFlags) {
@@ -67,7 +68,15 @@ export class Selection {
     if (this.#database !== undefined && databaseOf(key) !== this.#database) return false;
     if (!this.namesKeys) return true;
     const name = groupOf(key);
-    return this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix));
+    const matches = this.#prefixes.filter((prefix) => name.startsWith(prefix));
+    if (this.#names.has(name)) matches.push(name);
+    for (const each of matches) this.#matched.add(each);
+    return matches.length > 0;
+  }
+
+  /** The prefixes and names that none of the keys given to `has` has matched. */
+  get unmatched(): readonly Key[] {
+    return [...this.#prefixes, ...this.#names].filter((each) => !this.#matched.has(each));
   }
 
   /** The files that may hold a selected key: for `--key` alone, one for each. */

@@ -1,6 +1,7 @@
 /** The nodes that a backup reads, and what each says that it holds. */
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
+import type { Status } from '../../index.ts';
 import { reachNode } from '../admin/node-clients.ts';
 import { ask, statusOf } from '../admin/operator.ts';
 import type { ConnectionFlags } from '../data/data.ts';
@@ -32,12 +33,18 @@ export const closeAll = async (sources: readonly Source[]): Promise<void> => {
   await Promise.all(sources.map(({ client }) => client.close('now')));
 };
 
+/** The first status that comes. The node that the command was given may have died meanwhile. */
+export const statusAmong = (client: Client, sources: readonly Source[]): Promise<Status> => {
+  const own = statusOf(client);
+  return Promise.any([own, ...sources.map((each) => statusOf(each.client))]).catch(() => own);
+};
+
 /** A client of each node of the site that answers, with what it holds. */
 export const sourcesOf = async (
   client: Client,
   flags: ConnectionFlags,
+  status: Status,
 ): Promise<readonly Source[]> => {
-  const status = await statusOf(client);
   const asked = await Promise.all(
     nodesOfSite(status).map(async (node): Promise<Source | string> => {
       const { id } = node;

@@ -28,10 +28,17 @@ type Outcome = Copied | Skipped | Gone;
 export class KeyWriter {
   readonly #client: Pick<Client, 'operate'>;
   readonly #pieceBytes: number;
+  readonly #ifIncomplete: 'delete' | 'keep';
   /** Keys of several pieces take turns, since each piece keeps the owners busy. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(client: Pick<Client, 'operate'>, pieceBytes: number) {
+  /** `ifIncomplete` says what becomes of a key when a later piece is refused. */
+  constructor(
+    client: Pick<Client, 'operate'>,
+    pieceBytes: number,
+    ifIncomplete: 'delete' | 'keep' = 'delete',
+  ) {
+    this.#ifIncomplete = ifIncomplete;
     this.#client = client;
     this.#pieceBytes = pieceBytes;
   }
@@ -41,7 +48,7 @@ export class KeyWriter {
     const pieces = piecesOf(value, this.#pieceBytes);
     if (pieces.length === 1) return writeKey(this.#client, key, value);
     const written = this.#turn.then(() => this.#writePieces(key, pieces));
-    this.#turn = written;
+    this.#turn = written.catch(() => undefined);
     return written;
   }
 
@@ -50,6 +57,8 @@ export class KeyWriter {
     for (const [at, piece] of pieces.entries()) {
       const outcome = await writeKey(this.#client, key, piece, at === 0 ? 'replace' : 'add');
       if (outcome.type === 'skipped' && at > 0) {
+        if (this.#ifIncomplete === 'keep')
+          return skipped(`${outcome.reason}; the key is incomplete`);
         await this.#client.operate(key, [['del']]);
         return skipped(`${outcome.reason}; the key was deleted`);
       }

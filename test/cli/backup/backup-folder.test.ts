@@ -5,6 +5,7 @@ import {
   mkdtempSync,
   readFileSync,
   readdirSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -41,6 +42,7 @@ folders('a fresh volume is empty, and what a failed run left goes', async () => 
     writeBackup(dir, () => Promise.reject(new Error('too few'))),
     /too few/,
   );
+  assert.equal(readFileSync(join(dir, 'p00007.records'), 'utf8'), 'of an earlier release');
   await refuseOccupied(dir);
   await writeBackup(dir, filling('rows'));
   assert.deepEqual(readdirSync(dir), ['lost+found', 'manifest.json', FILE]);
@@ -55,6 +57,9 @@ folders('a finished backup and other files stay untouched', async () => {
   mkdirSync(notes);
   writeFileSync(join(notes, 'todo.txt'), '');
   await assert.rejects(refuseOccupied(notes), /it holds todo.txt/);
+  renameSync(join(notes, 'todo.txt'), join(notes, 'LOCK'));
+  writeFileSync(join(notes, 'LOCK'), 'of another program');
+  await assert.rejects(refuseOccupied(notes), /it holds LOCK/);
 });
 
 folders('a second run on this machine is refused, and the first finishes', async () => {
