@@ -1,6 +1,6 @@
 /** The planted bugs that random seeds catch. `seeds.json` records a seed for each. */
 import { OPERATION_STEPS_MAX } from '../../src/core/datatypes/operation.ts';
-import { SMALL_REPLY_BYTES } from '../../src/node/memory/memory-budget.ts';
+import { SMALL_REPLY_BYTES, TOTAL_SCALE } from '../../src/node/memory/memory-budget.ts';
 import { hasPages, hasWatchers } from '../../src/sim/runner/watchers.ts';
 import type { Scenario, ScenarioOptions } from '../../src/sim/world/scenario.ts';
 import { knobsOf } from '../../src/sim/world/swarm.ts';
@@ -20,8 +20,10 @@ const MERGES: ScenarioOptions = { ...SPLITS, nodes: 3, operations: 80 };
 const withRows = ({ side }: Scenario): boolean => side === 'rows';
 const withTypedKeys = ({ side }: Scenario): boolean => side === 'typed';
 const withLongLifetimes = (it: Scenario): boolean => withTypedKeys(it) && it.ttlMsMax > 2000;
-const withSlowReaders = (it: Scenario): boolean =>
-  withTypedKeys(it) && SMALL_REPLY_BYTES.name in knobsOf(it.seed);
+const withSlowReaders = (it: Scenario): boolean => {
+  const knobs = knobsOf(it.seed);
+  return withTypedKeys(it) && SMALL_REPLY_BYTES.name in knobs && !(TOTAL_SCALE.name in knobs);
+};
 const withStrongKeys = ({ side }: Scenario): boolean => side === 'strong';
 const withSites = ({ layout }: Scenario): boolean => layout !== undefined;
 const withReaping = ({ forgets }: Scenario): boolean => forgets;

@@ -59,7 +59,7 @@ const BORROW_UNTIL = knob('flow.borrowUntil', 1 / 4, [0]);
 /** Holders are cut off until this part is held, so that not every further byte needs a search. */
 const CUT_UNTIL = 127 / 128;
 /** Simulated clients hold little, so room is granted as if the total were smaller. */
-const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
+export const TOTAL_SCALE = knob('flow.totalScale', 1, [1e-4]);
 
 const REQUEST_PATIENCE_MS = 200;
 const REPLY_PATIENCE_MS = knob('flow.replyPatienceMs', 500, [10, 100]);

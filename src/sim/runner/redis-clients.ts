@@ -120,9 +120,12 @@ export const portAt = (
     config,
     clock,
     trace: {
-      // The judge takes any warning of this port for a crash, but a wait may end a connection.
-      log: (level, event, facts) =>
-        world.say(`${id} ${facts?.['reason'] === 'waited' ? 'ends a wait' : `${level} ${event}`}`),
+      log: (level, event, facts) => {
+        // The judge takes a warning for a crash, but a wait or a small budget may end a connection.
+        const reason = facts?.['reason'];
+        const isDue = reason === 'waited' || (reason === 'memory' && budget !== node!.budget);
+        world.say(isDue ? `${id} closes a connection: ${reason}` : `${id} ${level} ${event}`);
+      },
     },
     admit: undefined,
     engine: undefined,

@@ -5,7 +5,7 @@
 import { byteString, bytesOfString } from '../../core/base/ids.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import type { Config } from '../../node/config/config.ts';
-import { MemoryBudget, SMALL_REPLY_BYTES } from '../../node/memory/memory-budget.ts';
+import { MemoryBudget, SMALL_REPLY_BYTES, TOTAL_SCALE } from '../../node/memory/memory-budget.ts';
 import type { Random } from '../../ports/random.ts';
 import type { RedisPort } from '../../redis/redis-port.ts';
 import { WAITED_TOO_LONG } from '../../redis/requests/failures.ts';
@@ -26,8 +26,12 @@ const LIMITS = { clientBufferBytesMax: 5000, allClientsBytesMax: 16_000, valueBy
 const READERS = 4;
 const PAUSE_MS_MAX = 6000;
 
-/** Seeds cannot afford replies of a megabyte, so only those that lower that size have slow readers. */
-const hasSlowReaders = (): boolean => SMALL_REPLY_BYTES.value < SMALL_REPLY_BYTES.usual;
+/** A small reply gets its room in time only if this is longer than the patience of its queue. */
+const TIMEOUT_MS = 700;
+
+/** Seeds cannot afford replies of a megabyte, and a scaled total would have room for no reader. */
+const hasSlowReaders = (): boolean =>
+  SMALL_REPLY_BYTES.value < SMALL_REPLY_BYTES.usual && TOTAL_SCALE.value === TOTAL_SCALE.usual;
 
 export class SlowReaders {
   readonly #dependencies: SideDependencies;
@@ -59,8 +63,7 @@ export class SlowReaders {
   #crowd(host: Host): void {
     const { scenario, judge, count } = this.#dependencies;
     const { clock, node } = host;
-    const timeoutMs = pick(this.#random, [200, 500]);
-    const config: Config = { ...scenario.config, ...LIMITS, requestTimeoutMs: timeoutMs };
+    const config: Config = { ...scenario.config, ...LIMITS, requestTimeoutMs: TIMEOUT_MS };
     let deleteBy = Infinity;
     const handle: ClientHandler['handle'] = (request, reply, deadline) => {
       if (request.type === 'operate' && request.commands.some(({ name }) => name === 'del')) {
@@ -76,7 +79,8 @@ export class SlowReaders {
     const beside = (): void => {
       // The read, its wait, its second read and the DEL each have a timeout, and a stall may go unnoticed.
       const { suspicion, detectorTickMs } = scenario.config;
-      deleteBy = clock.monotonicMs() + 4 * timeoutMs + 2 * (suspicion.downAfterMs + detectorTickMs);
+      deleteBy =
+        clock.monotonicMs() + 4 * TIMEOUT_MS + 2 * (suspicion.downAfterMs + detectorTickMs);
       call(port, [READ, `del ${LARGE}`], ([read, deleted]) => {
         if (read !== REFUSAL) return;
         count('large reply refused');
@@ -90,9 +94,9 @@ export class SlowReaders {
     };
     call(port, [`rpush ${LARGE} ${ELEMENTS}`], () =>
       call(port, [`ltrim ${LARGE} -8 -1`], () => {
-        const readMs = pick(this.#random, [timeoutMs / 2, 3 * timeoutMs, 9000]);
+        const readMs = pick(this.#random, [TIMEOUT_MS / 2, 3 * TIMEOUT_MS, 9000]);
         const readers = Array.from({ length: READERS }, () => slowReader(port));
-        clock.setTimeout(beside, timeoutMs / 4);
+        clock.setTimeout(beside, TIMEOUT_MS / 4);
         clock.setTimeout(() => readers.forEach((finish) => finish()), readMs);
       }),
     );
