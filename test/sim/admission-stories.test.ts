@@ -433,13 +433,21 @@ stories('a backup gets small pages with rests among clients, and whole ones with
 
 stories('a backup keeps the floor of joins, unless requests wait a fifth of their timeout', () => {
   const { world, serve, setTimeoutMs } = withFloors();
+  // The three nodes share the floor.
+  const args = { name: 'streams.moveBytesPerSecondMin', value: 3 * FLOOR };
+  world.ask(
+    world.hosts[1],
+    { type: 'admin', command: 'config.set', args, timeoutMs: 99 },
+    () => {},
+  );
   const read = { type: 'admin', command: 'backup.page', args: { partition: 0 }, timeoutMs: 3000 };
   /** The share of the floor at which two readers get pages, if they rest as they are told. */
   const paceOf = () => {
     let [bytes, isReading] = [0, true];
     const readPage = () =>
       world.ask(world.hosts[1], read, ({ result }) => {
-        bytes += result.entries.length;
+        // A row weighs about 300 bytes more than its entry.
+        bytes += result.entries.length + 300 * result.records;
         if (isReading) world.hosts[1].clock.setTimeout(readPage, result.restMs + 1);
       });
     serve(3000);
@@ -453,7 +461,7 @@ stories('a backup keeps the floor of joins, unless requests wait a fifth of thei
   assert.ok(atFloor > 0.9 && atFloor < 1.2, `${atFloor}`);
   setTimeoutMs(45);
   const yielding = paceOf();
-  assert.ok(yielding > 0 && yielding < 0.6, `${yielding}`);
+  assert.ok(yielding > 0 && yielding < 0.7, `${yielding}`);
 });
 
 stories('hints are delivered in small batches among clients', () => {

@@ -92,12 +92,16 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
       const range = rangeArgument(parts, args);
       const bytesMax = uintArgument(args, 'bytesMax', undefined, 1) ?? Infinity;
       const begunAtMs = clock.monotonicMs();
-      const { used, size, ...page } = entryPageOf(parts, range, Math.min(bytesMax, pace.pageBytes));
+      const { used, weight, ...page } = entryPageOf(
+        parts,
+        range,
+        Math.min(bytesMax, pace.pageBytes),
+      );
       const features = featuresOfReader(parts.features.enabled, used);
       checkReader(args, features);
       // After the page, which may have shown that rows are damaged or lost.
       const standing = standingOf(parts, range.partition);
-      const restMs = pace.restAfter(size, begunAtMs);
+      const restMs = pace.restAfter(weight, begunAtMs);
       answer({ node: self, standing, features, restMs, ...page } satisfies BackupPage);
     },
     /**

@@ -1,15 +1,13 @@
 /**
  * How fast a node sends the pages of backups. They yield to clients (paper § 6.5), but only down to
- * the floor rate of joins, which gives way while clients are overloaded.
+ * the floor rate of joins, which gives way while clients are overloaded. That is the rate of one
+ * receiver, so the nodes of a site share it.
  */
 import { NOTHING_CARRIED } from '../../core/load/admission.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { pageBytesNow } from '../streaming/stream-pace.ts';
 
-type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config'>;
-
-/** `bytes` include segments. `weight` also counts what each row costs (sorted-rows.ts). */
-export type PageSize = { readonly bytes: number; readonly weight: number };
+type PaceParts = Pick<DeskParts, 'admission' | 'clock' | 'config' | 'ring'>;
 
 export class BackupPace {
   readonly #parts: PaceParts;
@@ -26,8 +24,8 @@ export class BackupPace {
     return Math.min(pageBytesNow(this.#parts), stepBytes);
   }
 
-  /** Enters a page that was just read, and returns how long its reader has to wait, ms. */
-  restAfter({ bytes, weight }: PageSize, begunAtMs: number): number {
+  /** Enters the weight of a page (sorted-rows.ts), and returns how long its reader has to wait, ms. */
+  restAfter(weight: number, begunAtMs: number): number {
     const { admission, clock, config } = this.#parts;
     const nowMs = clock.monotonicMs();
     const heldMs = nowMs - begunAtMs;
@@ -39,14 +37,15 @@ export class BackupPace {
     if (this.#floor === 0) return restMs;
     // Of what went faster than the floor, no more than one rest is made up for.
     this.#floorAtMs = Math.min(
-      Math.max(this.#floorAtMs, begunAtMs) + (1000 * bytes) / this.#floor,
+      Math.max(this.#floorAtMs, begunAtMs) + (1000 * weight) / this.#floor,
       nowMs + config.admission.restMaxMs,
     );
     return Math.min(restMs, Math.max(0, this.#floorAtMs - nowMs));
   }
 
   get #floor(): number {
-    const { admission, config } = this.#parts;
-    return admission.isOverloaded ? 0 : config.streams.moveBytesPerSecondMin;
+    const { admission, config, ring } = this.#parts;
+    if (admission.isOverloaded) return 0;
+    return config.streams.moveBytesPerSecondMin / Math.max(1, ring.nodesOfSite().length);
   }
 }

@@ -12,14 +12,12 @@ import { hasBytesAt, uint64At } from '../../core/base/bytes.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import type { LeafRun } from '../../core/merkle/leaf-runs.ts';
 import { LEAVES } from '../../core/merkle/merkle.ts';
-import { fullSizeOf } from '../../core/record/record-bytes.ts';
 import { COLLECTIONS } from '../../core/ring/features.ts';
 import { POSITION_BYTES, positionOf } from '../../core/ring/position.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import type { NodeEvents } from '../capability/capability.ts';
 import { POSITION_AT, placeOf, reachOf, recordBytesIn } from '../storage/stored.ts';
 import type { Slot } from '../storage/stored.ts';
-import type { PageSize } from './backup-pace.ts';
 import { featuresUsedBy } from './row-features.ts';
 
 type PageParts = Pick<DeskParts, 'digest' | 'replica' | 'ring' | 'store'> & {
@@ -35,7 +33,7 @@ export type PageRange = {
 export type EntryPage = Omit<BackupPage, 'node' | 'standing' | 'features' | 'restMs'> & {
   /** The features that its rows use. */
   readonly used: readonly string[];
-  readonly size: PageSize;
+  readonly weight: number;
 };
 
 const SUM_BYTES = 8;
@@ -53,7 +51,6 @@ export const entryPageOf = (parts: PageParts, range: PageRange, weightMax: numbe
 
   const rows: BackupRow[] = [];
   const used = new Set<string>();
-  let bytes = 0;
   for (const slot of slots) {
     const { key, place, held } = slot;
     // The replica gives a damaged row up, to be fetched anew: it is never handed out.
@@ -62,7 +59,6 @@ export const entryPageOf = (parts: PageParts, range: PageRange, weightMax: numbe
     const record = recordBytesIn(held.bytes);
     rows.push({ key, record });
     sums[place.leaf]! ^= held.hash;
-    bytes += key.length + fullSizeOf(record);
     for (const feature of featuresUsedBy(key, record)) used.add(feature);
   }
 
@@ -80,7 +76,7 @@ export const entryPageOf = (parts: PageParts, range: PageRange, weightMax: numbe
     reach: last === undefined ? 1 : reachOf(last, partitions),
     ...(last && { next: cursorOf(sums[openLeaf]!, last) }),
     used: [...used],
-    size: { bytes, weight },
+    weight,
   };
 };
 
