@@ -409,7 +409,7 @@ export const STORY_MUTANTS: readonly StoryMutant[] = [
   // A command that is dropped with its connection has an unknown outcome.
   {
     name: 'a close that overtakes the last input (A24)',
-    changes: [['src/redis/session', 'this.#flow.decodeQueued();', '']],
+    changes: [['src/redis/session', 'this.#flow.lose();', 'this.#flow.close();']],
     story: ['test/redis/flow-control', 'comes before a close'],
   },
 ];
