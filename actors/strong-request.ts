@@ -68,6 +68,8 @@ export type StrongRequestContext = {
   /** The proposer that has it now. */
   readonly proposer: NodeId | undefined;
   readonly submission: number;
+  /** Doubles with each silent proposer, so that in the end one has time for a whole round. */
+  readonly patienceMs: number;
   readonly passed: readonly NodeId[];
   /** Acceptors that have said that they have another disk. */
   readonly lost: readonly NodeId[];
@@ -104,7 +106,7 @@ export const strongRequestMachine = setup({
   delays: {
     timeout: ({ context }) => context.input.timeoutMs,
     readTimeout: ({ context }) => context.input.readTimeoutMs,
-    patience: ({ context }) => context.input.patienceMs,
+    patience: ({ context }) => context.patienceMs,
     pause: ({ context }) => context.input.pauseMs,
   },
   guards: {
@@ -141,6 +143,7 @@ export const strongRequestMachine = setup({
         isRetry: isRetry || (declined?.wasProposed ?? true),
       };
     }),
+    waitLonger: assign(({ context }) => ({ patienceMs: 2 * context.patienceMs })),
     startOver: assign(() => ({ passed: [], lost: [] })),
     passOn: ({ context, event }) => {
       const { input, isRetry } = context;
@@ -159,6 +162,7 @@ export const strongRequestMachine = setup({
     answers: [],
     proposer: undefined,
     submission: 0,
+    patienceMs: input.patienceMs,
     passed: input.passed,
     lost: [],
     isRetry: input.asked.isRetry,
@@ -194,7 +198,13 @@ export const strongRequestMachine = setup({
     pausing: { after: { pause: { target: 'choosing', actions: 'startOver' } } },
     awaiting: {
       entry: 'submit',
-      after: { patience: { guard: 'waitsForAnother', target: 'choosing', actions: 'passOver' } },
+      after: {
+        patience: {
+          guard: 'waitsForAnother',
+          target: 'choosing',
+          actions: ['passOver', 'waitLonger'],
+        },
+      },
       on: {
         'batch.started': { target: 'awaiting' },
         'write.late': { guard: 'isProposer', actions: 'submit' },

@@ -231,6 +231,20 @@ stories('a long transaction stays with a proposer that needs seconds for it', ()
   assert.deepEqual(get(at(owners[0])).texts, ['10000']);
 });
 
+stories('proposers that are too slow for their sender do not preempt each other for long', () => {
+  const { world, owners, at, get } = strong({ nodes: 4 });
+  const commands = Array.from({ length: 10_000 }, () => INCR.commands[0]);
+  const outsider = world.hosts.find((host) => !owners.includes(host));
+  let results;
+  for (const { clock } of owners) clock.workMs = 1400;
+  world.ask(outsider, { ...INCR, commands, timeoutMs: 30_000 }, (reply) => {
+    results = reply.results?.length ?? reply.code;
+  });
+  world.clock.advance(15_000);
+  assert.equal(results, 10_000);
+  assert.deepEqual(get(at(owners[0])).texts, ['10000']);
+});
+
 stories('removed acceptors whose links are still open hold up no request and no epoch', () => {
   const { world, owners, at, put, admin } = strong({ nodes: 5, n: 5 });
   const asked = at(owners[4]);

@@ -63,8 +63,9 @@ const upgradeUnderLoad = async (release, { urls, start, settled, running }) => {
       redisMessages(redisUrlOf, 'to-redis'),
     );
   }
-  // Not on a strong key: on a busy machine that may time out, as redis.md says.
-  if (enabled.includes('transactions')) workloads.push(redisTransactions(redisUrlOf, 'multi:'));
+  if (enabled.includes('transactions')) {
+    workloads.push(...['multi:', `${STRONG}multi:`].map((it) => redisTransactions(redisUrlOf, it)));
+  }
   const load = startLoad(workloads);
   const restart = async (at, build) => {
     restarting = at;

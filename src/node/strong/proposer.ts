@@ -72,6 +72,8 @@ export type Submitted = Omit<Queued, 'wasProposed'> & {
   readonly epoch: number | undefined;
   /** Only a write has one. */
   readonly deadline: Deadline | undefined;
+  /** From this monotonic time on, its sender may have asked another proposer. */
+  readonly overdueAtMs: number;
   wasProposed: boolean;
 };
 
@@ -380,17 +382,25 @@ export class Proposer {
   ): void {
     const { clock, random } = this.#dependencies;
     this.#counts.failed += 1;
-    if (stamp !== undefined || missing.some(({ why }) => why === 'preempted')) {
-      this.#giveUp(queue.shard, term);
-    }
+    const isPreempted = missing.some(({ why }) => why === 'preempted');
+    if (stamp !== undefined || isPreempted) this.#giveUp(queue.shard, term);
     const lasting = missing.filter(({ why }) => LASTING.has(why));
     const left = acceptors.filter((each) => lasting.every(({ node }) => node !== each));
     if (left.length < majorityOf(epoch.acceptors.length)) {
       this.#refuseAll(members, noMajority(epoch, left, lasting));
     } else queue.waiting.unshift(...members);
+    if (isPreempted) this.#declineOverdue(queue);
     if (this.#isStopping) return this.#next(queue);
     const mostMs = Math.min(BACKOFF_MS.first * 2 ** queue.failures++, BACKOFF_MS.most);
     queue.backoff = clock.setTimeout(() => this.#next(queue), random.fraction() * mostMs);
+  }
+
+  /** Two proposers of one slow request would preempt each other until its timeout. */
+  #declineOverdue(queue: Queue): void {
+    const nowMs = this.#dependencies.clock.monotonicMs();
+    const overdue = queue.waiting.filter(({ overdueAtMs }) => overdueAtMs <= nowMs);
+    queue.waiting = queue.waiting.filter(({ overdueAtMs }) => overdueAtMs > nowMs);
+    this.#refuseAll(overdue, DECLINED);
   }
 
   #refuseAll(members: readonly Submitted[], reply: StrongReply): void {

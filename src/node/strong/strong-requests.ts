@@ -186,7 +186,7 @@ export class StrongRequests {
   }
 
   #submit({ input, proposer, submission, passed, isRetry }: StrongRequestContext): void {
-    const { self, deadlines, send } = this.#dependencies;
+    const { self, clock, deadlines, send } = this.#dependencies;
     const { request, asked, hops, deadline } = input;
     const { shard, key, command, id, issuedAt, epoch } = asked;
     const isWrite = !isRead(command);
@@ -201,6 +201,7 @@ export class StrongRequests {
         isRetry,
         wasProposed: false,
         deadline: isWrite ? deadline : undefined,
+        overdueAtMs: clock.monotonicMs() + input.patienceMs,
       };
       return this.proposer.add(asked, submitted);
     }
