@@ -4,7 +4,7 @@ import { CounterFace, MapFace, SetFace } from './datatypes/causal-types.ts';
 import type { Client } from './api/client.ts';
 import { connectOn } from './api/connect.ts';
 import type { ConnectOptions } from './calls/options.ts';
-import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './transport/node-socket.ts';
+import { NODE_PLATFORM } from './transport/node-platform.ts';
 
 export * from './exports.ts';
 export { signToken } from './sign-token.ts';
@@ -18,19 +18,10 @@ for (const { prototype } of [MapFace, SetFace, CounterFace]) {
   Object.defineProperty(prototype, inspect.custom, { value: shown });
 }
 
-const NODE = {
-  sockets: nodeSockets,
-  clock: nodeClock,
-  random: nodeRandom,
-  md5: nodeMd5,
-  coordination: 'owner',
-  heed: nodeHeed,
-} as const;
-
 /**
  * A client of the cluster whose nodes answer at `seeds`: one or more `ws://host:port`, in a list or
  * a string separated by commas. It connects with the first request, and to another node when that
  * one fails. An open client keeps the process alive. Throws CoterieError BAD_ARGUMENT.
  */
 export const connect = (seeds: string | readonly string[], options: ConnectOptions = {}): Client =>
-  connectOn(NODE, seeds, options);
+  connectOn(NODE_PLATFORM, seeds, options);

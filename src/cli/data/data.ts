@@ -3,8 +3,11 @@ import { fstatSync } from 'node:fs';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { textOfFile } from '../../adapters/text-file.ts';
-import { CoterieError, connect } from '../../client/index.ts';
+import { connectOn } from '../../client/api/connect.ts';
+import { CoterieError } from '../../client/index.ts';
 import type { Applied, Client, ConnectOptions, Values } from '../../client/index.ts';
+import { NODE_PLATFORM } from '../../client/transport/node-platform.ts';
+import { unmaskedSockets } from '../../client/transport/node-socket.ts';
 import { KEY_BYTES_MAX, keyOfBytes, showKey } from '../../core/base/ids.ts';
 import { parseNodeAddress } from '../../core/input/addresses.ts';
 import { parseChoice, parseList } from '../../core/input/words.ts';
@@ -180,7 +183,7 @@ export const openClient = (
   if (flags.timeout !== undefined && (flags.timeout < 1 || flags.timeout > 600_000)) {
     throw usage(`--timeout is 1-600000 ms, found ${flags.timeout}`);
   }
-  return connect(urls, {
+  return connectOn({ ...NODE_PLATFORM, sockets: unmaskedSockets }, urls, {
     ...meant,
     name: 'coterie-cli',
     token: tokenOf(flags),

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
 import { WebSocket } from 'ws';
+import type { ClientOptions } from 'ws';
 import { bytesOfString } from '../../core/base/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
@@ -37,12 +38,13 @@ const failureOf = (address: string, { message }: Error): string => {
   return advice === undefined ? message : `${message.trim()}; ${advice}`;
 };
 
-export const nodeSockets: Sockets = {
+const socketsWith = (options: ClientOptions): Sockets => ({
   dial: (address, events) => {
     const ws = new WebSocket(`${address}/v1`, SUBPROTOCOL, {
       perMessageDeflate: false,
       maxPayload: REPLY_BYTES_MAX,
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+      ...options,
     });
     ws.binaryType = 'nodebuffer';
     let failure = '';
@@ -104,7 +106,15 @@ export const nodeSockets: Sockets = {
       },
     };
   },
-};
+});
+
+export const nodeSockets: Sockets = socketsWith({});
+
+/**
+ * For commands that send the whole data to nodes. As on the links between nodes, a mask of zeros
+ * spares both ends a pass over every byte.
+ */
+export const unmaskedSockets: Sockets = socketsWith({ generateMask: (mask) => void mask.fill(0) });
 
 export const nodeClock: Clock = {
   wallMs: () => Date.now(),

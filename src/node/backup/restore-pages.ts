@@ -8,7 +8,6 @@ import { CoterieError } from '../../core/base/errors.ts';
 import { bytesOfKey, partitionId, showKey } from '../../core/base/ids.ts';
 import type { PartitionId } from '../../core/base/ids.ts';
 import { fullSizeOf } from '../../core/record/record-bytes.ts';
-import type { StorageEntry } from '../../ports/storage.ts';
 import { badArgument } from '../../wire/fields.ts';
 import type { KeyedRecord } from '../../wire/peer-messages.ts';
 import { uintArgument } from '../capability/admin-commands.ts';
@@ -17,10 +16,9 @@ import type { NodeBasics } from '../capability/capability.ts';
 import type { PrefixDefaults } from '../coordinator/prefix-defaults.ts';
 import type { BehindOwners } from '../replica/behind-owners.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
-import { isRecordKey, isWhole, keyOfRecordKey, recordBytesIn } from '../storage/stored.ts';
 import type { Witness } from '../storage/witness.ts';
-import { takeRows } from '../streaming/page-intake.ts';
-import type { IntakeParts } from '../streaming/page-intake.ts';
+import { checkPage, takeRows } from '../streaming/page-intake.ts';
+import type { CheckedRow, IntakeParts } from '../streaming/page-intake.ts';
 import { decodePage } from '../streaming/page.ts';
 import { checkSize, newerAmong, refusalOf } from './restored-rows.ts';
 import type { RowParts } from './restored-rows.ts';
@@ -46,8 +44,8 @@ export const pageCommands = (parts: PageParts): AdminCommands => ({
   'restore.page': (args, answer) => {
     const { ring, store, witness, self, send } = parts;
     const partition = partitionOf(parts, args);
-    const rows = rowsOf(parts, args);
-    const newer = rows.length > 0 && ring.isHolder(partition) ? take(parts, partition, rows) : 0;
+    const rows = rowsOf(parts, partition, args);
+    const newer = rows.length > 0 && ring.isHolder(partition) ? take(parts, rows) : 0;
     const taken: PageTaken = { ...receiptOf(parts, partition), newer };
     store.whenAllDurable(() => {
       // As after a strict put, the other owners hear at once how far this disk is (C7).
@@ -99,16 +97,22 @@ const partitionOf = ({ ring }: PageParts, args: AdminArguments): PartitionId => 
 };
 
 /** Throws CoterieError unless this node may take all of them. */
-const rowsOf = (parts: PageParts, { form, rows }: AdminArguments): readonly StorageEntry[] => {
+const rowsOf = (
+  parts: PageParts,
+  partition: PartitionId,
+  { form, rows: page }: AdminArguments,
+): readonly CheckedRow[] => {
   if (form !== PAGE_FORM) throw badArgument('the argument form', `${PAGE_FORM}`, form);
-  if (!(rows instanceof Uint8Array)) throw badArgument('the argument rows', 'a byte string', rows);
+  if (!(page instanceof Uint8Array)) throw badArgument('the argument rows', 'a byte string', page);
   try {
     // The intake keeps these bytes, so they must not be those of a frame.
-    const entries = decodePage(new Uint8Array(rows));
-    const records = entries.map((entry) => checkedRecord(parts, entry));
-    const refusal = refusalOf(parts, records);
+    const { rows, damaged } = checkPage(parts, partition, decodePage(new Uint8Array(page)));
+    if (rows === undefined) throw new RangeError('a row is damaged');
+    if (damaged > 0) throw new RangeError(`${damaged} rows are misplaced`);
+    for (const row of rows) checkFitsPage(parts, row);
+    const refusal = refusalOf(parts, rows);
     if (refusal !== undefined) throw refusal;
-    return entries;
+    return rows;
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     throw new CoterieError('BAD_ARGUMENT', `a page: ${error.message}`);
@@ -116,21 +120,16 @@ const rowsOf = (parts: PageParts, { form, rows }: AdminArguments): readonly Stor
 };
 
 /** Throws RangeError. */
-const checkedRecord = (parts: PageParts, { key: name, value }: StorageEntry): KeyedRecord => {
-  if (!isRecordKey(name) || !isWhole(parts.digest, value, name)) {
-    throw new RangeError('a row is damaged');
-  }
-  const [key, record] = [keyOfRecordKey(name), recordBytesIn(value)];
+const checkFitsPage = (parts: PageParts, { key, record }: KeyedRecord): void => {
   checkSize(parts.config, key, record);
   if (parts.strongKeys.shardOf(key) !== undefined) {
     throw new RangeError(`${showKey(key)} is strong`);
   }
   if (fullSizeOf(record) > record.length) throw new RangeError(`${showKey(key)} has segments`);
-  return { key, record };
 };
 
 /** Buffers the rows, and returns how many have met newer writes. Throws CoterieError. */
-const take = (parts: PageParts, partition: PartitionId, rows: readonly StorageEntry[]): number => {
+const take = (parts: PageParts, rows: readonly CheckedRow[]): number => {
   const { self, store, rounds } = parts;
   const full = store.refusalOf('put');
   if (full !== undefined) {
@@ -140,10 +139,7 @@ const take = (parts: PageParts, partition: PartitionId, rows: readonly StorageEn
   }
   let newer = 0;
   store.change(() => {
-    const { isTaken, damaged, merged = [] } = takeRows(parts, partition, rows, rounds.current);
-    if (damaged > 0) {
-      throw new CoterieError('BAD_ARGUMENT', `a page: ${damaged} rows are misplaced`);
-    }
+    const { isTaken, merged } = takeRows(parts, rows, rounds.current);
     if (!isTaken) {
       const message = `${self} cannot take all of the page now`;
       throw new CoterieError('OVERLOADED', message, { retryAfterMs: RETRY_MS });

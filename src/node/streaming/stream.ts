@@ -13,7 +13,7 @@ import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
 import { weightOf } from '../storage/sorted-rows.ts';
 import type { Basis, Cursors } from './cursors.ts';
-import { takeRows } from './page-intake.ts';
+import { checkPage, takeRows } from './page-intake.ts';
 import type { IntakeParts } from './page-intake.ts';
 import { decodePage } from './page.ts';
 import type { Rebuild } from './rebuild.ts';
@@ -110,11 +110,11 @@ export class Stream {
     const { cursors, store } = this.#parts;
     if (next && this.#after && compareBytes(next, this.#after) <= 0) return undefined;
     const rows = decodePage(page);
+    const checked = checkPage(this.#parts, this.partition, rows);
     let isTaken = false;
     store.change(() => {
-      const intake = takeRows(this.#parts, this.partition, rows, round);
-      if (intake.damaged > 0) this.#sourceIsDamaged(intake.damaged);
-      isTaken = intake.isTaken;
+      if (checked.damaged > 0) this.#sourceIsDamaged(checked.damaged);
+      isTaken = checked.rows !== undefined && takeRows(this.#parts, checked.rows, round).isTaken;
       if (isTaken) cursors.advance(this.partition, this.#basis, next);
     });
     if (!isTaken) return undefined;

@@ -8,7 +8,7 @@ import { runsOf } from '../../core/merkle/leaf-runs.ts';
 import { NO_HASH, decodeLeaves } from '../../core/merkle/merkle.ts';
 import type { StreamAnswer, StreamQuestion } from '../../wire/peer-messages.ts';
 import type { DeskParts } from '../background/desk-parts.ts';
-import { isNameIn } from '../streaming/page-intake.ts';
+import { keyNamedIn } from '../streaming/page-intake.ts';
 
 type ComparisonParts = Pick<DeskParts, 'digest' | 'ring' | 'store'>;
 
@@ -87,7 +87,7 @@ export class LeafComparison {
         // The offers that follow find a damaged row, and give it up.
         if (typeof held === 'string' || !unchanged[place.leaf]) continue;
         // A damaged name may spell another key, which must not go. The scrub removes such a row.
-        if (!isNameIn(this.#parts, partition, place.name)) continue;
+        if (keyNamedIn(this.#parts, partition, place.name) === undefined) continue;
         this.#confirmed[place.leaf]! ^= held.hash;
         store.put(slot, 'removed', 'placed');
         // Every owner has this record: no hint has to deliver it.

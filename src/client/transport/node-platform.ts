@@ -1,0 +1,11 @@
+/** What a client needs of Node. */
+import { nodeClock, nodeHeed, nodeMd5, nodeRandom, nodeSockets } from './node-socket.ts';
+
+export const NODE_PLATFORM = {
+  sockets: nodeSockets,
+  clock: nodeClock,
+  random: nodeRandom,
+  md5: nodeMd5,
+  coordination: 'owner',
+  heed: nodeHeed,
+} as const;
