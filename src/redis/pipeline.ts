@@ -370,8 +370,10 @@ export class Pipeline {
         !this.#mayKeep(slot, sumOf(results, bytesIn), sumOf(results, sizeOf))
       )
         return;
-      const isWhole = plan.parts.length === 1 || fold !== undefined;
-      const kept = (batch.results[index] = isWhole ? results : this.#withinLimit(batch, results));
+      const needsNoLimit = plan.parts.length === 1 || fold !== undefined;
+      const kept = (batch.results[index] = needsNoLimit
+        ? results
+        : this.#withinLimit(batch, results));
       for (const result of kept) this.#gathered(slot, sizeOf(result));
       if (fold !== undefined) this.#foldNext(batch, fold);
       else if (++batch.done === plan.parts.length) this.#endBatch(batch);

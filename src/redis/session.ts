@@ -111,7 +111,7 @@ export class Session implements ByteStreamEvents, RedisConnection {
     return this.#pipeline.isIdle;
   }
 
-  get isParked(): boolean {
+  get isBlocked(): boolean {
     return this.#pipeline.waiter !== undefined;
   }
 

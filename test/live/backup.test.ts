@@ -7,6 +7,7 @@ import { createConnection, createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { statusAmong } from '../../src/cli/backup/sources.ts';
 import { freePorts } from '../../src/cli/run/free-ports.ts';
 import { connect } from '../../src/client/index.ts';
 import type { Client } from '../../src/client/index.ts';
@@ -123,6 +124,17 @@ backups('waits once for a node that falls silent, as long as the others are enou
     assert.ok(withAll.length <= ANSWERED);
   }),
 );
+
+backups('finds the nodes again by way of its sources, once the node of --url is gone', async () => {
+  await using node = await startNode({
+    id: 'n1',
+    dataDir: join(dir, 'source'),
+    logLevel: 'silent',
+  });
+  await using gone = connect(`ws://127.0.0.1:${(await freePorts(1))[0]}`, { timeoutMs: 500 });
+  assert.equal((await statusAmong(gone, [{ client: node.client() }])).node, 'n1');
+  await assert.rejects(statusAmong(gone, []), /127\.0\.0\.1/);
+});
 
 backups('restore goes on by way of others where a node falls silent', () =>
   withThree(TAKEN, async (url, client, way) => {

@@ -74,6 +74,13 @@ overwrites('it needs a selection that is not empty, and --yes needs it', async (
   }
 });
 
+overwrites('a part of the selection that matches nothing is named', async () => {
+  const { stdout } = await overwrite('--key', 'user:44');
+  assert.deepEqual(stdout.match(/nothing in the backup.*/g), [
+    'nothing in the backup matches user:44',
+  ]);
+});
+
 overwrites('the plan names databases and strong keys, and changes nothing', async () => {
   for (const key of keys) await db.operate(key, [['del']]);
   const before = [await pictureOf(db, keys), await db.admin('strong.floor')];

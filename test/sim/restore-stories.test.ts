@@ -119,8 +119,10 @@ stories('a page with a row that does not belong in one is refused', () => {
 stories('a page takes no strong key, and no collection that has segments', () => {
   const collections = { ...DEFAULT_CONFIG.collections, inlineBytesMax: 512 };
   const strong = [{ prefix: 'lock:', home: 'default' }];
-  const { world, ask, rowOf, send } = setUp({ strong, config: { collections } });
-  assert.match(send(0, [rowOf(recordOf('saved'), keyOfText('lock:a'))]).message, /is strong/);
+  const { world, ask, rowOf, send, placeOf } = setUp({ strong, config: { collections } });
+  const lock = keyOfText('lock:a');
+  const { partition } = placeOf(lock);
+  assert.match(send(0, [rowOf(recordOf('saved'), lock)], { partition }).message, /is strong/);
   ask(0, requestOf(`sadd ${Array.from({ length: 300 }, (_, at) => `m${at}`).join(' ')}`));
   const large = world.hosts[0].node.recordOf(K);
   assert.match(send(0, [rowOf(large)]).message, /has segments/);

@@ -3,6 +3,7 @@ import { ageText } from '../../core/base/age-text.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
+import { counted } from '../../core/base/counted.ts';
 import type { ExchangeProgress } from '../../node/anti-entropy/exchange-desk.ts';
 import type { RepairOfPeer, RepairProgress } from '../../node/anti-entropy/repair-run.ts';
 import type { RepairStatus } from '../../node/anti-entropy/repair-commands.ts';
@@ -12,7 +13,6 @@ import { CommandFailure, EXIT, integer, usage } from '../shared/exit.ts';
 import { ask, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
 import { byName, tableText } from '../shared/table.ts';
-import { counted } from '../shared/counted.ts';
 
 type RepairFlags = OperatorFlags & {
   readonly partition?: number;

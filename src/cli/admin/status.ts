@@ -2,6 +2,7 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
+import { counted } from '../../core/base/counted.ts';
 import type { Status } from '../../index.ts';
 import { headlineOf } from '../../inspector/data/verdict.ts';
 import { cutLinkNotes, seenByAll } from './cut-links.ts';
@@ -12,7 +13,6 @@ import { gatherSites, hasSites, siteTables, withSites } from './site-status.ts';
 import type { StatusOfSites } from './site-status.ts';
 import { waitUntilSafe } from './status-wait.ts';
 import { durationIn } from '../shared/flag-values.ts';
-import { counted } from '../shared/counted.ts';
 import { byName, tableText } from '../shared/table.ts';
 
 type StatusFlags = OperatorFlags & { readonly wait?: number | true };

@@ -1,6 +1,7 @@
 /** `coterie transfers`: shows, pauses and resumes the moves of partitions. */
 import type { Command } from 'commander';
 import type { Client } from '../../client/index.ts';
+import { counted } from '../../core/base/counted.ts';
 import { streamText } from '../../core/load/stream-report.ts';
 import type { StreamReport } from '../../core/load/stream-report.ts';
 import type { Relayed } from '../../node/admin/admin-relay.ts';
@@ -8,7 +9,6 @@ import type { TransferStatus } from '../../node/transfer/transfer-reports.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import { answered, ask, askEveryNode, refuseSilence, showing, shows } from './operator.ts';
 import type { OperatorFlags } from './operator.ts';
-import { counted } from '../shared/counted.ts';
 import { tableText } from '../shared/table.ts';
 
 /** Rows of partitions shown; the others are counted. */

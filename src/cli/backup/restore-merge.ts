@@ -2,11 +2,11 @@
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { BackupRow } from '../../core/backup/backup.ts';
+import { counted } from '../../core/base/counted.ts';
 import { ask } from '../admin/operator.ts';
 import { ownersOf } from '../admin/ring.ts';
 import { print } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
-import { counted } from '../shared/counted.ts';
 import { Progress } from '../shared/progress.ts';
 import { printable } from '../shared/terminal.ts';
 import { filledSiteOf } from './asked-site.ts';

@@ -1,8 +1,8 @@
 /** The part of a backup that a restore reads, and what it finds wrong there. */
 import type { BackupFile, BackupManifest } from '../../core/backup/backup.ts';
+import { counted } from '../../core/base/counted.ts';
 import { showKey } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
-import { counted } from '../shared/counted.ts';
 import { CommandFailure, EXIT, usage } from '../shared/exit.ts';
 import { partitionsIn } from './backup-files.ts';
 import { readSelected } from './selection.ts';

@@ -137,7 +137,11 @@ export const withConnection = (command: Command, ...examples: readonly string[])
       'host:port or ws[s]://host:port of a node, or several with commas (or COTERIE_URL)',
     )
     .option('--token-file <file>', 'file with the token (or the token itself in COTERIE_TOKEN)')
-    .option('--timeout <duration>', 'deadline of the whole operation: 5s, or ms', durationIn('ms'))
+    .option(
+      '--timeout <duration>',
+      'deadline of each request, with its retries: 5s, or ms',
+      durationIn('ms'),
+    )
     .option('--json', 'print JSON');
 
 export type ConnectionFlags = Pick<DataFlags, 'url' | 'tokenFile' | 'timeout' | 'json'>;

@@ -2,12 +2,12 @@
 import type { Command } from 'commander';
 import { CoterieError } from '../../client/index.ts';
 import type { Client } from '../../client/index.ts';
+import { counted } from '../../core/base/counted.ts';
 import { KEY_BYTES_MAX, byteString, showBytes } from '../../core/base/ids.ts';
 import { Glob } from '../../core/datatypes/commands/glob.ts';
 import { statusOf } from '../admin/operator.ts';
 import { print, withClient, withConnection } from '../data/data.ts';
 import type { ConnectionFlags } from '../data/data.ts';
-import { counted } from '../shared/counted.ts';
 import { CommandFailure, EXIT } from '../shared/exit.ts';
 import { withDatabase } from '../shared/key-input.ts';
 import { Progress } from '../shared/progress.ts';

@@ -1,8 +1,8 @@
 /** Lists and reads the keys of a Redis server, with commands that change nothing there. */
+import { counted } from '../../core/base/counted.ts';
 import { KEY_BYTES_MAX, byteString } from '../../core/base/ids.ts';
 import { TOO_LARGE, isError } from '../../core/datatypes/results.ts';
 import type { ErrorResult, Result } from '../../core/datatypes/results.ts';
-import { counted } from '../shared/counted.ts';
 import { excessOf, lackOf } from './key-limits.ts';
 import type { KeyLimits } from './key-limits.ts';
 import type { SourceConnection } from './source-connection.ts';

@@ -108,7 +108,7 @@ const rowsOf = (
     // The intake keeps these bytes, so they must not be those of a frame.
     const { rows, damaged } = checkPage(parts, partition, decodePage(new Uint8Array(page)));
     if (rows === undefined) throw new RangeError('a row is damaged');
-    if (damaged > 0) throw new RangeError(`${damaged} rows are misplaced`);
+    if (damaged > 0) throw new RangeError(`${damaged} rows are misplaced, or their names damaged`);
     for (const row of rows) checkFitsPage(parts, row);
     const refusal = refusalOf(parts, rows);
     if (refusal !== undefined) throw refusal;

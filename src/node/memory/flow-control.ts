@@ -43,7 +43,7 @@ export type FlowOwner = {
   /** Whether all requests that it has taken are answered. */
   readonly isIdle: boolean;
   /** Whether its next reply waits for room, so that no later one can be written. */
-  readonly isParked?: boolean;
+  readonly isBlocked?: boolean;
   /** Takes input as far as it may, and then calls `regulate`. */
   decode(): void;
   /** Takes input and writes replies as far as it may, and then calls `regulate`. */
@@ -103,7 +103,7 @@ export class FlowControl implements Holder {
   readonly #input = new Line<Queued>();
   #inputBytes = 0;
   #replyBytes = 0;
-  #usage: Usage = { held: 0, reserved: 0, replies: 0, parked: 0 };
+  #usage: Usage = { held: 0, reserved: 0, replies: 0, blocked: 0 };
   #requestRoom: Room | undefined;
   /** What the socket had sent when that was last seen to change. */
   #progress = { sentBytes: NaN, atMs: 0 };
@@ -364,16 +364,16 @@ export class FlowControl implements Holder {
 
   #record(bytes: number): void {
     const [held, reserved] = [bytes < COUNTED_FROM_BYTES ? 0 : bytes, this.reservedBytes];
-    const parked = this.#owner.isParked === true ? Math.min(held, this.#replyBytes) : 0;
-    const replies = held === 0 ? 0 : Math.min(held, this.#unreadBytes + this.#replyBytes) - parked;
+    const blocked = this.#owner.isBlocked === true ? Math.min(held, this.#replyBytes) : 0;
+    const replies = held === 0 ? 0 : Math.min(held, this.#unreadBytes + this.#replyBytes) - blocked;
     const usage = this.#usage;
     const isSame =
       held === usage.held &&
       reserved === usage.reserved &&
       replies === usage.replies &&
-      parked === usage.parked;
+      blocked === usage.blocked;
     if (this.#isClosed || isSame) return;
-    this.#parts.budget.record(this, (this.#usage = { held, reserved, replies, parked }));
+    this.#parts.budget.record(this, (this.#usage = { held, reserved, replies, blocked }));
   }
 
   readonly #resume = (): void => {

@@ -18,7 +18,7 @@ export type Usage = {
   /** The part of `held` that is replies which the client has yet to read. */
   readonly replies?: number;
   /** The part of `held` that is replies behind one which waits for room. Only that room frees it. */
-  readonly parked?: number;
+  readonly blocked?: number;
 };
 
 export type Holder = {
@@ -74,7 +74,7 @@ export class MemoryBudget {
   #held = 0;
   #reserved = 0;
   #replies = 0;
-  #parked = 0;
+  #blocked = 0;
   #cuts = 0;
   #isCutting = false;
 
@@ -99,8 +99,8 @@ export class MemoryBudget {
       'large reply': new RoomQueue(clock, {
         fits: (reserved) =>
           isBelow(SHORT_FROM, this.#replies + reserved) &&
-          // Beyond the limit, parked replies are freed one connection at a time.
-          leavesKeptPart(reserved > 0 ? reserved : -this.#parked),
+          // Beyond the limit, blocked replies are freed one connection at a time.
+          leavesKeptPart(reserved > 0 ? reserved : -this.#blocked),
       }),
     };
   }
@@ -134,7 +134,7 @@ export class MemoryBudget {
     const before = this.#usages.get(holder) ?? NO_USAGE;
     this.#held += usage.held - before.held;
     this.#replies += (usage.replies ?? 0) - (before.replies ?? 0);
-    this.#parked += (usage.parked ?? 0) - (before.parked ?? 0);
+    this.#blocked += (usage.blocked ?? 0) - (before.blocked ?? 0);
     this.#reserved += usage.reserved - before.reserved;
     if (usage.held + usage.reserved > 0) this.#usages.set(holder, usage);
     else if (before !== NO_USAGE) this.#usages.delete(holder);
