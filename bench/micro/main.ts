@@ -1,84 +1,90 @@
-/**
- * `npm run bench`: what the small parts cost. `-- --json FILE` keeps the result, `-- --compare
- * FILE` shows what moved against a kept one beyond noise, `-- --only TEXT` runs cases with it in
- * the name.
- */
+/** `npm run bench`: what the small parts cost, each alone in one process. */
+import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { Bench } from 'tinybench';
-import { compareTimings, readJson, settingNow, writeJson } from '../support/table.ts';
-import type { Moved, Timing } from '../support/table.ts';
-import { CASES } from './cases.ts';
-import { cradle } from './coordinators.ts';
-import { diskCases } from './storage.ts';
-import type { AsyncCase } from './storage.ts';
+import { chosen } from '../support/chosen.ts';
+import { positiveNumber } from '../support/flags.ts';
+import { markdownTable } from '../support/markdown.ts';
+import { settingNow, writeJson } from '../support/table.ts';
+import { BACKGROUND_CASES } from './background.ts';
+import { samplesOf } from './case.ts';
+import { PURE_CASES } from './cases.ts';
+import { COORDINATOR_CASES } from './coordinators.ts';
+import { STORAGE_CASES } from './storage.ts';
+import { timingOf, verdictOf } from './timings.ts';
+import type { Timing } from './timings.ts';
 
 type Flags = {
   readonly json?: string;
   readonly compare?: string;
   readonly only?: string;
+  readonly brief?: true;
   readonly time: number;
 };
 
-const program = new Command('bench')
+const program: Command = new Command('bench')
   .option('--json <file>', 'also write the results there')
-  .option('--compare <file>', 'show what moved against results written earlier')
+  .option('--compare <file>', 'show what changed against results written earlier')
   .option('--only <text>', 'only cases whose name has this in it')
-  .option('--time <ms>', 'how long each case runs', Number, 500)
+  .option('--brief', "only the cases of the manual's table")
+  .option('--time <ms>', 'how long each case runs', positiveNumber, 500)
   .parse();
-const { json, compare, only, time } = program.opts<Flags>();
+const { json, compare, only, brief, time } = program.opts<Flags>();
 
-const timings: Timing[] = [];
-const run = async (cases: readonly AsyncCase[]): Promise<void> => {
-  for (const { name, call } of cases) {
-    if (only !== undefined && !name.includes(only)) continue;
-    // One bench per case, so that no case pays for the garbage of another.
-    const bench = new Bench({ time, warmupTime: time / 2, retainSamples: false });
-    bench.add(name, call);
-    const [task] = await bench.run();
-    const result = task?.result;
-    if (result === undefined || !('latency' in result)) {
-      throw new Error(`${name}: ${JSON.stringify(result)}`);
-    }
-    const { p50, mad, samplesCount } = result.latency;
-    timings.push({ name, medianNs: p50 * 1e6, madNs: mad * 1e6, samples: samplesCount });
-    if (process.stdout.isTTY) process.stderr.write(`\r\x1b[K${name}`);
+/** Ends the program with the message of what `task` throws. */
+const orExit = <T>(flag: string, task: () => T): T => {
+  try {
+    return task();
+  } catch (error) {
+    program.error(`error: ${flag}: ${(error as Error).message}`, { exitCode: 2 });
   }
 };
 
-/** Three digits are enough. */
-const shown = (ns: number): string =>
-  ns < 1000 ? `${Number(ns.toFixed(1))} ns` : `${Number((ns / 1000).toPrecision(3))} µs`;
+const isTiming = (found: Partial<Timing> | null): boolean =>
+  [found?.medianNs, found?.madNs, found?.samples].every(Number.isFinite);
 
-const row = (timing: Timing): object => ({
-  case: timing.name,
-  median: shown(timing.medianNs),
-  '±': shown(timing.madNs),
-  samples: timing.samples,
-});
+const timingsIn = (file: string): readonly Timing[] => {
+  const text = readFileSync(file, 'utf8');
+  try {
+    const { timings } = JSON.parse(text) as { readonly timings: readonly Timing[] };
+    if (timings.every(isTiming)) return timings;
+  } catch {
+    // The error below says more than the parser's.
+  }
+  throw new Error(`${file} was not written by --json of this benchmark`);
+};
 
-const movedRow = (timing: Moved): object => ({
-  ...row(timing),
-  before: timing.beforeNs === undefined ? '' : shown(timing.beforeNs),
-  'now / before': timing.ratio === undefined ? '' : timing.ratio.toFixed(2),
-  verdict: timing.verdict,
-});
+const shown = (ns: number): string => {
+  const [scale, unit] = ns < 999.5 ? [1, 'ns'] : ns < 999_500 ? [1e3, 'µs'] : [1e6, 'ms'];
+  return `${Number((ns / scale).toPrecision(3))} ${unit}`;
+};
 
-const earlier = compare === undefined ? undefined : readJson<{ timings: Timing[] }>(compare);
-await run(CASES);
-for (const alive of [0, 1000, 5000]) {
-  const { cases, close } = cradle('light', alive);
-  await run(cases);
-  close();
+const all = [...PURE_CASES, ...COORDINATOR_CASES, ...BACKGROUND_CASES, ...STORAGE_CASES];
+const offered = brief ? all.filter(({ isInManual }) => isInManual) : all;
+const cases = orExit('--only', () => chosen(offered, ({ name }) => name, only));
+const earlier = compare === undefined ? undefined : orExit('--compare', () => timingsIn(compare));
+
+const timings: Timing[] = [];
+const showProgress = (text: string): void => {
+  if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`);
+};
+for (const each of cases) {
+  showProgress(`${timings.length + 1} of ${cases.length}: ${each.name}`);
+  timings.push(timingOf(each.name, await samplesOf(each, time)));
 }
-const stock = cradle('stock', 0);
-await run(stock.cases);
-stock.close();
-const disk = await diskCases();
-await run(disk.cases);
-await disk.close();
+showProgress('');
+
+const rowOf = (now: Timing): readonly string[] => {
+  const row = [now.name, shown(now.medianNs), `${Math.round((100 * now.madNs) / now.medianNs)} %`];
+  if (earlier === undefined) return row;
+  const before = earlier.find(({ name }) => name === now.name);
+  const change = before
+    ? [shown(before.medianNs), (now.medianNs / before.medianNs).toFixed(2)]
+    : ['', ''];
+  return [...row, ...change, verdictOf(before, now)];
+};
 
 const { commit, machine, node } = settingNow();
-process.stdout.write(`\ncommit ${commit}, ${machine}, Node ${node}\n`);
-if (earlier === undefined) console.table(timings.map(row));
-else console.table(compareTimings(earlier.timings, timings).map(movedRow));
-if (json !== undefined) writeJson(json, { timings });
+const heading = ['Case', 'Median', '±', ...(earlier ? ['Before', 'Ratio', 'Verdict'] : [])];
+console.log(`commit ${commit}, ${machine}, Node ${node}\n`);
+console.log(markdownTable(heading, timings.map(rowOf)));
+if (json !== undefined) orExit('--json', () => writeJson(json, { timings }));
