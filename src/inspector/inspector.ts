@@ -91,7 +91,7 @@ export const createInspector = (parts: InspectorParts): Inspector => {
         return new DataSession({ name, client, clock, turns: node.turns, values, writes });
       };
       const feed = new Feed({ self, clock, node, desk, openData, ...shown });
-      const stately = new StatelyFeed({ self, clock, desk });
+      const stately = new StatelyFeed({ self, clock, desk, mayFault: shown.mayFault });
       recorder.receive = (from, message) => feed.receive(from, message);
       return {
         sockets: new Map([

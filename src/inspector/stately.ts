@@ -1,20 +1,23 @@
 /**
  * This node's records as events of `@statelyai/inspect` (0.7): a program that connects its
  * WebSocket receiver to `/inspector/stately` sees the actors, their events and their states. Like a
- * page it has a lease, and gets nothing more while it lags behind.
+ * page it has a lease, gets nothing more while it lags behind, and may choose how many requests are
+ * recorded by sending `{"type":"watch","sampleEvery":10}`.
  */
 import type { NodeId } from '../core/base/ids.ts';
 import type { AdminSocket, AdminSocketEvents } from '../ports/admin.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 import type { Desk } from './desk.ts';
 import { machineOf } from './data/machines.ts';
-import type { InspectionRecord, Tell } from './data/records.ts';
+import type { InspectionRecord, PageMessage, Tell } from './data/records.ts';
 import { toldToGuest } from './guests.ts';
 
 export type StatelyParts = {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly desk: Desk;
+  /** A cluster to play with has few requests, so all are recorded unless the receiver chooses. */
+  readonly mayFault: boolean;
 };
 
 /** The part of an event that all kinds share. */
@@ -65,9 +68,9 @@ export class StatelyFeed {
     this.#parts = parts;
   }
 
-  /** A receiver opened its socket; what it sends is ignored. */
+  /** A receiver opened its socket. */
   readonly accept = (socket: AdminSocket): AdminSocketEvents => {
-    const { self, clock, desk } = this.#parts;
+    const { self, clock, desk, mayFault } = this.#parts;
     if (this.#timers.size >= VIEWERS_MAX) {
       socket.close(1013, `${VIEWERS_MAX} receivers are connected already`);
       return { received: () => undefined, closed: () => undefined };
@@ -76,20 +79,28 @@ export class StatelyFeed {
     const translate = statelyTranslator();
     const hear = (told: Tell): void => {
       const tell = socket.role === 'guest' ? toldToGuest(told) : told;
-      if (tell.type !== 'records') return;
-      for (const record of tell.records) {
+      for (const record of recordsIn(tell, self)) {
         for (const event of translate(record)) socket.send(JSON.stringify(event));
       }
     };
-    const renew = (): void => {
+    let sampleEvery = mayFault ? 1 : SAMPLE_EVERY;
+    const lease = (): void => {
       const full = socket.bufferedBytes() > SOCKET_BYTES_MAX;
       const recordsMax = full ? 0 : RECORDS_PER_LEASE;
-      desk.ask(name, { type: 'lease', sampleEvery: SAMPLE_EVERY, recordsMax }, hear);
+      desk.ask(name, { type: 'lease', sampleEvery, recordsMax }, hear);
+    };
+    const renew = (): void => {
+      lease();
       this.#timers.set(name, clock.setTimeout(renew, LEASE_RENEWAL_MS));
     };
     renew();
     return {
-      received: () => undefined,
+      received: (text) => {
+        const chosen = sampleIn(text);
+        if (chosen === undefined || chosen === sampleEvery) return;
+        sampleEvery = chosen;
+        lease();
+      },
       closed: () => {
         clock.clearTimeout(this.#timers.get(name)!);
         this.#timers.delete(name);
@@ -103,6 +114,26 @@ export class StatelyFeed {
     this.#timers.clear();
   }
 }
+
+/** Undefined for any other message than a choice of the rate: those are ignored. */
+const sampleIn = (text: string): number | undefined => {
+  try {
+    const message = JSON.parse(text) as PageMessage;
+    return message.type === 'watch' && message.sampleEvery >= 0 ? message.sampleEvery : undefined;
+  } catch {
+    return undefined;
+  }
+};
+
+/** Gauges stand for the births of the long-lived actors, of which some never have an event. */
+const recordsIn = (tell: Tell, node: NodeId): readonly InspectionRecord[] => {
+  if (tell.type === 'records') return tell.records;
+  if (tell.type !== 'gauges') return [];
+  const { actors, atMs } = tell.gauges;
+  return actors.map(({ actor, state }, at) => {
+    return { type: 'born', seq: -1 - at, atMs, node, actor, what: actor, state };
+  });
+};
 
 /** Turns records into events; an actor is introduced before anything it does. */
 const statelyTranslator = (): ((record: InspectionRecord) => readonly StatelyEvent[]) => {
@@ -153,13 +184,13 @@ const statelyTranslator = (): ((record: InspectionRecord) => readonly StatelyEve
   };
 };
 
-const actorEvent = (base: Base, { node, actor, facts }: InspectionRecord): StatelyEvent => ({
+const actorEvent = (base: Base, { node, actor, facts, state }: InspectionRecord): StatelyEvent => ({
   ...base,
   type: '@xstate.actor',
   name: actor,
   parentId: base.rootId === base.sessionId ? undefined : `${node}:node`,
   definition: definitionOf(actor),
-  snapshot: { status: 'active', context: facts ?? {} },
+  snapshot: { status: 'active', value: state && valueOf(state), context: facts ?? {} },
 });
 
 const definitionOf = (actor: string): string | undefined => {
@@ -171,13 +202,13 @@ const definitionOf = (actor: string): string | undefined => {
   return definitions.get(name);
 };
 
-/** `a.b, c.d.e` as XState writes it: `{a: 'b', c: {d: 'e'}}`. */
+/** `a.b, c.d.e, f` as XState writes it: `{a: 'b', c: {d: 'e'}, f: {}}`. */
 const valueOf = (text: string): unknown => {
   if (!text.includes('.')) return text;
   const value: Record<string, unknown> = {};
   for (const region of text.split(', ')) {
     const [first = '', ...rest] = region.split('.');
-    value[first] = valueOf(rest.join('.'));
+    value[first] = rest.length === 0 ? {} : valueOf(rest.join('.'));
   }
   return value;
 };

@@ -200,7 +200,7 @@ export const openClient = (
 };
 
 /** The token itself is never a flag: a list of processes would show it. */
-const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
+export const tokenOf = ({ tokenFile }: ConnectionFlags): string | undefined => {
   if (tokenFile === undefined) return process.env['COTERIE_TOKEN'];
   try {
     const token = textOfFile(tokenFile).trim();
