@@ -24,7 +24,7 @@ import {
 } from '../src/core/merkle/standing.ts';
 import type { Settlement, SharedPartitions, Standings } from '../src/core/merkle/standing.ts';
 import { exchangeMachine } from './exchange.ts';
-import type { ExchangePorts } from './exchange.ts';
+import type { ExchangeOutcome, ExchangePorts } from './exchange.ts';
 
 export type AntiEntropyEvent =
   /** Do not wait: a peer is back, an operator asks, or a partition has to be refilled. */
@@ -69,15 +69,21 @@ export type AntiEntropyInput = {
   };
 };
 
-type AntiEntropyContext = AntiEntropyInput & {
+export type AntiEntropyContext = AntiEntropyInput & {
   readonly standings: Standings;
   /** The peers of the exchanges under way. */
   readonly routinePeer: NodeId | undefined;
   readonly catchUpPeer: NodeId | undefined;
+  readonly lastExchanges: ReadonlyMap<NodeId, ExchangeOutcome & { readonly endedAtMs: number }>;
 };
 
 /** Hints begin to arrive within this time after a return. A failed try is repeated after it, too. */
 const CATCH_UP_DELAY_MS = 1000;
+
+const RECORD_OUTCOME = {
+  type: 'recordOutcome',
+  params: ({ event }: { readonly event: { readonly output: ExchangeOutcome } }) => event.output,
+} as const;
 
 export const antiEntropyMachine = setup({
   types: {
@@ -110,6 +116,10 @@ export const antiEntropyMachine = setup({
     recordTry: assign(({ context: { ports, catchUpPeer, standings } }) => ({
       standings: withTry(standings, catchUpPeer!, ports.tracking.monotonicMs()),
     })),
+    recordOutcome: assign(({ context: { ports, lastExchanges } }, outcome: ExchangeOutcome) => {
+      const ended = { ...outcome, endedAtMs: ports.tracking.monotonicMs() };
+      return { lastExchanges: new Map(lastExchanges).set(outcome.peer, ended) };
+    }),
     recordNews: assign(({ context, event }) => ({ standings: standingsAfter(context, event) })),
     publish: ({ context }) => context.ports.tracking.publish(context.standings),
   },
@@ -118,7 +128,8 @@ export const antiEntropyMachine = setup({
   context: ({ input }) => {
     const ports = input.ports.tracking;
     const standings = withShared(new Map(), ports.sharedPartitions(), ports.monotonicMs());
-    return { ...input, standings, routinePeer: undefined, catchUpPeer: undefined };
+    const peers = { routinePeer: undefined, catchUpPeer: undefined };
+    return { ...input, ...peers, standings, lastExchanges: new Map() };
   },
   type: 'parallel',
   states: {
@@ -155,7 +166,7 @@ export const antiEntropyMachine = setup({
               peer: context.routinePeer!,
               purpose: 'routine',
             }),
-            onDone: { target: 'resting', actions: 'recordRoutinePeer' },
+            onDone: { target: 'resting', actions: ['recordRoutinePeer', RECORD_OUTCOME] },
           },
         },
       },
@@ -188,7 +199,7 @@ export const antiEntropyMachine = setup({
               peer: context.catchUpPeer!,
               purpose: 'catch-up',
             }),
-            onDone: { target: 'choosing', actions: 'recordTry' },
+            onDone: { target: 'choosing', actions: ['recordTry', RECORD_OUTCOME] },
           },
         },
       },

@@ -71,7 +71,7 @@ export type ExchangeInput = {
   readonly purpose: 'routine' | 'catch-up';
 };
 
-type ExchangeContext = ExchangeInput & {
+export type ExchangeContext = ExchangeInput & {
   /** Partitions whose roots differed. */
   readonly differing: number;
   readonly progress: ExchangeProgress;
@@ -79,6 +79,20 @@ type ExchangeContext = ExchangeInput & {
   readonly found: Found | undefined;
   /** The partitions that were left to streams. */
   readonly streamed: readonly PartitionId[];
+};
+
+/** What an exchange has done: `differing` and `streamed` count partitions, the others records. */
+export type ExchangeOutcome = Pick<ExchangeInput, 'peer' | 'purpose'> &
+  Pick<ExchangeProgress, 'pulled' | 'pushed'> & {
+    readonly differing: number;
+    readonly streamed: number;
+    readonly isAbandoned: boolean;
+  };
+
+export const outcomeOf = (context: ExchangeContext, isAbandoned = false): ExchangeOutcome => {
+  const { peer, purpose, differing, streamed, progress } = context;
+  const { pulled, pushed } = progress;
+  return { peer, purpose, differing, streamed: streamed.length, pulled, pushed, isAbandoned };
 };
 
 const TO_STREAM = {
@@ -92,6 +106,7 @@ export const exchangeMachine = setup({
     context: {} as ExchangeContext,
     input: {} as ExchangeInput,
     events: {} as ExchangeEvent,
+    output: {} as ExchangeOutcome,
   },
   delays: {
     rootsTimeout: ({ context }) => context.ports.rootsTimeoutMs(),
@@ -144,6 +159,7 @@ export const exchangeMachine = setup({
     found: undefined,
     streamed: [],
   }),
+  output: ({ context, event }) => outcomeOf(context, event.output === 'abandoned'),
   entry: 'begin',
   initial: 'comparing',
   on: { 'peer.lost': { guard: 'peerIsOurs', target: '.abandoned' } },
@@ -182,6 +198,6 @@ export const exchangeMachine = setup({
     // The next exchange may begin at once, and its batch would be refused as well.
     backingOff: { after: { backoff: 'abandoned' } },
     finished: { type: 'final', entry: 'finish' },
-    abandoned: { type: 'final', entry: 'abandon' },
+    abandoned: { type: 'final', entry: 'abandon', output: 'abandoned' },
   },
 });

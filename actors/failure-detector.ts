@@ -46,8 +46,10 @@ export type FailureDetectorInput = {
   readonly limits: SuspicionLimits;
 };
 
-type FailureDetectorContext = FailureDetectorInput & {
+export type FailureDetectorContext = FailureDetectorInput & {
   readonly table: HealthTable;
+  /** When each peer got its present verdict, by the monotonic clock. */
+  readonly judgedAtMs: ReadonlyMap<NodeId, number>;
   /** Peers that were healthy and not down since: now, and at the previous look. */
   readonly up: ReadonlySet<NodeId>;
   readonly upBefore: ReadonlySet<NodeId>;
@@ -56,6 +58,19 @@ type FailureDetectorContext = FailureDetectorInput & {
   readonly ticks: number;
   /** When this node's own event loop was late, as of the last look. */
   readonly lapses: readonly Lapse[];
+};
+
+/** Most looks change no verdict, and then nothing is copied. */
+const verdictTimes = (
+  { table: before, judgedAtMs }: FailureDetectorContext,
+  table: HealthTable,
+  nowMs: number,
+): ReadonlyMap<NodeId, number> => {
+  let times: Map<NodeId, number> | undefined;
+  for (const [node, health] of table) {
+    if (before.get(node) !== health) (times ??= new Map(judgedAtMs)).set(node, nowMs);
+  }
+  return times ?? judgedAtMs;
 };
 
 export const failureDetectorMachine = setup({
@@ -80,7 +95,8 @@ export const failureDetectorMachine = setup({
       const isUp = (node: NodeId): boolean =>
         table.get(node) === 'healthy' || (table.get(node) === 'suspect' && up.has(node));
       const upNow = new Set([...table.keys()].filter(isUp));
-      return { signs, lookedAtMs: nowMs, lapses, table, up: upNow, upBefore: up };
+      const judgedAtMs = verdictTimes(context, table, nowMs);
+      return { signs, lookedAtMs: nowMs, lapses, table, judgedAtMs, up: upNow, upBefore: up };
     }),
     countTick: assign({ ticks: ({ context }) => context.ticks + 1 }),
     pingSome: ({ context: { ports, signs, table, ticks, tickMs, idlePingIntervalMs } }) => {
@@ -101,6 +117,7 @@ export const failureDetectorMachine = setup({
   context: ({ input }) => ({
     ...input,
     table: new Map(),
+    judgedAtMs: new Map(),
     up: new Set(),
     upBefore: new Set(),
     signs: [],

@@ -53,7 +53,7 @@ export type HandoffInput = {
   readonly scanIntervalMs: number;
 };
 
-type HandoffContext = HandoffInput & {
+export type HandoffContext = HandoffInput & {
   /** The batch that its target has not confirmed yet. */
   readonly batch: HandoffBatch | undefined;
   /** Targets that did not answer. They get no batch until the next scan. */

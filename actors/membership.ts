@@ -7,7 +7,7 @@
  *       ▲ └──heard something new──▶ persisting ──persisted: publish──┘
  */
 import { assign, setup } from 'xstate';
-import { digestOf, hear, withBook } from '../src/core/ring/gossip.ts';
+import { addedTo, digestOf, hear, withBook } from '../src/core/ring/gossip.ts';
 import type { Book, GossipMessage } from '../src/core/ring/gossip.ts';
 import type { NodeId } from '../src/core/base/ids.ts';
 import type { MembershipEvent } from '../src/core/ring/members.ts';
@@ -25,6 +25,7 @@ export type MembershipPorts = {
   /** Answers with `book.persisted`. */
   persist(book: Book): void;
   publish(book: Book): void;
+  monotonicMs(): number;
 };
 
 export type MembershipInput = {
@@ -34,7 +35,13 @@ export type MembershipInput = {
   readonly gossipIntervalMs: number;
 };
 
-type MembershipContext = MembershipInput & { readonly book: Book; readonly published: Book };
+export type MembershipContext = MembershipInput & {
+  readonly book: Book;
+  readonly published: Book;
+  /** What the last gossip with anything new in it has added to the book. */
+  readonly lastNews:
+    { readonly from: NodeId; readonly atMs: number; readonly added: Book } | undefined;
+};
 
 export const membershipMachine = setup({
   types: {
@@ -62,9 +69,13 @@ export const membershipMachine = setup({
         context.ports.send(event.from, reply);
       }
     },
-    recordHeard: assign(({ context, event }) =>
-      event.type === 'gossip.heard' ? { book: hear(context.book, event.message).book } : {},
-    ),
+    recordHeard: assign(({ context, event }) => {
+      if (event.type !== 'gossip.heard') return {};
+      const { book } = hear(context.book, event.message);
+      if (book === context.book) return {};
+      const added = addedTo(context.book, book);
+      return { book, lastNews: { from: event.from, atMs: context.ports.monotonicMs(), added } };
+    }),
     recordChange: assign(({ context, event }) =>
       event.type === 'change.issued' ? { book: withBook(context.book, [event.event], []) } : {},
     ),
@@ -80,7 +91,7 @@ export const membershipMachine = setup({
   id: 'membership',
   context: ({ input }) => {
     const book = input.load();
-    return { ...input, book, published: book };
+    return { ...input, book, published: book, lastNews: undefined };
   },
   initial: 'gossiping',
   states: {

@@ -40,6 +40,18 @@ export type BufferEvent = Exclude<WriteBufferEvent['type'], 'turn.ended' | `comm
 /** What the next commit would write: `hurry` if somebody waits for it, `full` if it is too much. */
 export type Waiting = 'nothing' | 'writes' | 'hurry' | 'full';
 
+/** Changes, and the bytes of their records. */
+export type BufferSize = { readonly changes: number; readonly bytes: number };
+
+export type BufferReport = {
+  /** All that is not durable yet, also what is being committed. */
+  readonly buffered: BufferSize;
+  /** How long the commit under way has taken so far, if there is one. */
+  readonly committingMs: number | undefined;
+  readonly lastCommit:
+    (BufferSize & { readonly tookMs: number; readonly endedAtMs: number }) | undefined;
+};
+
 export type WriteBufferPorts = {
   waiting(): Waiting;
   /** Whether there is a window for group commits, and several writes wait for the next commit. */
@@ -57,6 +69,8 @@ export type WriteBufferPorts = {
   flushAfterMs(): number;
   /** How long to rest after the last commit if the next one is worth grouping, ms. */
   restMs(): number;
+  /** Only the inspector asks for this. */
+  report(): BufferReport;
 };
 
 export type WriteBufferInput = {

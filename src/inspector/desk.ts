@@ -33,6 +33,7 @@ import type {
 import { base64Of, bytesOfBase64 } from './data/value-text.ts';
 import type { HealthHistory } from './health-history.ts';
 import type { Recorder } from './recorder/recorder.ts';
+import { summaryOf } from './summaries.ts';
 
 export type DeskParts = {
   readonly self: NodeId;
@@ -133,6 +134,10 @@ export class Desk {
         return answer(recorder.replay(ask.cause));
       case 'context':
         return answer(recorder.contextOf(ask.actor));
+      case 'summary': {
+        const contextOf = (actor: string): object | undefined => recorder.liveContextOf(actor);
+        return answer(summaryOf(ask.actor, { node, contextOf, nowMs: recorder.monotonicMs() }));
+      }
       case 'operate':
         if (faults === undefined) return refuse('writing from the page needs --allow-faults');
         return this.#operate(ask.operation, answer);

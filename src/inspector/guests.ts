@@ -7,13 +7,19 @@ import type { Ask, Facts, InspectionRecord, Tell } from './data/records.ts';
 const HIDDEN = '(hidden)';
 
 /** The other questions read keys or values. The context of an actor holds the keys that it works on. */
-const OPEN_QUESTIONS: ReadonlySet<Ask['type']> = new Set(['ring', 'history', 'story', 'fault']);
+const OPEN_QUESTIONS: ReadonlySet<Ask['type']> = new Set([
+  'ring',
+  'history',
+  'story',
+  'summary',
+  'fault',
+]);
 
 /** The facts whose text never holds a key. All other text is hidden, since errors quote keys. */
 const OPEN_FACTS: ReadonlySet<string> = new Set(
-  `acceptors acked acks actor answers asked candidates code command commands coordinators durable
-   from hintFor holds node nodes objection of op outcome owners peer prepare refused request role
-   site sites story votes want`.split(/\s+/),
+  `acceptors acked acks actor answers asked candidates code command commands coordinators down
+   durable from hintFor holds node nodes objection of op outcome owners peer peers prepare purpose
+   refused request role site sites story suspect target votes want`.split(/\s+/),
 );
 
 /** The page needs these texts: the size of a put's value, and the type of a gossip message. */

@@ -269,6 +269,7 @@ const gossiper = () => {
     input: {
       ports: {
         randomPeer: () => nodeId('peer'),
+        monotonicMs: () => world.nowMs,
         send: (to, { type }) => log.push(`${type} to ${to}`),
         persist: (book) => persisting.push(book),
         publish: (book) => log.push(`publish ${book.history.length}`),

@@ -102,6 +102,15 @@ access("only an admin's token shows keys and values, of any node and in either f
     const { node, cause } = refusal();
     assert.ok((await viewer.ask(node, { type: 'story', cause })).length > 0);
     assert.equal((await viewer.ask('n2', { type: 'ring' })).owners.length, 8);
+    for (const actor of [
+      'failureDetector',
+      'handoff',
+      'antiEntropy',
+      'writeBuffer',
+      'membership',
+    ]) {
+      assert.ok((await viewer.ask('n2', { type: 'summary', actor })).sentences, actor);
+    }
   }
   assert.match(admin.everything, PRIVATE);
   for (const guest of guests) assert.doesNotMatch(guest.everything, PRIVATE);

@@ -87,6 +87,15 @@ export const withBook = (
   return same ? book : { history, announcements: merged };
 };
 
+/** The events and announcements that `withBook` has added to `before`. */
+export const addedTo = (before: Book, after: Book): Book => {
+  const known = new Set([...before.history, ...before.announcements]);
+  return {
+    history: after.history.filter((event) => !known.has(event)),
+    announcements: after.announcements.filter((announcement) => !known.has(announcement)),
+  };
+};
+
 const knowledge = ({ history, announcements }: Book, answer: boolean): GossipMessage => ({
   type: 'gossip.known',
   known: knownOf(history),

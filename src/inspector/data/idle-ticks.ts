@@ -5,6 +5,7 @@
 import type { InspectionRecord } from './records.ts';
 
 type ActorTrack = {
+  /** With its facts, so that a new verdict of the failure detector is a change. */
   state: string | undefined;
   stateBeforeTick: string | undefined;
   /** The records of the tick under way; empty if the actor is doing something else. */
@@ -12,14 +13,22 @@ type ActorTrack = {
 };
 
 /** Steps of the scrub, and of an anti-entropy exchange that finds both trees equal. */
-const ROUTINE_EVENTS = /^(?:slice\.checked|peer\.chosen|roots\.heard|steps\.done|done\.actor\..*)$/;
+const ROUTINE_EVENTS =
+  /^(?:slice\.checked|peer\.chosen|catch-up\.wanted|roots\.heard|steps\.done|done\.actor\..*)$/;
+
+/** An exchange was no routine if one of these facts is set. */
+const EXCHANGE_NEWS = ['pulled', 'pushed', 'streamed', 'isAbandoned'];
+
+const isState = ({ type }: InspectionRecord): boolean => type === 'state';
 
 const isPeriodicTimer = ({ what }: InspectionRecord): boolean =>
   what.startsWith('after ') && !/timeout|backoff/i.test(what);
 
 /** Whether the event only reports that there was nothing to do, or that a routine check ran. */
-const isRoutineEvent = ({ what, facts }: InspectionRecord): boolean =>
-  what.endsWith('.none') || ROUTINE_EVENTS.test(what) || facts?.['message'] === 'gossip.digest';
+const isRoutineEvent = ({ what, facts = {} }: InspectionRecord): boolean =>
+  what.endsWith('.none') ||
+  (ROUTINE_EVENTS.test(what) && !EXCHANGE_NEWS.some((name) => facts[name])) ||
+  facts['message'] === 'gossip.digest';
 
 /** `records` are in the order of time. Requests and log lines are never idle. */
 export const idleTicksOf = (records: Iterable<InspectionRecord>): ReadonlySet<InspectionRecord> => {
@@ -43,7 +52,7 @@ export const idleTicksOf = (records: Iterable<InspectionRecord>): ReadonlySet<In
         endTick(track);
         track.stateBeforeTick = 'finished';
       }
-      track.state = record.state;
+      track.state = `${record.state}${JSON.stringify(record.facts) ?? ''}`;
       if (isNewExchange || track.tick.length > 0) track.tick.push(record);
     } else if (isRoutineEvent(record) && track.tick.length > 0) track.tick.push(record);
     else {
@@ -54,4 +63,22 @@ export const idleTicksOf = (records: Iterable<InspectionRecord>): ReadonlySet<In
   }
   for (const track of tracks.values()) endTick(track);
   return idle;
+};
+
+/**
+ * The records of one actor without its idle ticks, and at most `count` of them before its last
+ * timer. All from that timer on stay, since its tick may yet find work.
+ */
+export const withoutPastIdleTicks = (
+  records: readonly InspectionRecord[],
+  count: number,
+): InspectionRecord[] => {
+  const open = records.findLastIndex(isPeriodicTimer);
+  const end = open < 0 || records.length - open > count ? records.length : open;
+  const past = records.slice(0, end);
+  const idle = idleTicksOf(past);
+  const kept = past.filter((record) => !idle.has(record)).slice(-count);
+  // Without a state to compare with, the next tick would count as idle whatever it changes.
+  const state = kept.some(isState) ? [] : past.filter(isState).slice(-1);
+  return [...state, ...kept, ...records.slice(end)];
 };

@@ -57,6 +57,16 @@ export type ActorGauge = {
   readonly bornAtMs: number;
 };
 
+/** What a long-lived actor knows, as plain text. It never holds a key, since guests may ask for it. */
+export type ActorSummary = {
+  readonly sentences: readonly string[];
+  /** The first cell of each row is the id of a node. */
+  readonly table?: {
+    readonly columns: readonly string[];
+    readonly rows: readonly (readonly string[])[];
+  };
+};
+
 /** Times in ms. */
 export type Percentiles = {
   readonly count: number;
@@ -243,7 +253,7 @@ export type Ask =
   /** `hex`: the bytes of the key, if known; `key` is then only how it is shown. */
   | { readonly type: 'key'; readonly id: number; readonly key: string; readonly hex?: string }
   | { readonly type: 'story'; readonly id: number; readonly cause: string }
-  | { readonly type: 'context'; readonly id: number; readonly actor: string }
+  | { readonly type: 'context' | 'summary'; readonly id: number; readonly actor: string }
   | {
       readonly type: 'operate';
       readonly id: number;

@@ -44,6 +44,12 @@ const plainName = (name: string): string =>
     .map((part) => PLAIN_NAMES.get(part) ?? part)
     .join('.');
 
+/** Anti-entropy has two children, and its chart must tell their ends apart. */
+const childEnd = (event: string): string => {
+  if (event.endsWith('.routine.exchanging')) return 'exchange ended';
+  return event.endsWith('.catchUp.exchanging') ? 'catch-up ended' : 'child finished';
+};
+
 /** Translates each name in `text`, which must come from a machine and never hold a user's key. */
 export const inPlainWords = (text: string): string =>
-  text.replace(/(?:xstate\.)?done\.actor\.\S+/, 'child finished').replace(/[\w.]+/g, plainName);
+  text.replace(/(?:xstate\.)?done\.actor\.\S+/, childEnd).replace(/[\w.]+/g, plainName);

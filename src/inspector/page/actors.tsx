@@ -1,23 +1,34 @@
 /** The long-lived actors of each node, as a tree, and one of them with its chart. */
 import { signal } from '@preact/signals';
+import { idleTicksOf } from '../data/idle-ticks.ts';
 import type { ActorGauge, InspectionRecord } from '../data/records.ts';
 import { inPlainWords } from '../data/words.ts';
+import { Summary } from './actor-summary.tsx';
 import { Empty, NodeName, Panel, clockTime, duration, factsText, moveFocus } from './bits.tsx';
 import { MachineChart } from './chart.tsx';
-import { ask, happened, isSilent, memberIds, nodes, recording, records, tick } from './store.ts';
+import {
+  ACTOR_RECORDS_SHOWN,
+  actorRecords,
+  ask,
+  happened,
+  isSilent,
+  memberIds,
+  nodes,
+  recording,
+  tick,
+} from './store.ts';
 import type { HistoryPoint } from './store.ts';
 
 const COLUMNS = ['actor', 'state', 'rate', 'mailbox', 'restarts', 'age'] as const;
 type Column = (typeof COLUMNS)[number];
 type Chosen = { readonly node: string; readonly actor: string };
 
-const EVENTS_SHOWN = 40;
 const MAILBOX_TITLE = 'the most events that waited at once in the last few seconds';
 /** Gauges come twice a second. */
 const RECENT_POINTS = 8;
 
 const sortBy = signal<Column>('actor');
-const chosen = signal<Chosen | undefined>(undefined);
+export const openActor = signal<Chosen | undefined>(undefined);
 const context = signal<{ readonly of: Chosen; readonly text: string } | undefined>(undefined);
 
 export const Actors = () => {
@@ -26,7 +37,7 @@ export const Actors = () => {
   const ids = memberIds.value;
   if (ids.length === 0)
     return <Empty title="No node has reported its actors yet">Waiting for the first answer.</Empty>;
-  const picked = chosen.value ?? { node: ids[0]!, actor: 'writeBuffer' };
+  const picked = openActor.value ?? { node: ids[0]!, actor: 'writeBuffer' };
   return (
     <div class="split">
       <Panel name="actors" title="Actors" aside={<span class="muted">click a column to sort</span>}>
@@ -83,9 +94,9 @@ const NodeActors = ({ id, picked }: { readonly id: string; readonly picked: Chos
           tabIndex={0}
           data-actor={`${id} ${gauge.actor}`}
           aria-selected={picked.node === id && picked.actor === gauge.actor}
-          onClick={() => (chosen.value = { node: id, actor: gauge.actor })}
+          onClick={() => (openActor.value = { node: id, actor: gauge.actor })}
           onKeyDown={(event) => {
-            if (event.key === 'Enter') chosen.value = { node: id, actor: gauge.actor };
+            if (event.key === 'Enter') openActor.value = { node: id, actor: gauge.actor };
             moveFocus(event);
           }}
         >
@@ -154,19 +165,27 @@ const rateOf = (id: string, actor: string): number => {
   return Math.max(0, ((count(last) - count(first)) * 1000) / (last.atMs - first.atMs));
 };
 
-const eventsOf = ({ node, actor }: Chosen): readonly InspectionRecord[] => {
-  const found: InspectionRecord[] = [];
-  for (let i = records.length - 1; i >= 0 && found.length < EVENTS_SHOWN; i--) {
-    const record = records[i]!;
-    if ('seq' in record && record.node === node && record.actor === actor) found.push(record);
-  }
-  return found;
+/** Newest first. */
+const withoutIdleTicks = (all: readonly InspectionRecord[]): readonly InspectionRecord[] => {
+  const idle = idleTicksOf(all);
+  return all
+    .filter((record) => !idle.has(record))
+    .slice(-ACTOR_RECORDS_SHOWN)
+    .reverse();
+};
+
+/** Of a state with several regions, those that differ from the state before. */
+const changedText = (record: InspectionRecord, earlier: readonly InspectionRecord[]): string => {
+  const before = earlier.find(({ type }) => type === 'state')?.what.split(', ') ?? [];
+  const changed = record.what.split(', ').filter((region) => !before.includes(region));
+  return changed.join(', ') || record.what;
 };
 
 const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
   const { node, actor } = picked;
   const gauge = nodes.value.get(node)?.gauges.actors.find((each) => each.actor === actor);
-  const events = eventsOf(picked);
+  const all = actorRecords.get(`${node} ${actor}`) ?? [];
+  const events = withoutIdleTicks(all);
   const shown = context.value;
   const showContext = (): void => {
     ask<unknown>(node, { type: 'context', actor }).then(
@@ -184,27 +203,30 @@ const ActorDetail = ({ picked }: { readonly picked: Chosen }) => {
       }
       aside={<button onClick={showContext}>show its context</button>}
     >
+      <Summary key={`${node} ${actor}`} node={node} actor={actor} />
       <MachineChart
         machine={actor}
         state={isSilent(node) ? undefined : gauge?.state}
-        event={events.find(({ type }) => type === 'event')?.what}
+        event={all.findLast(({ type }) => type === 'event')?.what}
       />
       {shown !== undefined && shown.of.node === node && shown.of.actor === actor ? (
         <pre class="context scroll" tabIndex={0}>
           {shown.text}
         </pre>
       ) : null}
-      <h3 class="pad">Last events</h3>
+      <h3 class="pad">
+        Last events <small class="muted">without timers that found no work</small>
+      </h3>
       {events.length === 0 ? (
         <p class="muted pad">None came while this page was open.</p>
       ) : (
         <ol class="events scroll" tabIndex={0}>
-          {events.map((record) => (
+          {events.map((record, at) => (
             <li key={record.seq} class={record.type}>
               <span class="mono muted">{clockTime(record.atMs)}</span>{' '}
               {record.type === 'state' ? '▸ ' : ''}
-              {inPlainWords(record.what)}{' '}
-              <span class="muted">{record.type === 'state' ? '' : factsText(record.facts)}</span>
+              {inPlainWords(changedText(record, events.slice(at + 1)))}{' '}
+              <span class="muted">{factsText(record.facts)}</span>
             </li>
           ))}
         </ol>

@@ -1,8 +1,10 @@
 /**
  * The address says what is shown, so that links, reloads and the back button work:
- * `#ring?key=cart:alice`, `#requests?request=n2.349`, `#data?group=room:7&sort=alice`.
+ * `#ring?key=cart:alice`, `#requests?request=n2.349`, `#data?group=room:7&sort=alice`,
+ * `#actors?node=n1&actor=handoff`.
  */
 import { batch, effect } from '@preact/signals';
+import { openActor } from './actors.tsx';
 import { partsOfPlace, place } from './data-store.ts';
 import { lookUp, looked } from './key.tsx';
 import { selectedCause } from './store.ts';
@@ -13,6 +15,7 @@ const addressed = (): string => {
   const open = {
     ring: { ...looked.value },
     data: partsOfPlace(),
+    actors: { ...openActor.value },
     requests: selectedCause.value === undefined ? {} : { request: selectedCause.value },
   };
   const parts = new URLSearchParams(open[view.value as keyof typeof open]).toString();
@@ -28,6 +31,10 @@ const follow = (): void => {
     show(next);
     if (next === 'requests') selectStory(parts.get('request') ?? undefined);
     if (next === 'data') place.value = Object.fromEntries(parts);
+    if (next === 'actors') {
+      const [node, actor] = [parts.get('node'), parts.get('actor')];
+      openActor.value = node === null || actor === null ? undefined : { node, actor };
+    }
     if (next === 'ring') void lookUp(parts.get('key') ?? '', parts.get('hex') ?? undefined);
   });
 };

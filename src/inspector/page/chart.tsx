@@ -38,7 +38,7 @@ export const MachineChart = ({
       );
     }
   }, [machine, state, zoom]);
-  const chart: Chart | undefined = charts[machine];
+  const chart: Chart | undefined = Object.hasOwn(charts, machine) ? charts[machine] : undefined;
   if (chart === undefined) return <p class="muted">No chart of {machine} is in this page.</p>;
   const lit = new Set((state ?? '').split(', '));
   const isLit = ({ path }: ChartState): boolean =>

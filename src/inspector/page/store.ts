@@ -1,6 +1,7 @@
 /** What the page knows: nodes, records and stories, kept from the feed or from a recording. */
 import { computed, signal } from '@preact/signals';
 import { hexOf } from '../../core/base/ids.ts';
+import { withoutPastIdleTicks } from '../data/idle-ticks.ts';
 import { measuresOf } from '../data/measures.ts';
 import type { Measures } from '../data/measures.ts';
 import type {
@@ -37,6 +38,8 @@ export type Link = 'connecting' | 'connected' | 'lost';
 const HISTORY_MAX = 250;
 const HISTORY_MS = 125_000;
 const RECORDS_MAX = 20_000;
+/** The page shows so many records of one long-lived actor. */
+export const ACTOR_RECORDS_SHOWN = 100;
 /** A message not heard after this long never will be. */
 const ARRIVED_MS = 1000;
 /** A node not heard for this long is shown as silent. */
@@ -65,6 +68,8 @@ type Dropped = { readonly dropped: number; readonly node: string; readonly atMs:
 
 /** Sorted by time, since each node sends its last tenth of a second at once. */
 export const records: (InspectionRecord | Dropped)[] = [];
+/** By `node actor`. They are kept apart from `records`, where requests would push them out. */
+export const actorRecords = new Map<string, InspectionRecord[]>();
 export const stories = new Map<string, StoryRow>();
 /** The rows of the log as they were when somebody paused it. */
 export const frozen = signal<readonly (typeof records)[number][] | undefined>(undefined);
@@ -175,6 +180,7 @@ const watch = (every: number): void => {
 const forgetEverything = (): void => {
   records.length = 0;
   stories.clear();
+  actorRecords.clear();
   lastTold.clear();
   frozen.value = undefined;
   frozenStories.value = undefined;
@@ -305,6 +311,12 @@ const refreshRing = async (node: string): Promise<void> => {
 const take = (record: InspectionRecord): void => {
   records.push(record);
   takeRecord(stories, record);
+  if (record.cause !== undefined) return;
+  const name = `${record.node} ${record.actor}`;
+  const kept = actorRecords.get(name) ?? [];
+  kept.push(record);
+  const isFull = kept.length > 3 * ACTOR_RECORDS_SHOWN;
+  actorRecords.set(name, isFull ? withoutPastIdleTicks(kept, ACTOR_RECORDS_SHOWN) : kept);
 };
 
 setInterval(() => {

@@ -27,6 +27,9 @@ type ActorCount = {
   pendingMost: number;
 };
 
+/** An actor saves up the records of so many quiet seconds, so that a short handoff is told whole. */
+const BURST_SECONDS = 5;
+
 export class ActorObserver {
   readonly #parts: ActorObserverParts;
   readonly #counts = new Map<string, ActorCount>();
@@ -106,9 +109,14 @@ export class ActorObserver {
 
   /** The context of a long-lived actor, fit for JSON; undefined if none has that name. */
   contextOf(actor: string): unknown {
-    const ref = actor === 'node' ? this.#supervisor : this.#refOf(actor);
-    const context = (ref?.getSnapshot() as { readonly context?: object } | undefined)?.context;
+    const context = this.liveContextOf(actor);
     return context === undefined ? undefined : plain(withoutValues(context), 0);
+  }
+
+  /** The context itself, with its ports. */
+  liveContextOf(actor: string): object | undefined {
+    const ref = actor === 'node' ? this.#supervisor : this.#refOf(actor);
+    return (ref?.getSnapshot() as { readonly context?: object } | undefined)?.context;
   }
 
   #refOf(actor: string): AnyActorRef | undefined {
@@ -140,9 +148,13 @@ export class ActorObserver {
 
   #mayTell(actor: string): boolean {
     const nowMs = this.#parts.clock.monotonicMs();
-    let budget = this.#budgets.get(actor);
-    if (budget === undefined || nowMs - budget.sinceMs > 1000) {
-      budget = { left: this.#parts.recordsPerSecond, sinceMs: nowMs };
+    const { recordsPerSecond } = this.#parts;
+    const budget = this.#budgets.get(actor) ?? { left: 0, sinceMs: -Infinity };
+    const seconds = Math.floor((nowMs - budget.sinceMs) / 1000);
+    if (seconds > 0) {
+      const saved = Math.max(0, budget.left) + seconds * recordsPerSecond;
+      budget.left = Math.min(saved, BURST_SECONDS * recordsPerSecond);
+      budget.sinceMs = nowMs;
       this.#budgets.set(actor, budget);
     }
     return budget.left-- > 0;

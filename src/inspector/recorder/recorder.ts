@@ -456,6 +456,10 @@ export class Recorder implements Watch {
     return this.#actors.contextOf(actor);
   }
 
+  liveContextOf(actor: string): object | undefined {
+    return this.#actors.liveContextOf(actor);
+  }
+
   tell(actor: string, happening: Happening): void {
     const seq = this.#seq++;
     const record = { seq, atMs: this.nowMs(), node: this.#self, actor, ...happening };

@@ -1,5 +1,6 @@
 /** Turns XState's inspection events and the port calls of coordinators into inspection records. */
 import type { InspectionEvent } from 'xstate';
+import type { FailureDetectorContext } from '../../../actors/failure-detector.ts';
 import { isError } from '../../core/datatypes/results.ts';
 import type { Result } from '../../core/datatypes/results.ts';
 import { showKey } from '../../core/base/ids.ts';
@@ -12,11 +13,11 @@ import type { CallParts } from './strong-facts.ts';
 /** A record before the recorder numbers it. */
 export type Happening = Omit<InspectionRecord, 'seq' | 'atMs' | 'node' | 'actor'>;
 
-/** `{a: 'b', c: {d: 'e'}}` as `a.b, c.d.e`. */
+/** `{a: 'b', c: {d: 'e'}, f: {}}` as `a.b, c.d.e, f`. */
 export const stateText = (value: unknown): string => {
   if (typeof value === 'string') return value;
   return Object.entries(value as Record<string, unknown>)
-    .map(([name, inner]) => `${name}.${stateText(inner)}`)
+    .map(([name, inner]) => [name, stateText(inner)].filter(Boolean).join('.'))
     .join(', ');
 };
 
@@ -30,7 +31,7 @@ export const translator = (tell: (happening: Happening) => void) => {
     const { value, context } = snapshot as { value?: unknown; context?: object };
     if (value === undefined) return;
     const state = stateText(value);
-    const facts = tallyFacts(context) ?? voteFacts(context);
+    const facts = tallyFacts(context) ?? voteFacts(context) ?? verdictFacts(context);
     const line = `${state} ${JSON.stringify(facts)}`;
     if (line === told) return;
     told = line;
@@ -69,11 +70,13 @@ const eventName = (type: string): string => {
   return type.replace(/^xstate\./, '');
 };
 
+const COUNTED_LISTS: ReadonlySet<string> = new Set(['hints', 'partitions']);
+
 /** The plain fields of an event, kept short; keys escaped, bytes as their length. */
 const factsOf = (event: Record<string, unknown>): Facts | undefined => {
   const facts: Record<string, Facts[string]> = {};
   for (const [name, value] of Object.entries(event)) {
-    if (name === 'type') continue;
+    if (name === 'type' || name === 'actorId' || name === 'begunAtMs') continue;
     if (typeof value === 'string') facts[name] = value.slice(0, 120);
     else if (typeof value === 'number' || typeof value === 'boolean') facts[name] = value;
     else if (value instanceof Uint8Array) facts[`${name}Bytes`] = value.length;
@@ -81,10 +84,17 @@ const factsOf = (event: Record<string, unknown>): Facts | undefined => {
     else if (name === 'reply' || name === 'failure') Object.assign(facts, replyFacts(value));
     else if (name === 'stamp') Object.assign(facts, stampFacts(value as Stamp));
     else if (name === 'quorum') Object.assign(facts, quorumFacts(value));
+    else if (name === 'output') Object.assign(facts, outputFacts(value));
+    else if (COUNTED_LISTS.has(name) && Array.isArray(value)) facts[name] = value.length;
+    else if (name === 'peers') facts['nodes'] = value as readonly string[];
     else if (name === 'message') facts['message'] = String((value as { type?: unknown }).type);
   }
   return Object.keys(facts).length === 0 ? undefined : facts;
 };
+
+/** What a child has done, without the counts that are 0. */
+const outputFacts = (output: unknown): Facts | undefined =>
+  factsOf(Object.fromEntries(Object.entries(output ?? {}).filter(([, value]) => value)));
 
 const recordFacts = (record: unknown): Facts => {
   const siblings = (record as { siblings?: readonly unknown[] } | undefined)?.siblings;
@@ -138,6 +148,16 @@ const tallyFacts = (context: object | undefined): Facts | undefined => {
     if (value !== undefined) facts[name] = value;
   }
   return facts;
+};
+
+/** The peers that the failure detector does not find healthy. */
+const verdictFacts = (context: object | undefined): Facts | undefined => {
+  if (context === undefined || !('judgedAtMs' in context)) return undefined;
+  const facts: Record<string, string[]> = {};
+  for (const [node, health] of (context as FailureDetectorContext).table) {
+    if (health !== 'healthy') (facts[health] ??= []).push(node);
+  }
+  return Object.keys(facts).length === 0 ? { peers: 'all healthy' } : facts;
 };
 
 type Ports = { readonly [name: string]: (...given: never[]) => unknown };

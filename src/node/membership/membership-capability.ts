@@ -71,6 +71,7 @@ export const membership = (dependencies: Dependencies): Capability => {
 const actorInputOf = ({
   config,
   map,
+  clock,
   clocks,
   peers,
   tell,
@@ -80,6 +81,7 @@ const actorInputOf = ({
   load: () => map.book,
   ports: {
     randomPeer: () => peers.anyLinked,
+    monotonicMs: () => clock.monotonicMs(),
     send: (to, message) => {
       if (message.type === 'gossip.digest') peers.send(to, clocks.question());
       peers.send(to, message);

@@ -1,6 +1,6 @@
 /** Commits when the write-buffer actor says so. */
 import type { Tell } from '../../../actors/long-lived.ts';
-import type { WriteBufferPorts, Waiting } from '../../../actors/write-buffer.ts';
+import type { BufferReport, WriteBufferPorts, Waiting } from '../../../actors/write-buffer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Config } from '../config/config.ts';
@@ -8,7 +8,10 @@ import type { Stages } from '../turns/stages.ts';
 import type { RecordStore } from './record-store.ts';
 
 export type CommitterParts = {
-  readonly store: Pick<RecordStore, 'waiting' | 'hurried' | 'commit' | 'releaseDurable'>;
+  readonly store: Pick<
+    RecordStore,
+    'waiting' | 'hurried' | 'buffered' | 'bufferedBytes' | 'commit' | 'releaseDurable'
+  >;
   readonly clock: Clock;
   readonly stages: Stages;
   readonly random: Random;
@@ -25,8 +28,7 @@ export class Committer implements WriteBufferPorts {
   readonly #parts: CommitterParts;
   /** When the commit under way began, if there is one. */
   #begunMs: number | undefined;
-  /** How long the last commit took. */
-  #tookMs = 0;
+  #lastCommit: BufferReport['lastCommit'];
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
@@ -54,8 +56,14 @@ export class Committer implements WriteBufferPorts {
   commit(): void {
     const { store, clock, tell, failed } = this.#parts;
     this.#begunMs = clock.monotonicMs();
+    const { buffered: changes, bufferedBytes: bytes } = store;
     const ended = (failure?: string): void => {
-      this.#tookMs = this.waitsForMs;
+      this.#lastCommit = {
+        changes,
+        bytes,
+        tookMs: this.waitsForMs,
+        endedAtMs: clock.monotonicMs(),
+      };
       this.#begunMs = undefined;
       tell('writeBuffer', { type: failure === undefined ? 'commit.done' : 'commit.failed' });
       if (failure !== undefined) failed(`commit failed: ${failure}`);
@@ -78,6 +86,12 @@ export class Committer implements WriteBufferPorts {
   }
 
   restMs(): number {
-    return Math.min(this.#tookMs, REST_WINDOWS * this.#parts.config.groupCommitMs);
+    return Math.min(this.#lastCommit?.tookMs ?? 0, REST_WINDOWS * this.#parts.config.groupCommitMs);
+  }
+
+  report(): BufferReport {
+    const { buffered: changes, bufferedBytes: bytes } = this.#parts.store;
+    const committingMs = this.#begunMs === undefined ? undefined : this.waitsForMs;
+    return { buffered: { changes, bytes }, committingMs, lastCommit: this.#lastCommit };
   }
 }

@@ -56,12 +56,12 @@ observer('counts what each actor takes, and how many events waited behind anothe
   root.stop();
 });
 
-observer('tells so many records a second, and nothing at rest', () => {
+observer('tells the records of five seconds at once, and nothing at rest', () => {
   const { root, watching, told, gauge, clerk } = office();
   watching.observe();
   root.start();
-  for (let i = 0; i < 10; i++) clerk().send({ type: 'work' });
-  assert.equal(told.filter(([actor]) => actor === 'clerk').length, 3);
+  for (let i = 0; i < 30; i++) clerk().send({ type: 'work' });
+  assert.equal(told.filter(([actor]) => actor === 'clerk').length, 15);
   root.send({ type: 'close' });
   assert.equal(gauge('node').state, 'closed');
   const heard = told.length;
