@@ -12,11 +12,12 @@
  * Between two containers, or a container and its host, neither works: there lmdb-storage.ts looks
  * for other readers of the data file.
  */
-import { linkSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { linkSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
 import { resolve } from 'node:path';
 import { once } from './once.ts';
+import { createFolder } from './sync-to-disk.ts';
 
 /** Why a data directory cannot be used; nothing in it was changed. */
 export type DataDirectoryProblem =
@@ -64,7 +65,7 @@ export const lockDataDirectory = (dataDir: string): (() => void) => {
   const locked = (pid: number | undefined) =>
     new DataDirectoryError({ type: 'locked', path: dataDir, pid });
   try {
-    mkdirSync(dataDir, { recursive: true });
+    createFolder(dataDir);
     const socket = takeSocket(dataDir);
     if (socket === 'taken') throw locked(holderOf(path));
     try {

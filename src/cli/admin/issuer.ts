@@ -1,8 +1,9 @@
 /** `coterie issuer` manages the applications that may sign tokens for their users. */
 import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import type { Command } from 'commander';
 import { publicKeyOf } from '../../adapters/jwt.ts';
+import { writePrivateFile } from '../../adapters/replace-file.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { DEFAULT_AUDIENCE } from '../../core/access/issuers.ts';
 import { print } from '../data/data.ts';
@@ -72,10 +73,7 @@ const shown = (entry: WrittenIssuer): object => ({ ...entry, keyId: keyIdOf(entr
 const newKeyIn = (path: string): string => {
   if (existsSync(path)) throw usage(`--new-key: ${path} exists already`);
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-  writeFileSync(path, privateKey.export({ format: 'pem', type: 'pkcs8' }), {
-    mode: 0o600,
-    flag: 'wx',
-  });
+  writePrivateFile(path, String(privateKey.export({ format: 'pem', type: 'pkcs8' })));
   return publicKey.export({ format: 'der', type: 'spki' }).toString('base64');
 };
 

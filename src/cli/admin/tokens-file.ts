@@ -1,8 +1,8 @@
 /** Reads and writes the tokens file for the commands `token` and `issuer`. */
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { readTokens } from '../../adapters/credentials.ts';
-import { replaceFile } from '../../adapters/replace-file.ts';
+import { writePrivateFile } from '../../adapters/replace-file.ts';
 import { textOfFile } from '../../adapters/text-file.ts';
 import { parseJson } from '../../core/input/json.ts';
 import { usage } from '../shared/exit.ts';
@@ -66,11 +66,5 @@ export const readOrBegin = (file: string): WrittenFile =>
 /** Replaces the file atomically: a node may read it meanwhile. */
 export const saveFile = (file: string, content: WrittenFile): void => {
   asUsage(() => readTokens(content));
-  const draft = `${file}.${process.pid}`;
-  try {
-    writeFileSync(draft, `${JSON.stringify(content, null, 2)}\n`, { mode: 0o600 });
-    replaceFile(draft, file);
-  } finally {
-    rmSync(draft, { force: true });
-  }
+  writePrivateFile(file, `${JSON.stringify(content, null, 2)}\n`);
 };
