@@ -6,7 +6,6 @@ import './adapters/bundle-warning.ts';
 import { totalmem } from 'node:os';
 import { openCredentials } from './adapters/credentials.ts';
 import { lockDataDirectory } from './adapters/data-lock.ts';
-import { standardOutput } from './adapters/log-output.ts';
 import { luaEngine } from './adapters/lua/lua-engine.ts';
 import { pinoTrace } from './adapters/pino-trace.ts';
 import { containerBytes, heapLimitBytes, residentBytes } from './adapters/process-memory.ts';
@@ -26,6 +25,7 @@ import type { NodeId } from './core/base/ids.ts';
 import { VERSION } from './core/base/version.ts';
 import { isPartitionCount } from './core/ring/ring.ts';
 import { claimDataDirectory, claimOf } from './server/data-directory.ts';
+import { exitWith, unlockAfterWriting } from './server/ending.ts';
 import { storyCommands } from './inspector/story-commands.ts';
 import { faultCommands } from './inspector/fault-commands.ts';
 import { Faults } from './inspector/faults.ts';
@@ -120,6 +120,7 @@ export const startNode = async (
   let redis: RedisListener | undefined;
   try {
     storage = openStorage(options.dataDir, config.replica.logBytes, options.readAhead === true);
+    const opened = storage;
     const { id, founders } = claimDataDirectory(storage, claim);
     const strong = founders && withHomeSite(claim.strong, options.strongSite, founders);
     const log = pinoTrace(options.logLevel ?? 'info', { node: id }, options.logTo, () =>
@@ -209,10 +210,11 @@ export const startNode = async (
       founding: founders && { clusterName, n, partitions, founders, siteN: options.siteN, strong },
       isRestored: options.restored === true,
       failed: (reason, end) => {
-        // With `onFailure` the process goes on, and has the files open until it calls `stop`.
-        if (options.onFailure === undefined) unlock();
         const whole = end === 'retired' ? `${reason}. ${wayBack(options.dataDir)}` : reason;
-        (options.onFailure ?? exitWith)(whole, end);
+        // With `onFailure` the process goes on, and has the files open until it calls `stop`.
+        if (options.onFailure !== undefined) return options.onFailure(whole, end);
+        unlockAfterWriting(opened, unlock);
+        exitWith(whole, end, opened);
       },
     };
     // It loads what the last life stored: trees, registers, what it knew of its peers.
@@ -255,7 +257,7 @@ export const startNode = async (
     const stop = once(async () => {
       await new Promise<void>((resolve) => node.stop(resolve));
       admin?.close();
-      unlock();
+      unlockAfterWriting(opened, unlock);
       await redis?.close();
     });
     const running: RunningNode = {
@@ -375,13 +377,6 @@ const openDoors = ({ tlsCa, secretFile, tokensFile }: SecurityFiles): readonly s
     : []),
   ...(tokensFile === undefined ? ['anyone could read and write: give tokensFile'] : []),
 ];
-
-const EXIT = { failed: 3, retired: 5 } as const;
-
-const exitWith = (reason: string, end: keyof typeof EXIT): void => {
-  standardOutput('stderr').write(`coterie: the node stopped: ${reason}\n`);
-  process.exit(EXIT[end]);
-};
 
 /** Only a person should delete what a node holds. */
 const wayBack = (dataDir: string): string =>

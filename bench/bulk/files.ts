@@ -30,7 +30,10 @@ export const cloneDirectory = async (from: string, to: string): Promise<void> =>
   await dd(`if=${fileIn(from)}`, `of=${fileIn(to)}`, 'bs=4M', 'iflag=nocache', 'conv=fsync');
   const storage = openLmdbStorage(to);
   await new Promise((done) =>
-    storage.commit([{ type: 'remove', table: 'meta', key: META.birthmark }], done),
+    storage.commit(
+      [{ type: 'put', table: 'meta', key: META.birthmark, value: new Uint8Array(0) }],
+      done,
+    ),
   );
   await new Promise<void>((done) => storage.close(done));
 };

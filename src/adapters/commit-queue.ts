@@ -4,12 +4,18 @@
  */
 import { randomBytes } from 'node:crypto';
 import { clearTimeout, setTimeout } from 'node:timers';
-import type { CommitResult } from '../ports/storage.ts';
+import type { CommitResult, Writing } from '../ports/storage.ts';
 
 /** For so many bytes the deadline is one more: a disk of a megabyte a second does not hang. */
 const DEADLINE_BYTES = 10_000_000;
 /** A job waits this share of the deadline before the pool is probed, and as long for the probe. */
 const PROBE_SHARE = 1 / 20;
+
+const NO_ROOM = /no space|not enough space|quota/i;
+/** Only a commit reads the list of free pages, and nothing tells that it is damaged. */
+const DAMAGE =
+  'unless the disk has failed, the data file is probably damaged, even if `coterie verify` passes: ' +
+  'run `coterie compact` on its directory, or start the node on an empty one if there are other replicas';
 
 /** Answers each commit once, in order. After the first failure all fail. */
 export class CommitQueue<Changes> {
@@ -17,6 +23,8 @@ export class CommitQueue<Changes> {
   readonly #deadlineMs: number;
   readonly #sync: (() => Promise<unknown>) | undefined;
   #waitsForThread = false;
+  /** The end of the job under way. It may come long after the job has failed as late. */
+  #jobEnd: Promise<void> | undefined;
   #waiting = new Batch<Changes>();
   #isBusy = false;
   #failure: CommitResult | undefined;
@@ -39,6 +47,10 @@ export class CommitQueue<Changes> {
   /** Whether the commit under way is late while libuv's pool has no free thread. */
   get waitsForThread(): boolean {
     return this.#waitsForThread;
+  }
+
+  get writing(): Writing | undefined {
+    return this.#jobEnd && { hangs: this.#failure !== undefined, ended: this.#jobEnd };
   }
 
   /** `bytes`: what it writes, about. `done` is never called within this call. */
@@ -110,9 +122,13 @@ export class CommitQueue<Changes> {
         // This job needs a thread, but no disk.
         randomBytes(1, startDeadline);
       }, probeMs);
-      job.then(
-        () => end({ type: 'durable' }),
-        async (error: unknown) => end({ type: 'failed', reason: await reasonOf(error) }),
+      const jobEnded = (result: CommitResult): void => {
+        this.#jobEnd = undefined;
+        end(result);
+      };
+      this.#jobEnd = job.then(
+        () => jobEnded({ type: 'durable' }),
+        async (error: unknown) => jobEnded({ type: 'failed', reason: await reasonOf(error) }),
       );
     });
   }
@@ -129,6 +145,6 @@ const reasonOf = async (error: unknown): Promise<string> => {
   const cause: unknown = (error as { readonly commitError?: Promise<never> }).commitError;
   return Promise.resolve(cause).then(
     () => String(error),
-    (reason: unknown) => String(reason),
+    (reason: unknown) => (NO_ROOM.test(String(reason)) ? String(reason) : `${reason}; ${DAMAGE}`),
   );
 };

@@ -3,7 +3,7 @@
  * `overlappingSync`, so that what is visible is durable. After the first failed or late commit all
  * others fail, and the node stops.
  */
-import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { open } from 'lmdb';
@@ -146,6 +146,7 @@ export const openLmdbStorage = (
       commits.add(ops, bytes, done);
     },
     waitsForThread: () => commits.waitsForThread,
+    writing: () => commits.writing,
     birthmark: () => birthmarkOf(path),
     usage: () => {
       const { freeBytes } = diskSpace(path);
@@ -227,10 +228,8 @@ export const compactLmdbFile = async (
   await withStorage(dataDir, 'read', (original) =>
     withStorage(draft, 'fill', (empty) => fill(original, empty)),
   );
-  syncFile(copy);
   const bytesAfter = statSync(copy).size;
   replaceFile(copy, path);
-  syncFolder(dataDir);
   return { bytesBefore, bytesAfter };
 };
 
@@ -270,7 +269,8 @@ const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Envi
     const hadLock = existsSync(lock);
     // LMDB kills the process if it may not write to its lock file.
     if (hadLock) accessSync(lock, constants.R_OK | constants.W_OK);
-    if (!hadLock || !existsSync(path) || statSync(path).size === 0) refuseFullDisk(path);
+    if (!hadLock || isEmpty(path)) refuseFullDisk(path);
+    if (isEmpty(path)) createFile(path, purpose);
     const environment = openEnvironment(path, readAhead, purpose);
     // Root may inspect the files of a node that runs as another user.
     if (!hadLock && process.getuid?.() === 0) keepOwner(lock, statSync(path));
@@ -281,6 +281,25 @@ const openIntact = (path: string, readAhead: boolean, purpose: MapPurpose): Envi
     return environment;
   } catch (error) {
     throw problemOf(path, error);
+  }
+};
+
+const isEmpty = (path: string): boolean => !existsSync(path) || statSync(path).size === 0;
+
+/** The file gets its name once it is whole: half of one would look damaged after a power cut. */
+const createFile = (path: string, purpose: MapPurpose): void => {
+  const draft = `${path}.new`;
+  const removeDraft = (): void => {
+    for (const file of [draft, `${draft}-lock`]) rmSync(file, { force: true });
+  };
+  removeDraft();
+  try {
+    // With no write under way, LMDB closes within the call.
+    void openEnvironment(draft, true, purpose).root.close();
+    // The lock of the directory does not reach a node in another container, which may have been first.
+    if (isEmpty(path)) replaceFile(draft, path);
+  } finally {
+    removeDraft();
   }
 };
 

@@ -102,7 +102,7 @@ export class Node {
       },
     );
     const format = formatFor(this.#components.map.book.history);
-    this.#identity = { id: self, incarnation, format, life: 'running' };
+    this.#identity = { id: self, incarnation, format, life: 'running', hasChecksums: true };
     const clients = composeClients(parts, this.#components, this.#capabilities);
     this.handler = clients.handler;
     this.clientPort = clients.clientPort;

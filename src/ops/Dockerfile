@@ -33,6 +33,7 @@ EXPOSE 7400 7500 6379
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s \
     CMD ["node", "-e", "fetch('http://127.0.0.1:7500/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-# Not through npm or a shell: the signal to drain must reach the node.
+# Not through npm or a shell: the signal to drain must reach the node. It needs no init: if its disk
+# hangs, it ends itself as process 1 too.
 ENTRYPOINT ["node", "--max-semi-space-size=32", "--no-memory-reducer", "/opt/coterie/dist/src/cli/main.js"]
 CMD ["start"]

@@ -60,6 +60,9 @@ export type CommitResult =
    */
   | { readonly type: 'failed'; readonly reason: string };
 
+/** `hangs`: the commit has been answered as failed, because it is late. `ended` never rejects. */
+export type Writing = { readonly hangs: boolean; readonly ended: Promise<void> };
+
 export type StorageRange = {
   /** Inclusive; absent: from the first key. */
   readonly from?: Uint8Array;
@@ -112,6 +115,8 @@ export type Storage = {
   commit(ops: readonly StorageOp[], done: (result: CommitResult) => void): void;
   /** Whether a commit is a second late while other work holds all threads (RULES A25). */
   waitsForThread?(): boolean;
+  /** The commit that the disk is working on, if any. Absent where none can outlast its answer. */
+  writing?(): Writing | undefined;
   /**
    * Tells this file from every copy of it, and never changes; undefined while the file system does
    * not say.

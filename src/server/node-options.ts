@@ -108,8 +108,9 @@ export type NodeOptions = {
   readonly defaults?: readonly string[] | undefined;
   /**
    * Called when the node ends by itself: it failed, or its cluster removed it too long ago to take
-   * it back. By default the process then exits with 3 or 5, and the reason on stderr. With your own
-   * handler the directory stays locked until you call `stop`.
+   * it back. By default the process then exits with 3 or 5, and the reason on stderr; while a
+   * commit hangs, a signal ends it. With your own handler the directory stays locked until you call
+   * `stop`, and that commit has ended.
    */
   readonly onFailure?: ((reason: string, end: 'failed' | 'retired') => void) | undefined;
 };

@@ -50,7 +50,9 @@ export const compactDataDirectory = async (
         await copyRows(dataDir, underLog(dataDir, file), copy);
         const { damaged, findings } = verifyStorage(copy, nodeDigest, seen);
         if (damaged > 0) throw unusable(dataDir, `the copy is damaged: ${findings[0]}`);
-        await committed(dataDir, (done) => carryMarks(copy, file.birthmark(), done));
+        await committed(dataDir, (done) =>
+          carryMarks(underLog(dataDir, copy), file.birthmark(), done),
+        );
       });
     } finally {
       rmSync(draft, { recursive: true, force: true });
@@ -94,9 +96,9 @@ const withLock = async <T>(dataDir: string, task: () => Promise<T>): Promise<T> 
   if (statSync(dataDir, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw unusable(dataDir, 'there is no such directory');
   }
-  if (statSync(join(dataDir, 'coterie.mdb'), { throwIfNoEntry: false }) === undefined) {
-    throw unusable(dataDir, 'it holds no coterie.mdb');
-  }
+  const size = statSync(join(dataDir, 'coterie.mdb'), { throwIfNoEntry: false })?.size;
+  if (size === undefined) throw unusable(dataDir, 'it holds no coterie.mdb');
+  if (size === 0) throw unusable(dataDir, 'its coterie.mdb is empty');
   const unlock = lockDataDirectory(dataDir);
   try {
     return await task();

@@ -1,8 +1,9 @@
-/** A node's data directory as a storage port: LMDB under a write log. */
+/** A node's data directory as a storage port: LMDB under a write log and checksums. */
 import { DataDirectoryError } from '../adapters/data-lock.ts';
 import { problemOf } from '../adapters/lmdb-file.ts';
 import { openLmdbStorage } from '../adapters/lmdb-storage.ts';
 import { nodeDigest } from '../adapters/node-digest.ts';
+import { withChecksums } from '../node/storage/checksums.ts';
 import { withWriteLog, writeLogLimitsOf } from '../node/storage/write-log.ts';
 import type { Storage } from '../ports/storage.ts';
 
@@ -10,10 +11,12 @@ import type { Storage } from '../ports/storage.ts';
 export const openStorage = (dataDir: string, logBytes?: number, readAhead = true): Storage =>
   underLog(dataDir, openLmdbStorage(dataDir, { readAhead }), logBytes);
 
-/** The storage `base` with its write log. Throws DataDirectoryError if the log is damaged. */
+/** The storage `base` as a node uses it. Throws DataDirectoryError if its log or bookkeeping is damaged. */
 export const underLog = (dataDir: string, base: Storage, logBytes?: number): Storage => {
   try {
-    return readStored(dataDir, () => withWriteLog(base, nodeDigest, writeLogLimitsOf(logBytes)));
+    return readStored(dataDir, () =>
+      withChecksums(withWriteLog(base, nodeDigest, writeLogLimitsOf(logBytes)), nodeDigest),
+    );
   } catch (error) {
     base.close(() => undefined);
     throw error;

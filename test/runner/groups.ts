@@ -26,6 +26,7 @@ const LONG: readonly string[] = [
   'live/doc-programs',
   'live/everyday-commands',
   'live/export',
+  'live/hung-disk',
   'live/keys-and-values',
   'live/membership',
   'live/one-link',

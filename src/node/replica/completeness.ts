@@ -11,7 +11,7 @@ import type { NodeId, PartitionId, StartId } from '../../core/base/ids.ts';
 import type { CommitResult, Storage, StorageOp } from '../../ports/storage.ts';
 import type { Trace } from '../../ports/trace.ts';
 import type { Lacking } from '../../wire/peer-messages.ts';
-import { META } from '../storage/meta-rows.ts';
+import { META, RESTORED } from '../storage/meta-rows.ts';
 import type { RecordStore } from '../storage/record-store.ts';
 import type { RingView } from '../ring/ring-view.ts';
 
@@ -265,10 +265,7 @@ export const carryMarks = (
 
 /** Makes the file count as a copy when its node next begins. */
 export const markAsCopy = (storage: Storage, done: (result: CommitResult) => void): void =>
-  storage.commit(
-    [{ type: 'put', table: 'meta', key: META.birthmark, value: utf8.encode('restored') }],
-    done,
-  );
+  storage.commit([{ type: 'put', table: 'meta', key: META.birthmark, value: RESTORED }], done);
 
 /** Frames may be lost, so the news that an owner is complete again is repeated. */
 const TOLD_AGAIN = 10;

@@ -12,12 +12,14 @@ import { partitionOf } from '../../core/ring/ring.ts';
 import { positionOf } from '../../core/ring/position.ts';
 import { compareBytes } from '../../core/quorum/key-page.ts';
 import type { Digest } from '../../ports/digest.ts';
+import { STORAGE_TABLES } from '../../ports/storage.ts';
 import type { Storage } from '../../ports/storage.ts';
 import { decodeAnnounced } from '../membership/announced-features.ts';
 import { formatFault, loadBook, loadIdentity } from '../storage/book-store.ts';
 import { Forest } from '../storage/forest.ts';
 import { decodeLives } from '../storage/lives.ts';
 import { META } from '../storage/meta-rows.ts';
+import { isSoundStrongRow } from '../storage/strong-row-name.ts';
 import { decodeMemories } from '../storage/witness.ts';
 import { decodeRound } from '../replica/reap-rounds.ts';
 import { RegisterStore } from '../membership/register-store.ts';
@@ -156,6 +158,11 @@ export const verifyStorage = (
       wrong(`the hint of ${showKey(key)} for ${hint.target} has no record to deliver`);
     }
   }
+  const beyond = partitionRange(partitionId(partitions - 1)).to;
+  if (membership && beyond && storage.range('records', { from: beyond, limit: 1 }).length > 0) {
+    wrong('a record is stored beyond the last partition');
+  }
+  checkTables(storage, digest, wrong);
   return {
     node: identity?.id ?? '',
     format: identity?.format ?? 2,
@@ -167,6 +174,21 @@ export const verifyStorage = (
     damaged,
     findings,
   };
+};
+
+/** Reads the other tables whole. A damaged page can hide rows, but LMDB counts them elsewhere. */
+const checkTables = (storage: Storage, digest: Digest, wrong: (what: string) => void): void => {
+  for (const table of STORAGE_TABLES.filter((each) => each !== 'records')) {
+    let rows = 0;
+    for (const { key, value } of eachEntry(storage, table, {})) {
+      rows += 1;
+      if (table === 'strong' && !isSoundStrongRow(digest, key, value)) {
+        wrong('a row of the table strong fails its checksum');
+      }
+    }
+    const counted = storage.pages?.().find((each) => each.table === table)?.entries ?? rows;
+    if (rows !== counted) wrong(`the table ${table} shows ${rows} of its ${counted} rows`);
+  }
 };
 
 /** Throws RangeError if the checksum matches but the record cannot be decoded. */

@@ -8,7 +8,7 @@ import type { CommitResult, Storage, StorageOp } from '../../ports/storage.ts';
 import { decodeCbor, encodeCbor } from '../../wire/cbor.ts';
 import { META } from './meta-rows.ts';
 
-const BOOK = new TextEncoder().encode('book');
+export const BOOK: Uint8Array = new TextEncoder().encode('book');
 
 /** The node that a data directory belongs to. */
 export type Identity = {
@@ -18,6 +18,8 @@ export type Identity = {
   readonly format?: number;
   /** Still `running` at the next start if the node crashed. */
   readonly life?: 'running' | 'stopped';
+  /** Absent if an older build ran last (checksums.ts). */
+  readonly hasChecksums?: true;
 };
 
 /**

@@ -16,6 +16,7 @@ const MEANINGS = {
   features: 'the cluster features that each peer last announced (announced-features.ts)',
   due: 'with a partition after it: when its leaves need a sweep or a reap round (due-index.ts)',
   swept: 'when the strong rows of each shard need their sweep (sweep-times.ts)',
+  checksums: 'those of the other rows here, and of the table `members` (checksums.ts)',
 } as const;
 
 const utf8 = new TextEncoder();
@@ -24,3 +25,6 @@ const utf8 = new TextEncoder();
 export const META = Object.fromEntries(
   Object.keys(MEANINGS).map((name) => [name, utf8.encode(name)]),
 ) as Readonly<Record<keyof typeof MEANINGS, Uint8Array>>;
+
+/** The birthmark that `--restored` writes, which no file has. */
+export const RESTORED: Uint8Array = utf8.encode('restored');

@@ -109,6 +109,7 @@ export const withWriteLog = (
     checkLog: (rowsMax, isSound) => log.check(rowsMax, isSound),
     loggedBytes: () => log.heldBytes,
     waitsForThread: () => base.waitsForThread?.() === true,
+    ...(base.writing === undefined ? {} : { writing: () => base.writing!() }),
     birthmark: () => base.birthmark(),
     usage: () => base.usage(),
     ...(base.pages === undefined
@@ -441,6 +442,9 @@ class WriteLog {
     for (const { key, value } of eachEntry(this.#base, LOG_TABLE, {})) {
       const sequence = sequenceOf(key);
       if (this.#begun === 0) this.#first = sequence;
+      else if (sequence !== this.#begun + 1) {
+        throw new RangeError(`row ${this.#begun + 1} of the write log is missing`);
+      }
       this.#learnAll(decodeLogRow(this.#digest, value), [value]);
       this.#begun = sequence;
     }

@@ -9,8 +9,6 @@
  */
 import { ByteReader } from '../../core/base/byte-reader.ts';
 import { ByteWriter } from '../../core/base/byte-writer.ts';
-import { uint32At } from '../../core/base/bytes.ts';
-import { fnv1aOfBytes } from '../../core/base/fnv.ts';
 import { bytesOfString, hexOf } from '../../core/base/ids.ts';
 import type { Key } from '../../core/base/ids.ts';
 import { knob } from '../../core/base/knobs.ts';
@@ -25,7 +23,7 @@ import type { FirstEpochs, ShardEpoch } from '../../wire/strong-forms.ts';
 import { shardKey } from '../../wire/strong-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { CommitShare, RecordStore } from '../storage/record-store.ts';
-import { strongRowName } from '../storage/strong-row-name.ts';
+import { isSoundStrongRow, strongChecksumOf, strongRowName } from '../storage/strong-row-name.ts';
 import { CHECKSUM_BYTES, eachEntry, successorOf } from '../storage/stored.ts';
 import type { SweepTimes } from './sweep-times.ts';
 
@@ -255,19 +253,13 @@ export class StrongStore {
   #putOp<T>(form: Form<T>, name: Uint8Array, value: T): StorageOp {
     const writer = new ByteWriter();
     form.write(writer, value);
-    writer.uint32(this.#checksumOf(name, writer.view()));
+    writer.uint32(strongChecksumOf(this.#dependencies.digest, name, writer.view()));
     return { type: 'put', table: 'strong', key: name, value: writer.take() };
   }
 
   #decode<T>(form: Form<T>, name: Uint8Array, bytes: Uint8Array): T | 'damaged' {
-    const end = bytes.length - CHECKSUM_BYTES;
-    const body = bytes.subarray(0, end);
-    const isSound = end > 0 && this.#checksumOf(name, body) === uint32At(bytes, end);
-    return isSound ? forms.decodeAs(form, body) : 'damaged';
-  }
-
-  #checksumOf(name: Uint8Array, body: Uint8Array): number {
-    return (this.#dependencies.digest.crc32(body) ^ fnv1aOfBytes(name, 0)) >>> 0;
+    if (!isSoundStrongRow(this.#dependencies.digest, name, bytes)) return 'damaged';
+    return forms.decodeAs(form, bytes.subarray(0, -CHECKSUM_BYTES));
   }
 }
 

@@ -18,6 +18,7 @@ import type { NodeParts } from '../../node/node-parts.ts';
 import { Node } from '../../node/node.ts';
 import type { ActorHost } from '../../node/coordinator/nursery.ts';
 import type { PrefixDefaults } from '../../node/coordinator/prefix-defaults.ts';
+import { withChecksums } from '../../node/storage/checksums.ts';
 import { withWriteLog } from '../../node/storage/write-log.ts';
 import type { WriteLogLimits } from '../../node/storage/write-log.ts';
 import type { Digest } from '../../ports/digest.ts';
@@ -271,7 +272,7 @@ export class World {
     twin.node = new Node({
       ...this.#partsOf(twin, 'newcomer'),
       random,
-      storage: withWriteLog(disk.open(clock, random), digest, writeLog),
+      storage: withChecksums(withWriteLog(disk.open(clock, random), digest, writeLog), digest),
       links: wrap(this.network.linksOf(name)),
       trace: { log: () => undefined },
       failed: (reason) => this.killTwin(twin, reason),
@@ -436,7 +437,10 @@ export class World {
   /** Events tell what the node commits to the write log, which is under test itself. */
   #storageOf(host: Host, clock: LifeClock, random: Random): Storage {
     const { digest, writeLog = HASTY_LOG } = this.#options;
-    const log = withWriteLog(host.disk.open(clock, random), digest, writeLog);
+    const log = withChecksums(
+      withWriteLog(host.disk.open(clock, random), digest, writeLog),
+      digest,
+    );
     return {
       ...log,
       commit: (ops, done) => {
