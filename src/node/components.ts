@@ -278,6 +278,9 @@ export const composeComponents = (
     missed: events.recordMissed,
     hintRefused: (owner) => behind.hintRefused(owner),
     objectionTo: (key) => strongKeys.objectionTo(key),
+    // The record of a strong key is published anew from its acceptor's row.
+    isOnlyCopy: (key) =>
+      ring.isSoleHolder(ring.placeOf(key).partition) && strongKeys.shardOf(key) === undefined,
     contextSecret: () => map.contextSecret(),
     limits: config.replica,
   });

@@ -276,14 +276,16 @@ scrub(
   },
 );
 
-scrub('a lone node gives up what nobody can give back, and says so', () => {
+scrub('a lone node keeps what nobody can give back, and fails its reads until a put', () => {
   const c = cluster(1, 1, OFTEN, 1, 1, NO_LOG);
   const [host] = c.world.hosts as [Host];
   assert.equal(codeOf(c.put(0, 'gone', { w: 1 })), 'applied');
   host.disk.damage('records', () => true);
   until(c.world, 'the damage is found', () => scrubOf(host).damaged === 1);
   assert.equal(host.node!.status().incomplete, 0);
-  assert.deepEqual(c.get(0, 1).texts, []);
+  assert.throws(() => c.get(0, 1), /the only copy of a key is damaged/);
+  assert.equal(codeOf(c.put(0, 'new', { w: 1 })), 'applied');
+  assert.deepEqual(c.get(0, 1).texts, ['new']);
   checkTrees(c.world);
 });
 

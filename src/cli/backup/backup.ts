@@ -163,7 +163,7 @@ class Copier {
   #keep({ file, features }: PartitionCopy): void {
     if (!file.complete && !this.#acceptsPartial) {
       throw new CommandFailure(
-        `too few owners of partition ${file.partition} answered, so writes may be missing and the backup was not finished; --partial accepts an incomplete backup`,
+        `too few owners of partition ${file.partition} answered with a complete copy, so writes may be missing and the backup was not finished; --partial accepts an incomplete backup`,
         EXIT.refused,
       );
     }

@@ -72,9 +72,11 @@ export class Updater {
   delete(turn: Turn): Promise<Applied> {
     const { key, options } = turn;
     return this.#inTurn(turn, async () => {
-      const read = await this.#reader.readFirst(key, { ...options, typed: true });
+      const read = await this.#reader
+        .readFirst(key, { ...options, typed: true })
+        .catch(unlessDamaged);
       // A strong key is deleted whatever it holds by then.
-      const context = read.version === undefined || options.ifContext ? read.context : undefined;
+      const context = read?.version === undefined || options.ifContext ? read?.context : undefined;
       return this.#writer.write(key, 'tombstone', { ...options, context });
     });
   }
@@ -214,6 +216,12 @@ export const mergedOf = (siblings: readonly Uint8Array[], merge: Merge): Uint8Ar
 /** Whether the write neither depends on what its read missed, nor replaces it (RULES A13). */
 const mayDegrade = ({ merge, options: { ifAbsent, ifContext, lastWriteWins } }: Update): boolean =>
   isDegradable(merge) && !ifAbsent && !ifContext && !lastWriteWins;
+
+/** A key whose only copy is damaged cannot be read, and its delete needs no context. */
+const unlessDamaged = (error: unknown): undefined => {
+  if (!(error instanceof CoterieError && error.details['damaged'] === true)) throw error;
+  return undefined;
+};
 
 /** Whether nothing was written, and a fresh read may help. */
 const mayHelp = (error: unknown, { ifAbsent }: UpdateOptions): boolean =>

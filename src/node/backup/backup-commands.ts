@@ -136,10 +136,16 @@ export const backupCommands = (parts: BackupParts): AdminCommands => {
   };
 };
 
-const standingOf = ({ ring, completeness }: BackupParts, partition: PartitionId): Standing => ({
+const standingOf = (
+  { ring, completeness, replica }: BackupParts,
+  partition: PartitionId,
+): Standing => ({
   register: ring.versionOf(partition),
   owners: ring.ownersIn(partition).length,
-  isComplete: ring.isOwner(partition) && completeness.isComplete(partition),
+  isComplete:
+    ring.isOwner(partition) &&
+    completeness.isComplete(partition) &&
+    ![...replica.damaged.values()].includes(partition),
 });
 
 /** An older command names no features, and would write such rows under wrong keys. */
@@ -167,7 +173,8 @@ const pageOf = (
     for (const { ringKey, record: held } of entries) {
       const key = keyOfRingKey(ringKey);
       // The replica gives a damaged row up, to be fetched anew: it is never handed out.
-      const record = held === 'corrupt' ? replica.readDamaged(key) : held;
+      const record =
+        held === 'corrupt' || replica.damaged.has(key) ? replica.readDamaged(key) : held;
       from = ringKey;
       if (record === undefined) continue;
       const encoded = encodeRecord(record, 'with-values');

@@ -55,7 +55,8 @@ export const entryPageOf = (parts: PageParts, range: PageRange, weightMax: numbe
     const { key, place, held } = slot;
     // The replica gives a damaged row up, to be fetched anew: it is never handed out.
     if (held === 'corrupt') replica.readDamaged(key);
-    if (typeof held === 'string' || !isInPlace(parts, slot, partition)) continue;
+    if (typeof held === 'string' || replica.damaged.has(key) || !isInPlace(parts, slot, partition))
+      continue;
     const record = recordBytesIn(held.bytes);
     rows.push({ key, record });
     sums[place.leaf]! ^= held.hash;

@@ -7,6 +7,7 @@
 import type { ForwardPorts } from '../../../actors/forward.ts';
 import type { GetPorts, GetReply } from '../../../actors/get.ts';
 import type { Minted, PutPorts, WriteId } from '../../../actors/put.ts';
+import type { ErrorCode } from '../../core/base/errors.ts';
 import type { Key, NodeId } from '../../core/base/ids.ts';
 import { NumberMap } from '../../core/collections/number-map.ts';
 import { decodeForm, encodeRecord, isHeaderOf } from '../../core/record/record-bytes.ts';
@@ -24,7 +25,7 @@ import type { ReadAnswer, Replica } from '../replica/replica.ts';
 import type { Deadlines } from '../peers/deadlines.ts';
 import type { Nursery } from './nursery.ts';
 import type { ReadRepairs } from './read-repairs.ts';
-import { failed } from './refusals.ts';
+import { ONLY_COPY_DAMAGED, failed } from './refusals.ts';
 import { Replies } from './replies.ts';
 
 export type CoordinatorPortsParts = {
@@ -131,12 +132,20 @@ export class CoordinatorPorts {
   };
 
   #read(to: NodeId, message: ReadRequest): void {
-    const { self, replica, nursery, send } = this.#parts;
+    const { self, replica, send } = this.#parts;
     if (to !== self) return send(to, message);
     const { request, key, want, evenIfIncomplete } = message;
     const answer = replica.answerOf(key, want, evenIfIncomplete);
-    if (answer === 'not-ready') nursery.deliver(request, { type: 'replica.refused', node: self });
-    else this.#answered(self, request, answer);
+    if (typeof answer === 'object') this.#answered(self, request, answer);
+    else if (answer === 'not-ready') this.#refused(self, request, 'NOT_READY');
+    // The round may replace the key, and otherwise fails by itself.
+    else if (evenIfIncomplete) this.#answered(self, request, { role: 'owner', record: undefined });
+    else this.#refused(self, request, ONLY_COPY_DAMAGED.code);
+  }
+
+  #refused(node: NodeId, request: RequestId, code: ErrorCode): void {
+    if (code === ONLY_COPY_DAMAGED.code) this.getReplies.answer(request, ONLY_COPY_DAMAGED);
+    this.#parts.nursery.deliver(request, { type: 'replica.refused', node });
   }
 
   readonly readForRound: GetPorts['read'] = (request, key, from, want) =>
@@ -175,7 +184,7 @@ export class CoordinatorPorts {
         nursery.deliver(reply.request, { type: 'replica.acked', node, durable: reply.durable });
         return;
       case 'refused':
-        nursery.deliver(reply.request, { type: 'replica.refused', node });
+        this.#refused(node, reply.request, reply.code);
         return;
       case 'answer':
         this.#parts.rounds.lower(reply.round);

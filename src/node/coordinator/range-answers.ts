@@ -14,6 +14,7 @@ import type { RecordStore } from '../storage/record-store.ts';
 import { TurnQueue } from '../turns/turn-queue.ts';
 import type { Turns } from '../turns/turns.ts';
 import type { Nursery } from './nursery.ts';
+import { ONLY_COPY_DAMAGED } from './refusals.ts';
 import { BYTES_PER_ROW, ROW_STEPS } from './work-estimates.ts';
 
 export type RangeAnswersDependencies = {
@@ -75,9 +76,11 @@ export class RangeAnswers {
     const passedMs = clocks.passedMs();
     const rows: RowsAnswer['rows'][number][] = [];
     for (const { sort, record } of held) {
-      // The replica gives a damaged row up, and its partition is no longer complete.
-      if (record === 'corrupt') replica.readDamaged(rowKey(group, sort));
-      else rows.push({ sort, record: asAnswer(record, 'with-values', passedMs) });
+      if (record === 'corrupt') {
+        // Otherwise the replica has given the row up, and its partition is no longer complete.
+        if (replica.keepsDamaged(rowKey(group, sort)))
+          return { type: 'refused', request, code: ONLY_COPY_DAMAGED.code };
+      } else rows.push({ sort, record: asAnswer(record, 'with-values', passedMs) });
     }
     const { partition } = ring.placeOf(group);
     const role = ring.isOwner(partition) ? 'owner' : 'fallback';

@@ -24,7 +24,7 @@ import { defaultsOf } from './prefix-defaults.ts';
 import type { PrefixDefaults } from './prefix-defaults.ts';
 import { RangeAnswers, stepsOfAnswer } from './range-answers.ts';
 import type { RangeAnswersDependencies, RowsOrRefusal } from './range-answers.ts';
-import { overloaded, quorumRefusal, reachRefusal } from './refusals.ts';
+import { ONLY_COPY_DAMAGED, overloaded, quorumRefusal, reachRefusal } from './refusals.ts';
 import { Replies } from './replies.ts';
 
 export type RangesDependencies = RangeAnswersDependencies & {
@@ -125,6 +125,9 @@ export class Ranges {
     const { request } = answer;
     if (!this.#replies.isExpected(request)) return;
     this.#charges.get(request)?.(stepsOfAnswer(answer));
+    if (answer.type === 'refused' && answer.code === ONLY_COPY_DAMAGED.code) {
+      this.#replies.answer(request, ONLY_COPY_DAMAGED);
+    }
     const rows = answer.type === 'rows' ? this.#decoded(answer) : undefined;
     if (answer.type !== 'rows' || rows === undefined) {
       return nursery.deliver(request, { type: 'replica.refused', node });

@@ -8,7 +8,7 @@ import type { FailedReply, PutCommand } from '../../wire/peer-messages.ts';
 import type { OperationCommand } from '../../wire/operation-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import type { Config } from '../config/config.ts';
-import { LATE } from '../replica/mint-refusals.ts';
+import { DAMAGED, LATE } from '../replica/mint-refusals.ts';
 import type { RingView } from '../ring/ring-view.ts';
 import type { NodeState } from '../telemetry/status.ts';
 
@@ -22,6 +22,9 @@ export const failed = (
   message,
   details,
 });
+
+/** A replica refuses a read with this reply's code for no other reason (A26). */
+export const ONLY_COPY_DAMAGED: FailedReply = failedReply(DAMAGED.error);
 
 /** A node that does not serve takes no requests, neither from clients nor from other nodes. */
 export const stateRefusal = (state: NodeState): FailedReply | undefined => {

@@ -11,7 +11,8 @@ import type { Key, PutId } from '../../core/base/ids.ts';
 import type { Slices } from '../../core/base/slices.ts';
 import { applying, isReadOnly } from '../../core/datatypes/operation.ts';
 import type { Outcome } from '../../core/datatypes/operation.ts';
-import { isOvertaken } from '../../core/datatypes/stamped-set.ts';
+import { isError } from '../../core/datatypes/results.ts';
+import { isOvertaken, isPlainSet } from '../../core/datatypes/stamped-set.ts';
 import { EMPTY_RECORD } from '../../core/record/record.ts';
 import type { SegmentId } from '../../core/record/segment-list.ts';
 import type { OperationCommand, OperationReply } from '../../wire/operation-messages.ts';
@@ -19,7 +20,7 @@ import type { FailedReply, RequestId } from '../../wire/peer-messages.ts';
 import { failedReply } from '../../wire/reply-codec.ts';
 import { limitsWith } from '../config/datatype-limits.ts';
 import { defaultsOf } from '../coordinator/prefix-defaults.ts';
-import { TOO_LATE, failed, overloaded } from '../coordinator/refusals.ts';
+import { ONLY_COPY_DAMAGED, TOO_LATE, failed, overloaded } from '../coordinator/refusals.ts';
 import type { OpenState } from '../replica/mints.ts';
 import { LONG_TURNS } from '../turns/turns.ts';
 import type { Dependencies } from './dependencies.ts';
@@ -66,6 +67,10 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
   if (open.holdsExpired && work.foundExpired() === 'read-again') return;
   // Deadlines are checked after the write is dated, so that a stall cannot give it a later date.
   const timely = queued.filter(mayBegin);
+  // A26: the first command must make the lost state irrelevant. The next operation may do so.
+  const isDamaged = replica.damaged.has(key);
+  if (isDamaged && timely[0] !== undefined && !replacesKey(timely[0].operation))
+    return failAll(dependencies, [timely[0]], ONLY_COPY_DAMAGED);
   const round: Waiting[] = [];
   const computing = computed(dependencies, key, open, timely, round);
   const outcome = yield* store.segments.reading(
@@ -73,7 +78,10 @@ export function* applyRound(dependencies: Dependencies, work: Work): Slices<void
     computing,
   );
   if (outcome === undefined) return;
-  const isSame = outcome.state === open.state;
+  if (isDamaged && round.length > 0 && isError(outcome.results[0]![0]!))
+    return failAll(dependencies, [round[0]!], ONLY_COPY_DAMAGED);
+  // A DEL of a damaged key has found nothing, and must be written all the same.
+  const isSame = outcome.state === open.state && !(isDamaged && round.length > 0);
   const staysSame = isSame && !outcome.results.every(isOvertaken);
   // Only an owner's copy can show that there is nothing to delete (A13).
   const isUnfounded = staysSame && degraded && !isCompleteOwner(dependencies, key);
@@ -187,6 +195,13 @@ const lacksDisks = (dependencies: Dependencies, round: Round, open: OpenState): 
 const isCompleteOwner = ({ ring, completeness }: Dependencies, key: Key): boolean => {
   const { partition } = ring.placeOf(key);
   return ring.isOwner(partition) && completeness.isComplete(partition);
+};
+
+const replacesKey = (operation: OperationCommand): boolean => {
+  const commands = operation.commands.slice(0, 1);
+  return (
+    ['del', 'unlink'].includes(commands[0]?.name ?? '') || isPlainSet({ ...operation, commands })
+  );
 };
 
 const mayBegin = ({ deadline }: Waiting): boolean => deadline.mayBegin;

@@ -17,7 +17,7 @@ export const ownHeaderOf = (
 ): Uint8Array | undefined => {
   if (!ring.ownersOf(key).includes(self)) return undefined;
   const answer = replica.answerOf(key, 'header');
-  return answer === 'not-ready' ? undefined : (answer.record ?? NO_RECORD);
+  return typeof answer === 'string' ? undefined : (answer.record ?? NO_RECORD);
 };
 
 /** Whether this node already holds what the read of `operation` would find. */

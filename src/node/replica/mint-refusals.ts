@@ -24,6 +24,13 @@ export const LATE: MintRefusal = refuse('TIMEOUT', 'the request could not begin 
   outcome: 'refused',
 });
 
+/** A26: older nodes would reject a new code, so clients tell this refusal by `details.damaged`. */
+export const DAMAGED: MintRefusal = refuse(
+  'QUORUM_NOT_MET',
+  'the only copy of a key is damaged (record.corrupt in the log): put, set, delete or restore it',
+  { outcome: 'refused', retryable: false, damaged: true },
+);
+
 /** A7: refuses old retries and puts from the future. A single wrong clock must not refuse anything. */
 export const timeRefusal = (
   { attempt, writtenAt }: Pick<PutCommand, 'attempt' | 'writtenAt'>,

@@ -3,6 +3,7 @@
  * owns each partition and who holds all of it (RULES C1, C7). Single reads and writes go to the
  * replica straight from the dispatcher.
  */
+import { counted } from '../../core/base/counted.ts';
 import { digestOf } from '../../core/ring/gossip.ts';
 import { DEFAULT_SITE } from '../../core/ring/sites.ts';
 import { handling } from '../capability/capability.ts';
@@ -58,6 +59,7 @@ export const replication = (dependencies: Dependencies): Capability => {
       },
     },
     on: {
+      recordChanged: (key) => void replica.damaged.delete(key),
       housekeeping: () => {
         const { linked } = peers;
         for (const each of linked) {
@@ -71,7 +73,11 @@ export const replication = (dependencies: Dependencies): Capability => {
       incomplete: completeness.missing().length,
       quorums: { r: config.defaultR, w: config.defaultW },
     }),
-    notes: () => notesOf(dependencies),
+    notes: () => [
+      replica.damaged.size > 0 &&
+        `${dependencies.self} has the only copy of ${counted(replica.damaged.size, 'damaged key')}: put, set, delete or restore those that its log names in record.corrupt`,
+      ...notesOf(dependencies),
+    ],
     metrics: () => [
       one(
         'coterie_partitions_incomplete',

@@ -7,7 +7,7 @@ import type { Minted } from '../../../actors/put.ts';
 import { CoterieError } from '../../core/base/errors.ts';
 import type { ErrorCode } from '../../core/base/errors.ts';
 import { actorId, showKey, startOf } from '../../core/base/ids.ts';
-import type { Key, NodeId, PutId, StartId } from '../../core/base/ids.ts';
+import type { Key, NodeId, PartitionId, PutId, StartId } from '../../core/base/ids.ts';
 import { asAnswer, decodeForm, encodeForm, formToKeep } from '../../core/record/record-bytes.ts';
 import {
   EMPTY_RECORD,
@@ -51,6 +51,7 @@ import { rateLimited } from '../telemetry/log-rate.ts';
 import { addsValue, isHeader, mergedWith } from './incoming-records.ts';
 import type { Incoming } from './incoming-records.ts';
 import {
+  DAMAGED,
   LATE,
   conditionRefusal,
   latestDate,
@@ -91,6 +92,8 @@ export type ReplicaParts = {
   readonly hintRefused?: (owner: NodeId) => void;
   /** Why `key` gets no dot now, if so (S1). */
   readonly objectionTo?: (key: Key) => string | undefined;
+  /** Whether nothing could refill the record of `key` (A26). */
+  readonly isOnlyCopy?: (key: Key) => boolean;
 };
 
 /** `context`: what the writer had seen. `time`: the latest in the record's vector (A5). */
@@ -108,6 +111,8 @@ export type ReadAnswer = {
 
 export class Replica {
   readonly contexts: Contexts;
+  /** The keys whose only copy was found damaged (A26). Whoever changes a record takes its key out. */
+  readonly damaged: Map<Key, PartitionId> = new Map();
   readonly #parts: ReplicaParts;
   readonly #limitedLog: ReturnType<typeof rateLimited>;
   #births = 0;
@@ -136,7 +141,7 @@ export class Replica {
     const { key } = puts[0]!;
     const nowMs = clock.wallMs();
     const slot = this.#open(key, 'lent');
-    const held = slot.held === 'nothing' ? NOTHING : slot.held;
+    const held = this.#storedIn(slot);
     const before = withoutExpired(merge(held.record, known, limits.record), clocks.passedMs());
     let now: StoredRecord = { record: before, me: held.me };
     let context: Uint8Array | undefined;
@@ -144,7 +149,8 @@ export class Replica {
     let sinceMs = Infinity;
     const outcomes: MintedBatch['outcomes'][number][] = [];
     for (const put of puts) {
-      const next = this.#written(put, now, nowMs);
+      const isBlind = put.onlyIf !== undefined && now.record === before && this.damaged.has(key);
+      const next = isBlind ? DAMAGED : this.#written(put, now, nowMs);
       if (next.type === 'refused') {
         outcomes.push(next);
         continue;
@@ -178,14 +184,14 @@ export class Replica {
     const [nowMs, round] = [clocks.nowMs(), rounds.current];
     // Not lent, since results may be views of the row.
     let slot = this.#open(key);
-    const { record: held, me } = slot.held === 'nothing' ? NOTHING : slot.held;
+    const { record: held, me } = this.#storedIn(slot);
     const before = sameRecord(held, known) ? held : merge(held, known, limits.record);
     const state = store.segments.stateOf(key, before, nowMs);
     const next = this.#nextDot(me, before);
     let [stored, base] = [held, before];
     const reopen = (): boolean => {
       slot = this.#open(key);
-      const now = slot.held === 'nothing' ? NOTHING : slot.held;
+      const now = this.#storedIn(slot);
       stored = now.record;
       base = merge(stored, before, limits.record);
       const isNext = (entryOf(base.vector, next.actor)?.n ?? 0) === next.n - 1;
@@ -235,7 +241,7 @@ export class Replica {
   /** Buffers a record that was minted here, with hints if this node does not own it. */
   #keep(
     key: Key,
-    slot: SoundSlot,
+    slot: Slot,
     { record, me }: StoredRecord,
     { isNew, isMadeOfHeld, context }: Keeping,
   ): MintReply {
@@ -340,6 +346,8 @@ export class Replica {
       case 'read': {
         const answer = this.answerOf(key, message.want, message.evenIfIncomplete);
         if (answer === 'not-ready') return reply({ type: 'refused', request, code: 'NOT_READY' });
+        if (answer === 'damaged')
+          return reply({ type: 'refused', request, code: DAMAGED.error.code });
         const { role, record } = answer;
         if (record === undefined) return reply({ type: 'answer', request, role, round });
         return reply({ type: 'answer', request, role, round, record });
@@ -351,13 +359,14 @@ export class Replica {
     key: Key,
     want: 'with-values' | 'header',
     evenIfIncomplete = false,
-  ): ReadAnswer | 'not-ready' {
+  ): ReadAnswer | 'not-ready' | 'damaged' {
     const { completeness, ring, clocks, store } = this.#parts;
     const { partition, bytes } = store.encoded(key);
-    // `#open` gives a damaged row up, to be refilled.
-    if (bytes === 'corrupt') this.#open(key);
-    else if (bytes === 'nothing' && completeness.isComplete(partition)) this.#parts.missed?.(key);
-    const isHeld = bytes !== 'corrupt' && bytes !== 'nothing';
+    const isDamaged = bytes === 'corrupt' || this.damaged.has(key);
+    // `#open` gives a damaged row up, to be refilled, unless it is the only copy.
+    if (isDamaged && this.#open(key).held !== 'nothing') return 'damaged';
+    if (bytes === 'nothing' && completeness.isComplete(partition)) this.#parts.missed?.(key);
+    const isHeld = !isDamaged && bytes !== 'nothing';
     const record = isHeld ? asAnswer(bytes, want, clocks.passedMs()) : undefined;
     const role = ring.isOwner(partition) ? 'owner' : 'fallback';
     // C7: an owner that may lack what it once acknowledged never says "not found".
@@ -388,15 +397,15 @@ export class Replica {
     return this.#parts.store.refusal === undefined ? 'all' : 'deletes';
   }
 
-  /** The record of `key`, buffered or stored. */
+  /** The record of `key`, buffered or stored. Undefined if it is damaged, too. */
   read(key: Key): RecordOfKey | undefined {
-    const { held } = this.#open(key);
-    return held === 'nothing'
+    const held = this.#storedIn(this.#open(key));
+    return held === NOTHING
       ? undefined
       : withoutExpired(held.record, this.#parts.clocks.passedMs());
   }
 
-  /** Reads `key` from disk, where its row or a segment was found damaged: this gives the row up. */
+  /** Reads `key` from disk, where its row or a segment was found damaged: see `#giveUp`. */
   readDamaged(key: Key): RecordOfKey | undefined {
     const { store } = this.#parts;
     store.distrustRows();
@@ -406,6 +415,12 @@ export class Replica {
       this.#giveUp(slot);
     }
     return this.read(key);
+  }
+
+  /** Does as `readDamaged`, and returns whether the row stays because it is the only copy. */
+  keepsDamaged(key: Key): boolean {
+    this.readDamaged(key);
+    return this.damaged.has(key);
   }
 
   /**
@@ -435,7 +450,7 @@ export class Replica {
     const targets = hintFor === undefined ? unhinted : [hintFor];
     if (!store.hints.hasRoomFor(targets, key)) return 'OVERLOADED';
     const endedMs = clocks.passedMs();
-    const stored = slot.held === 'nothing' ? NOTHING : slot.held;
+    const stored = this.#storedIn(slot);
     // A record that was made from the one stored here contains it, and needs no merge.
     const isNext = takes === 'all' && over !== undefined && over === store.hashOf(slot);
     let incoming: Incoming;
@@ -457,17 +472,26 @@ export class Replica {
     return storeWithHints(this.#parts, slot, merged, targets)?.code;
   }
 
-  #open(key: Key, how?: Handed): SoundSlot {
+  #open(key: Key, how?: Handed): Slot {
     const slot = this.#parts.store.open(key, how);
-    return isSound(slot) ? slot : this.#giveUp(slot);
+    return slot.held === 'corrupt' || this.damaged.has(key) ? this.#giveUp(slot) : slot;
+  }
+
+  /** What a write builds on. Over a damaged record it starts anew. */
+  #storedIn({ key, held }: Slot): StoredRecord {
+    return typeof held === 'string' || this.damaged.has(key) ? NOTHING : held;
   }
 
   /**
    * Deletes a damaged row and, in the same commit, unmarks its partition as complete: the other
-   * owners refill it before it is read here again.
+   * owners refill it before it is read here again. An only copy stays, or its key would look absent.
    */
-  #giveUp(slot: Slot): SoundSlot {
-    const { store, completeness } = this.#parts;
+  #giveUp(slot: Slot): Slot {
+    const { store, completeness, isOnlyCopy } = this.#parts;
+    if (slot.held !== 'nothing' && isOnlyCopy?.(slot.key) === true) {
+      this.damaged.set(slot.key, slot.place.partition);
+      return slot;
+    }
     store.distrustRows();
     store.change(() => {
       store.put(slot, 'removed');
@@ -513,7 +537,3 @@ type Takes = 'all' | 'deletes';
 type Delivery = { readonly entries: readonly KeyedRecord[]; readonly round: Round };
 
 const NOTHING: StoredRecord = { record: EMPTY_RECORD };
-
-type SoundSlot = Slot & { readonly held: Exclude<Slot['held'], 'corrupt'> };
-
-const isSound = (slot: Slot): slot is SoundSlot => slot.held !== 'corrupt';

@@ -268,6 +268,12 @@ export class RingView {
     return this.holdersOf(partition).includes(this.#self);
   }
 
+  /** Whether no other node, in any site, holds a partition or is about to. */
+  isSoleHolder(partition: PartitionId): boolean {
+    const isAlone = this.holdersOf(partition).length === 1 && this.inForce.otherSites.length === 0;
+    return isAlone && this.isOwner(partition);
+  }
+
   /** Whether this node owns a partition. */
   isOwner(partition: PartitionId): boolean {
     return this.ownersIn(partition).includes(this.#self);

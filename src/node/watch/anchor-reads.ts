@@ -19,7 +19,7 @@ import type { WatchAnswer, WatchRead } from '../../wire/watch-messages.ts';
 import type { NodeBasics } from '../capability/capability.ts';
 import type { Nursery } from '../coordinator/nursery.ts';
 import type { Ranges } from '../coordinator/ranges.ts';
-import { failed } from '../coordinator/refusals.ts';
+import { ONLY_COPY_DAMAGED, failed } from '../coordinator/refusals.ts';
 import type { Router } from '../coordinator/router.ts';
 import type { Completeness } from '../replica/completeness.ts';
 import type { ReapRounds } from '../replica/reap-rounds.ts';
@@ -94,8 +94,8 @@ export class AnchorReads {
     const { rows, last } = store.rowsOfGroup(group, range, most);
     const entries: KeyedRecord[] = [];
     for (const { sort, record } of rows) {
-      if (record === 'corrupt') replica.readDamaged(rowKey(group, sort));
-      else entries.push({ key: rowKey(group, sort), record });
+      if (record !== 'corrupt') entries.push({ key: rowKey(group, sort), record });
+      else if (replica.keepsDamaged(rowKey(group, sort))) return ONLY_COPY_DAMAGED;
     }
     if (!this.#serves(group)) return this.#notServed();
     const next = last === undefined ? undefined : boundAfter(range, last);
@@ -114,6 +114,7 @@ export class AnchorReads {
     for (const key of keys) {
       if (bytes >= RANGE_PAGE_BYTES.value) break;
       const held = this.#dependencies.replica.answerOf(key, 'with-values');
+      if (held === 'damaged') return ONLY_COPY_DAMAGED;
       if (held === 'not-ready' || held.role !== 'owner') return this.#notServed();
       const { record = NO_RECORD } = held;
       entries.push({ key, record });
