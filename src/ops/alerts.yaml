@@ -24,7 +24,7 @@ groups:
           severity: page
         annotations:
           summary: '{{ $labels.instance }} does not answer'
-          description: 'If /livez answers, it runs, and only Prometheus lacks a valid token. Otherwise the others take its writes and keep hints: restart it on its own directory. If it ends again, its log says why.'
+          description: 'If /livez answers, it runs, and only Prometheus lacks a valid token. Otherwise the others take its writes and keep hints: restart it on its own directory. If it ends again, its log says why. If that is silent, and it ended by SIGBUS or SIGSEGV, its disk or data file is damaged: start it on an empty directory.'
       - alert: CoterieNoNodes
         # Prometheus drops the targets of evicted and pending pods, so none of them counts as down.
         expr: absent(up{job="coterie"})
@@ -40,7 +40,7 @@ groups:
           severity: ticket
         annotations:
           summary: '{{ $labels.node }} restarted {{ $value }} times within an hour'
-          description: 'It is back before other alerts fire. journalctl -u coterie, or kubectl describe pod, says what ends it: a lack of memory, perhaps.'
+          description: 'It is back before other alerts fire. journalctl -u coterie, or kubectl describe pod, says what ends it: a lack of memory, perhaps. SIGBUS means a damaged disk or data file.'
       - alert: CoteriePeerDown
         expr: count by (peer) (coterie_peer_up == 0)
         for: 5m
@@ -140,14 +140,15 @@ groups:
           severity: page
         annotations:
           summary: 'damaged rows on the disk of {{ $labels.node }}'
-          description: 'They are never served, and are repaired; replace the disk.'
+          description: 'They are never served, and are repaired if there is another copy; replace the disk.'
       - alert: CoterieUnreadablePage
+        # An unreadable sector is not counted: it ends the node by SIGBUS, and CoterieNodeDown or CoterieRestarts fires.
         expr: coterie_storage_read_errors_total > 0
         for: 0m
         labels:
           severity: page
         annotations:
-          summary: 'a page of the data file of {{ $labels.node }} cannot be read'
+          summary: 'a page of the data file of {{ $labels.node }} is damaged'
           description: 'Stop the node, move its directory away, and start it on an empty one: the other replicas rebuild it.'
       - alert: CoterieNoRoomForConnections
         expr: sum by (node) (increase(coterie_descriptors_low_total[10m])) + sum by (node) (increase(coterie_connections_refused_total[10m])) > 0
@@ -190,7 +191,7 @@ groups:
           summary: '{{ $labels.node }} is still rebuilding its data'
           description: 'coterie status --every-node says what it waits for, and what to do.'
       - alert: CoterieEventLoopLate
-        expr: nodejs_eventloop_lag_p99_seconds > 0.25
+        expr: nodejs_eventloop_lag_p99_seconds{job="coterie"} > 0.25
         for: 10m
         labels:
           severity: ticket

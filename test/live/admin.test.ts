@@ -318,6 +318,19 @@ admin('the dashboard and the alert rules name only metrics that exist', async ()
   });
 });
 
+admin('no alert fires for another program: each metric is coterie_* or of our job', () => {
+  const text = readFileSync(join(OPS, 'alerts.yaml'), 'utf8');
+  const words = new Set(['and', 'or', 'unless', 'bool']);
+  const foreign = [...text.matchAll(/^ +expr: (.*)$/gm)].flatMap(([, rule]) => {
+    const bare = rule!
+      .replaceAll(/\w+\{[^}]*\bjob="coterie"[^}]*\}/g, '')
+      .replaceAll(/\{[^}]*\}|\[\w+\]|"[^"]*"|(\w+ by|\bon) \([^)]*\)|\w+\(/g, ' ');
+    const names = bare.match(/\b[a-z]\w*/g) ?? [];
+    return names.filter((name) => !name.startsWith('coterie_') && !words.has(name));
+  });
+  assert.deepEqual(foreign, []);
+});
+
 admin(
   'inspector and metrics: remote address without token: 403; tokens of the operator open them [bad input 21c]',
   async () => {
