@@ -3,10 +3,10 @@ import * as assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openLmdbStorage } from '../../src/adapters/lmdb-storage.ts';
 import { startNode } from '../../src/index.ts';
 import { loadPassedMs, passedTimeOps } from '../../src/node/storage/passed-time.ts';
 import { compactDataDirectory, verifyDataDirectory } from '../../src/server/offline.ts';
+import { openStorage } from '../../src/server/storage.ts';
 import { eventually } from '../eventually.ts';
 import { suite } from '../suite.ts';
 
@@ -81,7 +81,7 @@ files(
     );
     await node.stop();
     const compactAt = async (passedMs: number): Promise<boolean[]> => {
-      const storage = openLmdbStorage(join(dir, 'times'));
+      const storage = openStorage(join(dir, 'times'));
       assert.ok(loadPassedMs(storage) > 0);
       await new Promise((resolve) => storage.commit(passedTimeOps(passedMs), resolve));
       await new Promise<void>((resolve) => storage.close(resolve));
